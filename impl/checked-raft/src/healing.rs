@@ -58,7 +58,11 @@ pub(crate) fn heal(
         Err(_) if is_cancelled() => return Err(damaged.error),
         // The start reports the damage, unless it does not need that file.
         Err(refusal) => {
-            error!(%refusal, "cannot self-heal this server");
+            error!(
+                %refusal,
+                "cannot self-heal this server; its data stays in place, and startup fails if it \
+                 needs the affected file"
+            );
             return Ok(None);
         }
     }

@@ -37,7 +37,12 @@ impl DamageSignal {
     fn raise(&self, mismatch: Mismatch) -> io::Error {
         tracing::error!("the store is corrupt: {mismatch}");
         if let Err(error) = self.directory.create(DAMAGE_FILE).and_then(|_| self.directory.sync()) {
-            tracing::warn!(%error, "cannot record the store corruption for the next startup");
+            tracing::warn!(
+                %error,
+                "cannot record the store corruption for the next startup; the server stops, and a \
+                 restart may not detect the corruption at once. Check the disk, and remove \
+                 `state.redb` before restarting: the server rebuilds it"
+            );
         }
         self.is_raised.send_replace(true);
         io::Error::other(mismatch)

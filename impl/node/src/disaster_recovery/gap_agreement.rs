@@ -216,7 +216,11 @@ impl Founder<'_> {
                 match dial_context.dialler(from, theirs, Purpose::Snapshot).greets().await {
                     Ok(()) => return name.last_included.index,
                     Err(why) => {
-                        tracing::warn!(%from, why, "cannot join the restored peer: the handshake failed")
+                        tracing::warn!(
+                            %from, why,
+                            "cannot join the restored peer: the handshake failed; retrying when \
+                             that peer next connects"
+                        )
                     }
                 }
             }

@@ -43,7 +43,11 @@ impl NodeHandle {
         for change in [add, MemberChange::Promote { server, replaces: None }] {
             while let Err(error) = self.call_for_change(change.clone()).await {
                 if !may_pass(&error) || gives_up() {
-                    tracing::warn!(%server, %error, "failed to make the server a voter");
+                    tracing::warn!(
+                        %server, %error,
+                        "failed to make the server a voter; it may already be a learner. It is \
+                         safe to retry"
+                    );
                     return Err(if may_have_effect { error.after_doubt() } else { error });
                 }
                 may_have_effect |= error == CallError::Unknown;

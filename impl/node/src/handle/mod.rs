@@ -48,7 +48,10 @@ pub enum ProposeError {
     /// The command may have been applied, or may still be applied. Its time limit has passed, the
     /// node has stopped, or its entry was replaced in this server's log and may still be in the
     /// logs of other servers.
-    #[error("outcome unknown: the command may or may not be applied")]
+    #[error(
+        "outcome unknown: the command may or may not be applied; retry only if applying it twice \
+         is harmless"
+    )]
     Unknown,
 }
 
@@ -68,7 +71,10 @@ pub enum ReadError {
     Overloaded,
     /// No majority confirmed within [`Bounds::request_timeout`](crate::Bounds::request_timeout)
     /// that this server still leads.
-    #[error("read timed out: no majority confirmed that this server is still the leader")]
+    #[error(
+        "read timed out: no majority confirmed that this server is still the leader; retry, and \
+         check that a majority is reachable"
+    )]
     TimedOut,
     /// The node has stopped.
     #[error("the node has stopped")]

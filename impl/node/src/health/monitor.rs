@@ -330,7 +330,8 @@ impl Monitor {
             if self.reordered.insert(server, Alarm::OrderDiffers(index)).is_none() {
                 tracing::warn!(
                     %server, %index,
-                    "a list in a member's state is ordered differently than on other members"
+                    "a list in a member's state is ordered differently than on other members; \
+                     look for a `Vec` that is filled from a hash map, and sort it"
                 );
             }
         }

@@ -21,7 +21,10 @@ const MAX_HEALINGS: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The address of a server with data, and the initial members of its cluster.
-    #[error("{0:?} already belongs to a cluster, so a new cluster cannot be bootstrapped")]
+    #[error(
+        "{0:?} already belongs to a cluster, so a new cluster cannot be bootstrapped. Let this \
+         server join that cluster, or correct the seeds"
+    )]
     HasData(String, BTreeSet<NodeId>),
     /// The seeds cannot bootstrap a cluster yet.
     #[error(transparent)]
@@ -59,7 +62,10 @@ pub enum Refusal {
     )]
     NoCommand { index: Index, base: Index, last: Index },
     /// The index that was to be dropped, and the index of the failure.
-    #[error("this server has stopped at the entry of index {1}, not at {0}")]
+    #[error(
+        "this server has stopped at the entry of index {1}, not at {0}; only the entry at which \
+         it stopped can be dropped"
+    )]
     FailedElsewhere(Index, Index),
     /// The index that was to be dropped.
     #[error(

@@ -154,7 +154,10 @@ impl Dialler {
             if let Ok(usual) = self.dial_at(&self.address).await {
                 return Some(usual);
             }
-            warn!(peer = %self.hello.to, from = self.address, to = fallback, "peer has moved to a new address");
+            warn!(
+                peer = %self.hello.to, from = self.address, to = fallback,
+                "peer has moved to a new address; using that address"
+            );
             *self.fallbacks.taken.locked() = Some(fallback);
             return Some(connection);
         }

@@ -228,7 +228,11 @@ impl Listener {
                 }
                 Err(error) => {
                     rejected(error.label());
-                    warn!(%from, %error, "incoming peer connection failed");
+                    warn!(
+                        %from, %error,
+                        "incoming peer connection failed; waiting for the peer to reconnect. If \
+                         this repeats, check the network and the peer's log"
+                    );
                 }
             }
         });

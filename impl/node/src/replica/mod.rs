@@ -396,7 +396,11 @@ impl Replica {
                     self.metrics.snapshot_bytes = name.length;
                     self.new_base = Some((self.stepper.node().disk.issued, name));
                 }
-                Err(error) => warn!(%error, "cannot remove old snapshots"),
+                Err(error) => warn!(
+                    %error,
+                    "cannot remove old snapshots; the server continues, and they use disk space \
+                     until a later cleanup"
+                ),
             }
         }
     }
@@ -459,7 +463,11 @@ impl Replica {
                 self.unmeasured_bytes += accepted;
                 self.backlog.note_accepted(accepted, was_backlogged);
                 for (from, rejection) in self.stepper.take_rejections() {
-                    warn!(%from, ?rejection, "rejected an invalid Raft message from a peer");
+                    warn!(
+                        %from, ?rejection,
+                        "rejected an invalid Raft message from a peer; it had no effect. If this \
+                         repeats, check that peer for a duplicate id or reverted data"
+                    );
                     rejected_message(rejection).increment(1);
                 }
             }

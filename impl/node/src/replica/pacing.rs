@@ -138,7 +138,11 @@ impl Replica {
         for (&id, follower) in &leadership.followers {
             let lags = follower.match_index < index.min(self.due_index());
             if lags && self.health_of(now, id).is_some() && self.left_behind.insert(id) {
-                tracing::warn!(follower = %id, "a follower cannot keep up, and will need a snapshot");
+                tracing::warn!(
+                    follower = %id,
+                    "a follower cannot keep up, and will need a snapshot, which the leader sends \
+                     automatically. If this repeats, check the follower's disk, CPU and link"
+                );
             }
         }
     }

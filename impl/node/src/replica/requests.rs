@@ -161,7 +161,8 @@ impl Replica {
             tracing::warn!(
                 ?write,
                 ?apply,
-                "transferring leadership, because the followers are much faster"
+                "transferring leadership, because the followers are much faster; check this \
+                 server's disk and CPU"
             );
         }
         self.leader_speed.note_transfer();

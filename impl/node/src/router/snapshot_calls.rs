@@ -67,7 +67,8 @@ impl<T> SnapshotCalls<T> {
             .is_some_and(|it| now.saturating_sub(it) >= replica.bounds().request_timeout)
         {
             self.fail(
-                "the latest snapshot is corrupt, and a new one cannot be taken until another entry is committed",
+                "the latest snapshot is corrupt, and a new one cannot be taken until another \
+                 entry is committed; submit any command, then retry",
                 replies,
             );
         }

@@ -47,7 +47,12 @@ impl InitialStateCheck {
             }
             // A full disk must not keep the server out of its cluster.
             if let Err(error) = checksummed::write_file(directory, FILE, &found) {
-                tracing::warn!(%error, "cannot store the digest of the initial state");
+                tracing::warn!(
+                    %error,
+                    "cannot store the digest of the initial state; continuing, but a later start \
+                     may not detect a changed initial state. Check the disk for errors and free \
+                     space"
+                );
             }
         }
         Ok(found.or(stored).map(|state| Basis { state, stage }))

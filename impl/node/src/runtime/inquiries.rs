@@ -95,7 +95,12 @@ impl Inquiries {
                 Ok(Ok(record)) => self.stored = Some(record),
                 // A full disk must not keep the server out of its cluster.
                 Ok(Err(error)) if earlier.record() != member.record() => {
-                    warn!(%error, "cannot store this server's address or fence; retrying");
+                    warn!(
+                        %error,
+                        "cannot store this server's address or fence; retrying. Until that \
+                         succeeds, a restart may lose the change; check the disk for errors and \
+                         free space"
+                    );
                 }
                 _ => {}
             }

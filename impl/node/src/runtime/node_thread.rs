@@ -63,7 +63,9 @@ impl Drop for NodeThread {
         }
         if system::receive(&ended, PATIENCE) == Err(RecvTimeoutError::Timeout) {
             tracing::error!(
-                "a dropped node has not stopped: it is still waiting for its disk or state machine"
+                "a dropped node has not stopped: it is still waiting for its disk or state \
+                 machine, and its data directory stays in use meanwhile. Look for a hung disk or \
+                 a blocked `apply`"
             );
         } else if let Err(error) = join(thread) {
             tracing::error!(%error, "a node had stopped with an error when it was dropped");

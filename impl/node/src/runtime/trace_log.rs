@@ -93,7 +93,10 @@ impl TraceLog {
         if let Err(error) = result
             && !std::mem::replace(&mut self.failed, true)
         {
-            tracing::error!(%error, "cannot write the trace log; it is incomplete from here on");
+            tracing::error!(
+                %error,
+                "cannot write the trace log; it is incomplete from here on. The server continues"
+            );
         }
     }
 }

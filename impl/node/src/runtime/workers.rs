@@ -436,11 +436,19 @@ pub(crate) fn remove_snapshots(
 ) {
     let work = move || {
         if let Err(error) = remove() {
-            tracing::warn!(%error, "cannot remove an old snapshot");
+            tracing::warn!(
+                %error,
+                "cannot remove an old snapshot; it uses disk space until a later cleanup \
+                 succeeds. Check the disk and the directory's permissions"
+            );
         }
     };
     if let Err(error) = supervisor.thread("raft-remove", work) {
-        tracing::warn!(%error, "cannot remove old snapshots");
+        tracing::warn!(
+            %error,
+            "cannot remove old snapshots: no thread could be started. They stay until a later \
+             cleanup; check the process's thread and memory limits"
+        );
     }
 }
 

@@ -68,7 +68,13 @@ impl Ballast {
         if length != held
             && let Err(error) = resize()
         {
-            self.warning.call_once(|| tracing::warn!(%error, "cannot allocate the ballast file"));
+            self.warning.call_once(|| {
+                tracing::warn!(
+                    %error,
+                    "cannot allocate the ballast file; continuing, but a full disk may stop this \
+                     server. Check the data directory's free space and permissions"
+                )
+            });
         }
         wanted.saturating_sub(held)
     }

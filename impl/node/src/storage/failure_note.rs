@@ -42,7 +42,11 @@ impl FailureNote {
         if self.suspects.take_if(|it| *it.end() <= applied).is_some() {
             self.file = None;
             if let Err(error) = self.directory.remove(FILE).and_then(|()| self.directory.sync()) {
-                tracing::warn!(%error, "cannot remove the file `{FILE}`");
+                tracing::warn!(
+                    %error,
+                    "cannot remove the file `{FILE}`; it is obsolete, and the server continues. \
+                     Check the disk and the data directory's permissions"
+                );
             }
         }
     }

@@ -199,7 +199,11 @@ fn run_one(args: RunArgs, format: LogFormat) -> Ended {
     let settings = Settings::read(&file).map_err(|error| bad_config(error, format))?;
     // The server needs file descriptors for its files and for thousands of connections.
     if let Err(error) = rlimit::increase_nofile_limit(1 << 16) {
-        tracing::warn!(%error, "cannot raise the open file limit; keeping the current limit");
+        tracing::warn!(
+            %error,
+            "cannot raise the open file limit; keeping the current limit. If the server runs out \
+             of file descriptors, raise `ulimit -n` or LimitNOFILE"
+        );
     }
     let mut server = Server::new(settings);
     (server.peers, server.trace_log) = (args.peers, args.trace_log);

@@ -65,6 +65,10 @@ pub(crate) fn notify(phase: Phase<'_>) {
         Phase::Stopping => [Stopping, Status("stopping")],
     };
     if let Err(error) = sd_notify::notify(&state) {
-        tracing::warn!(%error, "cannot notify the service manager at NOTIFY_SOCKET");
+        tracing::warn!(
+            %error,
+            "cannot notify the service manager at NOTIFY_SOCKET; continuing, but the manager may \
+             time out and stop the server. Check that this user can write to that socket"
+        );
     }
 }

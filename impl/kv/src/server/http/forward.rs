@@ -63,7 +63,8 @@ pub(crate) async fn for_pages(
                         "cannot forward the request to the leader: {why}"
                     )),
                     NoReply::NotTls => Refusal::overloaded(
-                        "cannot forward the request: the leader does not have TLS enabled",
+                        "cannot forward the request: the leader does not have TLS enabled. \
+                         Configure [tls] on all servers or on none",
                     ),
                 }
             })?;

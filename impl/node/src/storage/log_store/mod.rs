@@ -232,7 +232,8 @@ impl LogStore {
                 file = super::LOG_FILES[active],
                 offset = contents.end,
                 last_index = %state.log.last_index(),
-                "discarded an incomplete record at the end of the log, which a crash or power loss leaves"
+                "discarded an incomplete record at the end of the log, which a crash or power \
+                 loss leaves; startup continues. If neither happened, check the disk"
             );
         }
         let empty = LogStore::new(files, acknowledged_file, identity, seed, sizes);
