@@ -18,7 +18,7 @@ QUERIES = {
     "Kubernetes": ["impl/KUBERNETES", "impl/checked-raft/OPERATING"],
     "counterexample": ["docs/notation"],
     "symmetry": ["specs/any-network"],
-    "split brain": ["impl/checked-raft/OPERATING"],
+    "split brain": ["impl/BACKUP", "impl/checked-raft/OPERATING"],
     "exactly once": ["impl/checked-raft/CALLS"],
     "add node": ["impl/MEMBERS", "impl/checked-raft/OPERATING"],
     "corruption": ["impl/checked-raft/DISK_FAULTS"],

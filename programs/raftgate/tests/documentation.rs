@@ -158,7 +158,7 @@ fn the_change_that_contributors_are_shown_fits_the_sources() {
 
 /// Returns the variants of a public enum, given its source below `impl`.
 fn variants(file: &str, name: &str) -> Vec<String> {
-    let source = std::fs::read_to_string(repository("impl").join(file)).unwrap();
+    let source = std::fs::read_to_string(repository(format!("impl/{file}"))).unwrap();
     let (_, body) = source.split_once(&format!("pub enum {name} {{")).unwrap();
     let lines = body.lines().take_while(|it| *it != "}").filter_map(|it| it.strip_prefix("    "));
     let lines = lines.filter(|line| line.starts_with(char::is_uppercase));
