@@ -79,7 +79,7 @@ fn values_out_of_range_name_their_key() {
     refused(&below("snapshots", "log_mib = 257"), "log_mib", &["log_mib: must be at most 256"]);
     let stopped = below("snapshots", "mib_per_second = 0");
     refused(&stopped, "mib_per", &["snapshots.mib_per_second: must be above 0"]);
-    refused(&with("\"test\"", "\"\""), "cluster", &["cluster: 1 to 64 bytes long"]);
+    refused(&with("\"test\"", "\"\""), "cluster", &["cluster: must be 1 to 64 bytes long"]);
 }
 
 #[test]

@@ -95,5 +95,5 @@ fn a_damaged_table_is_refused() {
     let mut bytes = std::fs::read(&file).unwrap();
     *bytes.iter_mut().rfind(|byte| byte.is_ascii_digit()).unwrap() ^= 1;
     std::fs::write(file, bytes).unwrap();
-    assert!(resume(Flaw::None, &bounds(), &folder).unwrap_err().to_string().contains("damaged"));
+    assert!(resume(Flaw::None, &bounds(), &folder).unwrap_err().to_string().contains("corrupt"));
 }
