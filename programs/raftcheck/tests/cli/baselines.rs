@@ -86,7 +86,7 @@ fn a_file_that_is_no_baseline_is_refused() {
     let unknown_key = good.replace("states-hash = ", "state-hash = ");
     let no_hash = good.replace("hash = \"", "hash = \"x");
     for (bad, message) in [
-        (other_schema.as_str(), "schema 3"),
+        (other_schema.as_str(), "schema version 3"),
         (&unknown_key, "state-hash"),
         (&no_hash, "hexadecimal"),
         ("", "this file is empty"),
