@@ -129,6 +129,22 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
                 id.0
             ),
         ),
+        Alarm::SplitBrain(address) => (
+            AlarmKind::SplitBrain,
+            format!(
+                "The server at {address} belongs to another cluster with this name, and both may be taking \
+             writes. Decide which cluster to keep, and stop the other."
+            ),
+        ),
+        Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
+        other => resource_alarm(id, other)?,
+    };
+    Some(api::Alarm { server: id.0, kind, message })
+}
+
+/// Describes the alarms about a member's disk or speed.
+fn resource_alarm(id: NodeId, alarm: Alarm) -> Option<(AlarmKind, String)> {
+    Some(match alarm {
         Alarm::LowSpace(space) => (AlarmKind::LowSpace, low_space(id, space)),
         Alarm::Slow => (
             AlarmKind::Slow,
@@ -166,20 +182,11 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
                  snapshot completes."
             ),
         ),
-        Alarm::SplitBrain(address) => (
-            AlarmKind::SplitBrain,
-            format!(
-                "The server at {address} belongs to another cluster with this name, and both may be taking \
-             writes. Decide which cluster to keep, and stop the other."
-            ),
-        ),
-        Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
         Alarm::DiskDamaged(what) => {
             (AlarmKind::DiskDamaged, format!("Disk corruption on {id}: {what}. Check its disk."))
         }
         _ => return None,
-    };
-    Some(api::Alarm { server: id.0, kind, message })
+    })
 }
 
 fn slow(id: NodeId, part: &str, time: Duration) -> String {
