@@ -220,7 +220,7 @@ impl Founder<'_> {
                             %from, why,
                             "cannot join the restored peer: the handshake failed; retrying when \
                              that peer next connects"
-                        )
+                        );
                     }
                 }
             }

@@ -73,7 +73,7 @@ pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
         tracing::warn!(
             %error, file = FILE,
             "cannot read the file of the members' versions; ignoring it until it is rewritten"
-        )
+        );
     });
     read.ok().flatten().unwrap_or_default()
 }

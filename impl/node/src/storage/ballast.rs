@@ -73,7 +73,7 @@ impl Ballast {
                     %error,
                     "cannot allocate the ballast file; continuing, but a full disk may stop this \
                      server. Check the data directory's free space and permissions"
-                )
+                );
             });
         }
         wanted.saturating_sub(held)

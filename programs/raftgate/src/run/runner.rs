@@ -190,7 +190,7 @@ impl Runner<'_> {
             }
             Ended::OutOfBudget => {
                 result.because =
-                    Some("the check exceeded its time budget in specs/gate.toml".to_owned())
+                    Some("the check exceeded its time budget in specs/gate.toml".to_owned());
             }
             Ended::Interrupted => result.because = Some("interrupted".to_owned()),
         }
