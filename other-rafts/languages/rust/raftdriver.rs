@@ -501,7 +501,8 @@ pub fn serve_offering<S: Server>(
         let play = AssertUnwindSafe(|| play(request, &mut running, offers, &start));
         let played = std::panic::catch_unwind(play).ok().flatten();
         let panic = lock(&PANIC).take().map(|panic| Answer::Panic { panic });
-        let answer = panic.or(played).ok_or_else(|| io::Error::other("the request needs a `start`"))?;
+        let answer =
+            panic.or(played).ok_or_else(|| io::Error::other("the request needs a `start`"))?;
         pipe.write_all((serde_json::to_string(&answer)? + "\n").as_bytes())?;
     }
     Ok(())
