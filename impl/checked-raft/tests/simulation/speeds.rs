@@ -211,6 +211,20 @@ fn a_leader_with_a_slow_disk_or_state_machine_hands_over_once() {
 }
 
 #[test]
+fn a_leader_whose_fsyncs_cause_timeouts_transfers_to_a_slightly_faster_follower() {
+    for (leader, followers) in [(3300, 1200), (2800, 1900), (5000, 1900)] {
+        let mut load = Load::new(3, 1, 30, 100);
+        let (term, [old, others @ ..]) = (load.term(), load.run.servers::<3>());
+        load.servers = others.to_vec();
+        load.slow_down_all(Speeds { fsync: followers * MS, ..Speeds::default() });
+        load.run.cluster.set_speeds(old, Speeds { fsync: leader * MS, ..Speeds::default() });
+        load.worst_of(6);
+        assert!(load.worst_of(2) >= 30);
+        assert_eq!(load.term(), term + 1);
+    }
+}
+
+#[test]
 fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
     let mut load = Load::new(3, 1, 1, 100);
     let mut transfers_in = |periods| {

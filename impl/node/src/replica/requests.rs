@@ -145,9 +145,10 @@ impl Replica {
         if let Some(refusal) = self.stepper.take_transfer_refusal() {
             return Err(refusal.into());
         }
-        self.timers.begin_transfer(now);
+        let ready = now + self.transfer_disk_time(now, to).saturating_sub(timeout);
+        self.timers.begin_transfer(ready);
         self.pending_transfer =
-            Some(LeadershipTransfer::new(to, self.stepper.node(), now + timeout * 2, id));
+            Some(LeadershipTransfer::new(to, self.stepper.node(), ready + timeout * 2, id));
         Ok(())
     }
 

@@ -1,8 +1,8 @@
 //! Slow is not dead: decisions that compare the speeds of servers.
 //!
 //! No absolute time tells a hung disk from a slow one. So a server is only worked around if a quorum of the *others* is
-//! several times faster. When all are slow, nothing would be gained, and the leader stays. These decisions only delay
-//! elections, drop messages and transfer leadership, so none of them can affect safety.
+//! several times faster, or fast enough to avoid its timeouts. When all are equally slow, the leader stays. These decisions
+//! only delay elections, drop messages and transfer leadership, so none of them can affect safety.
 
 use std::time::Duration;
 
@@ -142,6 +142,15 @@ impl Replica {
         })
     }
 
+    /// Returns the time that a leadership transfer allows for the target's disk: two fsyncs to catch up, one for its vote,
+    /// and one to spare. If the leader resumed appending earlier, the target would depose it, and then lose the election with
+    /// an outdated log. A fast leader does not hold up its clients for a slow target.
+    pub(super) fn transfer_disk_time(&self, now: Duration, target: NodeId) -> Duration {
+        let fsync = self.speed_of(now, target).map_or(Duration::ZERO, |it| it.disk.per_job);
+        let fsync = fsync.min(self.speed(now).disk.per_job).min(self.bounds.request_timeout / 2);
+        fsync.saturating_mul(4)
+    }
+
     /// Ends a period if that is due, and compares a leader's speed with that of its followers.
     pub(super) fn compare_speeds(&mut self, now: Duration) {
         if now < self.leader_speed.period_end {
@@ -155,9 +164,17 @@ impl Replica {
                 && other.per_job + gain <= own.per_job
                 && other.latest < own.per_job
         };
+        // A command can wait for two fsyncs. Once those take most of its timeout, even a small gain lets it succeed.
+        let avoids_timeouts = |other: JobHealth| {
+            own.disk.per_job > self.bounds.request_timeout / 5 * 2
+                && other.per_job <= own.disk.per_job / 5 * 4
+                && other.latest < own.disk.per_job
+        };
         // Servers cut the log into different batches, so the time of a job alone proves nothing.
         let slow_disk = self.leader_speed.was_overtaken
-            && self.has_quorum_without(now, id, |it| it.is_known && is_faster(it.disk, own.disk));
+            && self.has_quorum_without(now, id, |it| {
+                it.is_known && (is_faster(it.disk, own.disk) || avoids_timeouts(it.disk))
+            });
         let slow_machine = self.has_quorum_without(now, id, |it| {
             it.is_known
                 && is_faster(it.machine, own.machine)
