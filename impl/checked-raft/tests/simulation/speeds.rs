@@ -155,11 +155,14 @@ fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_t
         }
         let capacity = load.capacity(slowest);
         println!("{} clients of {} bytes, capacity {capacity:.0}", load.clients, load.bytes);
-        load.worst_of(3);
-        let (term, worst) = (load.term(), load.worst_of(4));
+        // Replacing a leader takes several of its fsyncs, which can be five times as slow as those of the quorum.
+        load.worst_of(if slowest.fsync > 400 * MS { 7 } else { 3 });
+        let (term, counts) = (load.term(), [(); 4].map(|()| load.period().succeeded));
+        // One stall of a slow quorum can fill a period, so the rate is taken over two.
+        let worst = counts.windows(2).map(|pair| pair[0] + pair[1]).min().unwrap();
         assert!(load.term() <= term + 1, "terms keep growing");
         // A leader stays unless it is several times slower than the others.
-        assert!(f64::from(worst) >= capacity / 8.0, "too few commands succeed");
+        assert!(f64::from(worst) / 2.0 >= capacity / 8.0, "too few commands succeed");
     }
 }
 
