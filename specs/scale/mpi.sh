@@ -6,6 +6,8 @@ set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 check=("$1" check "${2:-figure-8-3}" --network any --threads 1)
+# CI containers often run as root.
+export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
 
 "${check[@]}" --json "$work/one.json" >/dev/null
 mpirun -n 2 --oversubscribe "${check[@]}" --json "$work/two.json" >/dev/null
