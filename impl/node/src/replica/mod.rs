@@ -492,9 +492,14 @@ impl Replica {
         self.begin_reads(now);
         let random = self.random.random();
         while let Some(timer) = self.timers.expire(now, self.stepper.node(), random) {
-            if timer != Timer::Election
-                || (self.may_campaign && !self.awaits_vote(now) && !self.passes_over())
-            {
+            let fires = match timer {
+                Timer::Election => {
+                    self.may_campaign && !self.awaits_vote(now) && !self.passes_over()
+                }
+                Timer::CheckQuorum => !self.awaits_term_sync(now),
+                Timer::Transfer | Timer::Heartbeat | Timer::Contact => true,
+            };
+            if fires {
                 self.input(now, timer.input());
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! No absolute time tells a hung disk from a slow one. So a server is only worked around if a quorum of the *others* is
 //! several times faster, or fast enough to avoid its timeouts. When all are equally slow, the leader stays. These decisions
-//! only delay elections, drop messages and transfer leadership, so none of them can affect safety.
+//! only delay timers, drop messages and transfer leadership, so none of them can affect safety.
 
 use std::time::Duration;
 
@@ -122,7 +122,14 @@ impl Replica {
             self.stepper.node().commit_index < self.due_index()
                 || self.disk.elapsed(now) >= self.bounds.request_timeout
         };
-        !self.leads() && self.disk_hangs(now) && is_stuck()
+        !self.leads() && self.disk_hangs(now) && !self.is_disk_merely_slow(now) && is_stuck()
+    }
+
+    /// Returns whether the disk writes at its usual speed, and commands can succeed at that speed. The leader may need it:
+    /// the servers with faster disks can have slow links.
+    fn is_disk_merely_slow(&self, now: Duration) -> bool {
+        let usual = self.disk.shortest_recent();
+        usual < self.bounds.request_timeout / 2 && self.disk.elapsed(now) / HANG_FACTOR < usual
     }
 
     /// Returns whether an election is waiting for a disk that it needs. Another election would wait for the same disk, and
@@ -140,6 +147,19 @@ impl Replica {
         voters.any(|id| {
             self.speed_of(now, id).is_some_and(|it| it.syncs_vote && is_needed(id, it.disk.latest))
         })
+    }
+
+    /// Returns whether a new leader postpones its quorum check. A voter cannot answer before the new term is on its disk, so
+    /// a leader that needs a slow one would step down in every term.
+    pub(super) fn awaits_term_sync(&self, now: Duration) -> bool {
+        let (node, timeout) = (self.stepper.node(), self.bounds.request_timeout);
+        let slow = self.timers.timing().election_max / 4..timeout / 2;
+        let will_answer = |it: SpeedHealth| {
+            it.syncs_vote && slow.contains(&it.disk.per_job) && it.disk.latest < slow.end
+        };
+        let mut voters = node.peers().filter(|id| node.membership.is_voter(*id));
+        now.saturating_sub(self.elected) < timeout
+            && voters.any(|id| self.speed_of(now, id).is_some_and(will_answer))
     }
 
     /// Returns the time that a leadership transfer allows for the target's disk: two fsyncs to catch up, one for its vote,
