@@ -73,7 +73,7 @@ fn show_configuration(out: &mut String, changes: &Changes) {
     }
     show_rest(out, transitions.len(), "classes of local transitions");
     if !rules.is_empty() {
-        let _ = writeln!(out, "  rule evaluations in local transitions: yes, no, decisive");
+        let _ = writeln!(out, "  how often each rule said yes / said no / changed the outcome");
     }
     for change in rules.iter().take(MOST) {
         let [before, now] = [change.before, change.now].map(answers);
@@ -114,7 +114,7 @@ fn numbers(change: &Change<u64>) -> String {
 fn answers(answers: Option<RuleAnswers>) -> String {
     answers.map_or_else(
         || "not evaluated".to_owned(),
-        |RuleAnswers { yes, no, decisive }| [yes, no, decisive].map(count).join(", "),
+        |RuleAnswers { yes, no, decisive }| [yes, no, decisive].map(count).join(" / "),
     )
 }
 

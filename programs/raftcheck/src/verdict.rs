@@ -198,12 +198,14 @@ impl<'a> Total<'a> {
         if any > 0 {
             let _ = writeln!(
                 out,
-                "{any} of {all} with any network: messages lost, duplicated and reordered without bounds."
+                "{any} of {all} configurations allow any network: unbounded message loss, duplication and reordering."
             );
         }
         if any_crashes > 0 {
-            let _ =
-                writeln!(out, "{any_crashes} of {all} with any number of crashes and restarts.");
+            let _ = writeln!(
+                out,
+                "{any_crashes} of {all} configurations allow any number of crashes and restarts."
+            );
         }
         if bounded > 0 {
             let _ = writeln!(

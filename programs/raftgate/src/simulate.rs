@@ -224,7 +224,10 @@ fn keep(outcome: &Outcome, again: &str) -> Kept {
         }
         Err(error) => (
             whole,
-            format!("The model cannot replay the run, so the trace was not shrunk: {error}."),
+            format!(
+                "The model cannot replay the run, so the trace was not shrunk: {error}.\n\
+                 The simulation's verdict stands; rerun its seed to reproduce it."
+            ),
         ),
     };
     let mut bytes = Vec::new();

@@ -308,7 +308,10 @@ impl fmt::Display for Action {
 impl fmt::Display for Storage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Budget { calls, starts, power_losses, failures, damages } = self.bounds;
-        write!(f, "after {:?}: {calls} x one of {:?}", self.opening, self.kinds)?;
+        if !self.opening.is_empty() {
+            write!(f, "after the calls {:?}, ", self.opening)?;
+        }
+        write!(f, "at most: {calls} x a call from {:?}", self.kinds)?;
         let faults = [
             (starts, "start"),
             (power_losses, "power loss"),

@@ -117,7 +117,11 @@ pub(crate) fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bo
         // A later comparison has begun, or the server stops. Nothing has failed.
         Err(_) if !wanted() => Digest::Missing,
         Err(error) => {
-            tracing::warn!(%error, "skipping this consistency check: cannot compute the state's checksum");
+            tracing::warn!(
+                %error,
+                "skipping this consistency check: cannot compute the state's checksum. The server \
+                 continues; if this repeats, check its disk and the state's serialization"
+            );
             Digest::Missing
         }
     }

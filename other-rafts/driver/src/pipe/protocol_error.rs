@@ -99,7 +99,11 @@ impl ProtocolError {
         match self {
             ProtocolError::NotStarted(error) => (
                 format!("cannot start the driver: {error}"),
-                "each thread needs /bin/sh, two processes and four open files",
+                if cfg!(unix) {
+                    "each thread needs /bin/sh, two processes and four open files"
+                } else {
+                    "run this command in WSL"
+                },
             ),
             ProtocolError::Ended(Some(status)) => {
                 (format!("the driver exited before its {line} ({status})"), if_ended)

@@ -56,7 +56,11 @@ fn any_network_holds_with_fewer_states_and_has_no_strategies() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let output = raftcheck(&["check", "small.toml", "--network", "any"], folder.path());
     assert_exit(&output, 0);
-    assert!(stdout(&output).contains("1 of 1 with any network"), "{}", stdout(&output));
+    assert!(
+        stdout(&output).contains("1 of 1 configurations allow any network"),
+        "{}",
+        stdout(&output)
+    );
     let arguments = ["check", "small.toml", "--network", "any", "--strategy", "dfs"];
     assert_exit(&raftcheck(&arguments, folder.path()), 2);
 }

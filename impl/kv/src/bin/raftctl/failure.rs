@@ -124,6 +124,8 @@ impl Failure {
             Failure::NoBackup(_) => {
                 "retry the backup; the leader may already have taken a snapshot"
             }
+            Failure::Connect(_) => "check `raftctl status` and the addresses in --servers",
+            Failure::Fill { .. } => "the written keys remain; check `raftctl status`, then rerun",
             Failure::InDoubt { look, .. } => look,
             Failure::HalfReplaced { .. } => {
                 "`raftctl member list` shows the members; rerun the command to resume"
