@@ -28,6 +28,9 @@ pub(super) struct Fleet {
     pub(super) run: Run,
     pub(super) pods: Vec<Pod>,
     pub(super) spare_ids: Vec<NodeId>,
+    /// The servers that were wiped before their addition was known to be committed. It can still take effect after their
+    /// successor has looked for predecessors, which leaves a dead learner.
+    late_additions: BTreeSet<NodeId>,
     /// The number of each command that a server has taken.
     commands: BTreeMap<ExchangeId, u64>,
 }
@@ -66,10 +69,17 @@ impl Fleet {
         };
         let (pods, spare_ids) =
             ((1..=size).map(NodeId).map(pod).collect(), (size + 1..=IDS).map(NodeId).collect());
-        Fleet { run, pods, spare_ids, commands: [].into() }
+        Fleet { run, pods, spare_ids, late_additions: [].into(), commands: [].into() }
     }
 
     pub(super) fn wipe(&mut self, place: usize) {
+        let id = self.pods[place].id;
+        let has_committed = |it: NodeView| {
+            !it.members.are_changing && it.members.membership.members().contains(&id)
+        };
+        if !(0..self.pods.len()).filter_map(|it| self.view(it)).any(has_committed) {
+            self.late_additions.insert(id);
+        }
         self.crash(place);
         self.pods[place] = Pod { id: self.spare_ids.pop().unwrap(), member: None, asking: None };
     }
@@ -182,7 +192,9 @@ impl Fleet {
     pub(super) fn settle(&mut self) -> Vec<u64> {
         self.heal();
         (0..200).for_each(|_| self.turn());
-        assert!(self.is_whole() && self.run.cluster.members().len() == self.pods.len());
+        assert!(self.is_whole(), "the servers are not exactly the voters");
+        let members = &self.run.cluster.members() - &self.late_additions;
+        assert_eq!(members.len(), self.pods.len(), "a dead learner remains: {members:?}");
         let journals: BTreeSet<_> =
             self.pods.iter().map(|it| self.run.cluster.get(it.id, &()).unwrap()).collect();
         assert_eq!(journals.len(), 1);
