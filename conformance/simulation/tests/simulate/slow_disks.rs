@@ -5,6 +5,7 @@ use std::time::Duration;
 use itertools::Itertools;
 use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::{Cluster, Options, Span};
+use raft_simulation::simulate::{Length, run};
 use raft_testing::size;
 
 use crate::support::{done, elected, propose, put};
@@ -71,4 +72,10 @@ fn a_follower_whose_disk_hangs_keeps_no_leader_in_office() {
         let answered = write_for(&mut cluster, 5_000 * MS);
         assert!(answered > 200, "{answered} answers with seed {seed}");
     }
+}
+
+/// In this run, the votes split while two disks of five hang. The latest write of a third had stalled for seconds.
+#[test]
+fn an_earlier_stall_of_one_disk_does_not_make_elections_wait_for_disks_that_hang() {
+    assert_eq!(run(2_666_316_825, 5, Length::default(), false).broken, None);
 }

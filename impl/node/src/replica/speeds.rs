@@ -140,8 +140,13 @@ impl Replica {
         let keeps_failing =
             node.current_term.0.saturating_sub(self.last_led_term.0) > FAILED_ELECTIONS;
         let is_needed = |id, time| {
-            keeps_failing && id != node.id() && time / HANG_FACTOR < self.bounds.disk_timeout
-                || !self.is_disk_outrun(now, id, time)
+            let is_outrun = self.is_disk_outrun(now, id, time);
+            if time / HANG_FACTOR < self.bounds.disk_timeout {
+                return !is_outrun || keeps_failing && id != node.id();
+            }
+            // A disk that has stalled once looks slow until its next write, which only another election would bring.
+            let is_ready = |it: SpeedHealth| !it.syncs_vote && it.disk.alarm.is_none();
+            !is_outrun && !self.has_quorum_without(now, id, is_ready)
         };
         let mut voters = node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id));
         voters.any(|id| {
