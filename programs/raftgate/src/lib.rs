@@ -3,6 +3,7 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod chaos;
 mod compare;
 mod conform;
 mod failure;
@@ -49,10 +50,17 @@ enum Command {
     Log(log::Args),
     Lab(lab::Args),
     Compare(compare::Args),
+    Chaos(chaos::Args),
 }
 
 /// Runs the program with the arguments of this process. It is all that this library offers.
 pub fn main() -> ExitCode {
+    // `chaos` starts this program as its servers. That is no command for users.
+    if let [_, command, argument] = &std::env::args_os().collect::<Vec<_>>()[..]
+        && command == raft_chaos::SERVICE_COMMAND
+    {
+        return raft_chaos::service_main(&argument.to_string_lossy());
+    }
     let args = raft_cli::options::parse::<Args>();
     let exit = match std::panic::catch_unwind(|| run(&args)) {
         Ok(Ok(exit)) => exit,
@@ -78,5 +86,6 @@ fn run(args: &Args) -> Result<Exit, Failure> {
         Command::Log(args) => log::run(args),
         Command::Lab(args) => lab::run(args),
         Command::Compare(args) => compare::run(args),
+        Command::Chaos(args) => chaos::run(args),
     }
 }

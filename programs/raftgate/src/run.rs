@@ -42,6 +42,7 @@ use self::runner::{Planned, Runner};
 use crate::failure::Failure;
 use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};
+pub(crate) use programs::is_current;
 
 /// Run one tier of checks and write a report.
 ///

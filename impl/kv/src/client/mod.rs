@@ -149,6 +149,13 @@ impl Client {
         &self.target
     }
 
+    /// Sets the session and the serial number of the next write, so that a test can repeat any write.
+    #[doc(hidden)]
+    pub fn set_next_write(&mut self, key: Option<(u64, u64)>) {
+        self.session =
+            key.map(|(client, serial)| Session { client, serial: serial.saturating_sub(1) });
+    }
+
     /// Returns the id of the session, if one is open.
     pub fn session(&self) -> Option<u64> {
         self.session.map(|session| session.client)

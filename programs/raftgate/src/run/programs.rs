@@ -48,6 +48,12 @@ impl Programs {
     }
 }
 
+/// Returns whether cargo has built a program after the last change of its sources.
+pub(crate) fn is_current(program: &Path) -> bool {
+    let is_older = |source: &PathBuf| last_change(source) <= last_change(program);
+    built_from(program).is_some_and(|sources| sources.iter().all(is_older))
+}
+
 /// Returns the files from which cargo has built a program; none if it lies in another place than there.
 fn built_from(program: &Path) -> Option<Vec<PathBuf>> {
     let list = std::fs::read_to_string(program.with_added_extension("d")).ok()?;

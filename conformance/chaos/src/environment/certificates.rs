@@ -1,0 +1,46 @@
+//! A certificate authority (CA) that can be rotated.
+
+use std::path::Path;
+use std::{fs, io};
+
+use checked_raft::NodeId;
+use checked_raft::node::certificate_name;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose,
+};
+
+use crate::protocol::{PEM_FILES, Settings};
+
+pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+
+impl Authority {
+    pub(crate) fn generate() -> io::Result<Authority> {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, format!("CA {}", rand::random::<u32>()));
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        let issuer = KeyPair::generate().and_then(|key| CertifiedIssuer::self_signed(params, key));
+        issuer.map(Authority).map_err(io::Error::other)
+    }
+
+    pub(crate) fn pem(&self) -> String {
+        self.0.pem()
+    }
+
+    /// Writes a new certificate and key into a server's directory, with the CAs that it has to trust.
+    pub(crate) fn issue(
+        &self,
+        directory: &Path,
+        server: &Settings,
+        trusted: &str,
+    ) -> io::Result<()> {
+        let names = [certificate_name(NodeId(server.id)), server.host.0.to_string()];
+        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let certificate = CertificateParams::new(names).and_then(|it| it.signed_by(&key, &self.0));
+        let texts = [trusted, &certificate.map_err(io::Error::other)?.pem(), &key.serialize_pem()];
+        PEM_FILES
+            .iter()
+            .zip(texts)
+            .try_for_each(|(name, text)| fs::write(directory.join(name), text))
+    }
+}

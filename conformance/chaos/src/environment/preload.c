@@ -1,0 +1,66 @@
+// Preloaded into each server. It gives the server a disk whose fsyncs are slow, fail or kill the process, and sends its
+// connections to peers through proxies. No fsync reaches the real disk: a killed process loses no written data anyway.
+
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+// Shared with the test through a file. `Register` in disk.rs has the same order.
+static struct {
+    _Atomic int latency_ms, extra_latency_ms, is_failing, fsyncs_until_crash;
+    _Atomic int delayed_fsyncs, failed_fsyncs, crashes, failed_opens;
+} *disk;
+static in_port_t peer_port, proxy_port;
+
+__attribute__((constructor)) static void attach(void) {
+    int file = syscall(SYS_openat, AT_FDCWD, getenv("CHAOS_DISK"), O_RDWR);
+    disk = mmap(NULL, sizeof *disk, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (disk == MAP_FAILED) abort();
+    close(file);
+    peer_port = htons(atoi(getenv("CHAOS_PEER_PORT")));
+    proxy_port = htons(atoi(getenv("CHAOS_PROXY_PORT")));
+}
+
+int fsync(int file) {
+    (void)file;
+    if (disk->fsyncs_until_crash > 0 && --disk->fsyncs_until_crash == 0) {
+        disk->crashes++;
+        raise(SIGKILL);
+    }
+    if (disk->is_failing) {
+        disk->failed_fsyncs++;
+        errno = EIO;
+        return -1;
+    }
+    if (disk->extra_latency_ms > 0) disk->delayed_fsyncs++;
+    // In steps, so that a hung fsync returns when the fault ends.
+    for (int waited = 0; waited < disk->extra_latency_ms; waited += 20) usleep(20 * 1000);
+    usleep(disk->latency_ms * 1000);
+    return 0;
+}
+
+int fdatasync(int file) { return fsync(file); }
+
+int open64(const char *path, int flags, ...) {
+    va_list rest;
+    va_start(rest, flags);
+    int has_mode = flags & O_CREAT || (flags & O_TMPFILE) == O_TMPFILE;
+    int file = syscall(SYS_openat, AT_FDCWD, path, flags, has_mode ? va_arg(rest, int) : 0);
+    va_end(rest);
+    if (file < 0 && errno == EMFILE && disk) disk->failed_opens++;
+    return file;
+}
+
+int connect(int socket, const struct sockaddr *address, socklen_t length) {
+    if (address->sa_family != AF_INET) return syscall(SYS_connect, socket, address, length);
+    struct sockaddr_in to = *(const struct sockaddr_in *)address;
+    if (to.sin_port == peer_port) to.sin_port = proxy_port;
+    return syscall(SYS_connect, socket, &to, sizeof to);
+}

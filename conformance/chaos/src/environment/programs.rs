@@ -1,0 +1,40 @@
+//! The executables that a run starts.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+use raft_support::process::output;
+use tempfile::TempDir;
+
+/// The subcommand with which the running program has to call [`service_main`](crate::service_main).
+pub const SERVICE_COMMAND: &str = "chaos-service";
+
+/// The servers under test, and the library that is preloaded into them.
+#[derive(Debug)]
+pub struct Programs {
+    pub(crate) service: PathBuf,
+    pub(crate) raftd: PathBuf,
+    pub(crate) raftctl: PathBuf,
+    pub(crate) preload: PathBuf,
+    _build: TempDir,
+}
+
+impl Programs {
+    /// Takes `raftd` and `raftctl` from a directory, compiles the preloaded library, and raises this process's limit
+    /// on open files for the proxies.
+    ///
+    /// # Errors
+    ///
+    /// Fails without a C compiler or a temporary directory.
+    pub fn prepare(directory: &Path) -> io::Result<Programs> {
+        rlimit::increase_nofile_limit(1 << 16)?;
+        let (directory, build) = (std::path::absolute(directory)?, tempfile::tempdir()?);
+        let [source, preload] = ["preload.c", "preload.so"].map(|it| build.path().join(it));
+        fs::write(&source, include_str!("preload.c"))?;
+        output(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&preload, &source]))
+            .map_err(|why| io::Error::other(format!("cc: {why}")))?;
+        let [raftd, raftctl] = ["raftd", "raftctl"].map(|it| directory.join(it));
+        Ok(Programs { service: std::env::current_exe()?, raftd, raftctl, preload, _build: build })
+    }
+}

@@ -1,0 +1,179 @@
+//! What a careless operator does. None of it may lose data, stop the cluster or create a second one.
+
+use raft_kv::api::AlarmKind;
+use raft_linearizability::{Answer, Operation};
+use rand::RngExt as _;
+
+use super::damage::{damage, logs};
+use super::disasters::{common_index, recover_from};
+use super::membership::{replace_disk_of, replace_voter};
+use crate::cluster::{Cluster, must};
+use crate::environment::files::{self, Damage};
+use crate::feature::Target;
+use crate::protocol::{Request, Settings, Task};
+use crate::server::{Role, Server};
+use crate::violation::{Checked, require};
+
+/// Starts a second process on a directory, and tries to create data where there is some.
+pub(super) fn overwrite_data(cluster: &mut Cluster) -> Checked<bool> {
+    let at = cluster.any_server();
+    let backup = cluster.wait_for("a backup", |it| {
+        it.shared.back_up("backups", |request| it.servers[at].ask(request))
+    })?;
+    let refuses = |server: &Server, task: Task| -> Checked {
+        require!(
+            NothingLost,
+            server.run(&task)?.is_err(),
+            "{task:?} succeeds at {}, whose data is in use",
+            server.name
+        );
+        Ok(())
+    };
+    for task in [Task::Serve, Task::Recover, Task::Salvage] {
+        refuses(&cluster.servers[at], task)?;
+    }
+    cluster.stop(at)?;
+    for task in [Task::Init, Task::Restore(backup.path)] {
+        refuses(&cluster.servers[at], task)?;
+    }
+    cluster.start(at).map(|_| true)
+}
+
+pub(super) fn recover_beside_quorum(cluster: &mut Cluster) -> Checked<bool> {
+    let at = cluster.any_server();
+    cluster.stop(at)?;
+    for task in [Task::Recover, Task::Salvage] {
+        if !is_refused_beside_quorum(cluster, at, &task)? {
+            return replace_disk_of(cluster, at).map(|()| false);
+        }
+    }
+    cluster.start(at).map(|_| true)
+}
+
+/// The same for a server whose log has lost the current members.
+pub(super) fn salvage_beside_quorum(cluster: &mut Cluster) -> Checked<bool> {
+    let old = cluster.any_voter_except(&[]);
+    replace_voter(cluster, old)?;
+    cluster.settle()?;
+    let at = cluster.any_voter_except(&[]);
+    cluster.insist(at, &Request::Snapshot)?;
+    cluster.stop(at)?;
+    for log in logs(&cluster.servers[at]) {
+        damage(cluster, at, &log, &Damage::ALL)?;
+    }
+    let is_refused = is_refused_beside_quorum(cluster, at, &Task::Salvage)?;
+    replace_disk_of(cluster, at).map(|()| is_refused)
+}
+
+/// A task may succeed only if the others were electing a leader at that moment.
+fn is_refused_beside_quorum(cluster: &mut Cluster, at: usize, task: &Task) -> Checked<bool> {
+    cluster.await_writes(10)?;
+    let term = cluster.leader()?.1.term;
+    if cluster.servers[at].run(task)?.is_err() {
+        return Ok(true);
+    }
+    cluster.await_writes(10)?;
+    require!(
+        OneCluster,
+        cluster.leader()?.1.term > term,
+        "{task:?} succeeds at {}, beside a quorum",
+        cluster.servers[at].name
+    );
+    Ok(false)
+}
+
+pub(super) fn start_removed(cluster: &mut Cluster) -> Checked<bool> {
+    let old = cluster.any_voter_except(&[]);
+    let removed = replace_voter(cluster, old)?;
+    cluster.settle()?;
+    run_outsiders(cluster, vec![removed], false)
+}
+
+pub(super) fn start_copy(cluster: &mut Cluster) -> Checked<bool> {
+    let at = cluster.any_server();
+    cluster.stop(at)?;
+    let mut copy = cluster.new_server(None, Role::Joining)?;
+    let (original, host) = (&cluster.servers[at], copy.settings.host);
+    files::copy(&original.data(), &copy.data())?;
+    copy.settings = Settings { host, ..original.settings.clone() };
+    copy.settings.founders.entry(copy.settings.id).and_modify(|it| *it = host);
+    cluster.certify(&copy)?;
+    cluster.start(at)?;
+    cluster.settle()?;
+    run_outsiders(cluster, vec![copy], true)
+}
+
+/// Recovers the cluster, and then starts the majority that was believed lost.
+pub(super) fn start_superseded(cluster: &mut Cluster) -> Checked<bool> {
+    let mut lost = Vec::new();
+    for _ in 0..cluster.random.random_range(1..=2) {
+        let (common, survivor) = (common_index(cluster)?, cluster.any_server());
+        lost = recover_from(cluster, survivor, common, false)?;
+        cluster.settle()?;
+    }
+    run_outsiders(cluster, lost, true)
+}
+
+pub(super) fn reuse_id(cluster: &mut Cluster) -> Checked<bool> {
+    let at = cluster.any_server();
+    reinitialize(&mut cluster.servers[at])?;
+    cluster.start(at)?;
+    cluster.await_writes(60)?;
+    let applied = cluster.status(at)?.applied;
+    require!(
+        NothingLost,
+        applied == 0,
+        "a server that has forgotten its votes and its log takes part with its old id"
+    );
+    replace_disk_of(cluster, at).map(|()| true)
+}
+
+/// Replaces two initial members, and starts their machines again with empty disks.
+pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
+    let mut retired = Vec::new();
+    while retired.len() < 2 {
+        let founder =
+            cluster.servers.iter().position(|it| cluster.founders.contains_key(&it.settings.id));
+        let Some(founder) = founder else { return Ok(false) };
+        retired.push(replace_voter(cluster, founder)?);
+        cluster.settle()?;
+    }
+    retired.iter_mut().try_for_each(reinitialize)?;
+    run_outsiders(cluster, retired, false)
+}
+
+fn reinitialize(server: &mut Server) -> Checked {
+    server.wipe()?;
+    if server.settings.target == Target::Raftd {
+        must(server, &Task::Init)?;
+    }
+    Ok(())
+}
+
+/// Runs servers that are not members. A write that one of them acknowledges has to be in the cluster.
+fn run_outsiders(cluster: &mut Cluster, outsiders: Vec<Server>, are_fenced: bool) -> Checked<bool> {
+    cluster.expected_alarms.insert(AlarmKind::SplitBrain);
+    cluster.outsiders = outsiders;
+    cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
+    cluster.configure()?;
+    let is_up =
+        |it: &mut Server| it.status().is_some_and(|it| !are_fenced || it.raises(AlarmKind::Fenced));
+    cluster.wait_for("servers outside the cluster to start, or to be fenced", |it| {
+        // An old majority may take writes until it has reached the cluster, so only the outcome is judged.
+        Ok(it.outsiders.iter_mut().all(is_up).then_some(()))
+    })?;
+    cluster.await_writes(if are_fenced { 10 } else { 60 })?;
+    for at in 0..cluster.outsiders.len() {
+        let key = cluster.outsiders[at].name.clone();
+        let write = Request::call(&key, Operation::Put { value: "".into() });
+        let is_split = cluster.outsiders[at].ask(&write).is_ok()
+            && cluster.call(0, &key, Operation::Get)? == Answer::Missing;
+        require!(
+            OneCluster,
+            !is_split,
+            "{key} has acknowledged a write that the cluster does not have"
+        );
+    }
+    cluster.outsiders.drain(..).for_each(|mut it| it.disable());
+    Ok(true)
+}

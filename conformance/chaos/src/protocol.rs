@@ -1,0 +1,244 @@
+//! The one interface through which the test drives both a `Service` and raftd.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use raft_kv::api::AlarmKind;
+use raft_linearizability::{Answer, Operation};
+use serde::{Deserialize, Serialize};
+
+use crate::feature::{Feature, Features, Target};
+
+/// The shortest election timeout. The longest is twice that.
+pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(250);
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(80);
+/// The time after which a server gives a request up.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
+/// The time after which a client gives a server up.
+pub(crate) const CLIENT_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// Paths in a server's directory.
+pub(crate) const VOLUME: &str = "volume";
+pub(crate) const DATA: &str = "volume/data";
+pub(crate) const OWN_DATABASE: &str = "volume/data/state.redb";
+pub(crate) const PEM_FILES: [&str; 3] = ["ca.pem", "server.pem", "server.key"];
+
+/// No command writes this key, so only a diverged state has it.
+pub(crate) const DIVERGED_KEY: &str = "diverged";
+/// A service panics at a command for this key.
+pub(crate) const POISON_KEY: &str = "poison";
+/// A service cannot write a snapshot while it has this key.
+pub(crate) const UNENCODABLE_KEY: &str = "unencodable";
+
+/// The exit code of a command that has failed, or of a server that cannot use its data.
+pub(crate) const EXIT_REFUSED: u8 = 3;
+/// The exit code of a service that had started and then failed.
+pub(crate) const EXIT_FAILED: u8 = 10;
+/// The exit code of a service that has stopped, and still shows itself as the leader.
+pub(crate) const EXIT_AS_LEADER: u8 = 11;
+
+/// A machine, which is a loopback address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Host(pub(crate) Ipv4Addr);
+
+impl Host {
+    pub(crate) fn for_clients(self) -> SocketAddrV4 {
+        SocketAddrV4::new(self.0, 11_300)
+    }
+
+    pub(crate) fn for_peers(self) -> SocketAddrV4 {
+        SocketAddrV4::new(self.0, 11_400)
+    }
+
+    /// Returns the port at which every other host has its proxy for connections from this host.
+    pub(crate) fn proxy_port(self) -> u16 {
+        self.for_peers().port() + u16::from(self.0.octets()[3])
+    }
+
+    pub(crate) fn of(address: &str) -> Option<Host> {
+        address.parse().ok().map(|it: SocketAddrV4| Host(*it.ip()))
+    }
+}
+
+/// The configuration of one server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) target: Target,
+    pub(crate) features: Features,
+    /// With discovery, the id that the server has last reported.
+    pub(crate) id: u64,
+    pub(crate) host: Host,
+    pub(crate) founders: BTreeMap<u64, Host>,
+    /// The servers that the operator runs: the seeds of discovery, or raftd's fallback addresses.
+    pub(crate) seeds: Vec<(u64, Host)>,
+    pub(crate) is_upgraded: bool,
+    /// The program applies the poison commands up to this index.
+    pub(crate) poison_fixed_through: u64,
+    /// How long self-healing waits for a quorum, if it is on.
+    pub(crate) healing_timeout: Option<Duration>,
+    pub(crate) log_limit: Option<u64>,
+}
+
+impl Settings {
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+}
+
+/// What a process does. All but `Serve` are offline procedures.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Task {
+    Serve,
+    /// `raftd init`, or `Service::bootstrap`.
+    Init,
+    LastEntry,
+    Recover,
+    RecoverWithout(u64),
+    SalvagePreview,
+    Salvage,
+    Restore(PathBuf),
+    /// Imports a JSON object of keys and values.
+    Import(PathBuf),
+    ConfirmMove,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct IdempotencyKey {
+    pub(crate) session: u64,
+    pub(crate) serial: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Request {
+    Call {
+        key: String,
+        operation: Operation,
+        idempotency_key: Option<IdempotencyKey>,
+    },
+    /// A read that reflects at least this index.
+    ReadAfter {
+        key: String,
+        index: u64,
+    },
+    /// A command of this many bytes that changes nothing.
+    Padding(usize),
+    /// Each kind of command that only the upgraded program knows. The reply is `Gated`.
+    NewCommands,
+    OpenSession,
+    Subscribe {
+        after: u64,
+    },
+    Backup {
+        directory: PathBuf,
+    },
+    Status,
+    Snapshot,
+    CompareStates,
+    Transfer {
+        to: u64,
+    },
+    Drain {
+        id: u64,
+    },
+    /// The reply is the server's status when `join` has returned.
+    Join,
+    AddLearner {
+        id: u64,
+        host: Host,
+    },
+    Promote {
+        id: u64,
+        host: Host,
+        replaces: Option<u64>,
+    },
+    Remove {
+        id: u64,
+    },
+    /// Makes a service write [`DIVERGED_KEY`] along with its next command.
+    Diverge,
+}
+
+impl Request {
+    pub(crate) fn call(key: &str, operation: Operation) -> Request {
+        Request::Call { key: key.to_owned(), operation, idempotency_key: None }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Done,
+    Answer(Answer),
+    Gated { accepted: Vec<String>, rejected: usize },
+    Session(u64),
+    Feed(Feed),
+    Backup(Backup),
+    Status(Status),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Error {
+    NotDone(String),
+    Unknown(String),
+    LogFull,
+    AnswerLost,
+    /// The answer names another command or index.
+    WrongAnswer(String),
+}
+
+pub(crate) type Response = Result<Reply, Error>;
+
+/// What one subscription has delivered.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Feed {
+    pub(crate) after: u64,
+    pub(crate) events: Vec<(u64, Event)>,
+    /// The last index that the server had compacted when the subscription ended.
+    pub(crate) compacted: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Event {
+    Append { key: String, token: String },
+    OtherCommand,
+    Gap,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Backup {
+    pub(crate) index: u64,
+    pub(crate) path: PathBuf,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Status {
+    pub(crate) id: u64,
+    pub(crate) term: u64,
+    pub(crate) leader: Option<u64>,
+    pub(crate) applied: u64,
+    pub(crate) compacted: u64,
+    pub(crate) members: BTreeMap<u64, Member>,
+    pub(crate) alarms: Vec<(u64, AlarmKind)>,
+    /// The index of the latest consistency check, if every member had the same state.
+    pub(crate) equal_at: Option<u64>,
+    /// Whether every other member is connected, and has announced its program.
+    pub(crate) hears_all: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Member {
+    pub(crate) host: Option<Host>,
+    pub(crate) is_voter: bool,
+}
+
+impl Status {
+    pub(crate) fn is_leader(&self) -> bool {
+        self.leader == Some(self.id)
+    }
+
+    /// Returns whether the server has this alarm about itself.
+    pub(crate) fn raises(&self, alarm: AlarmKind) -> bool {
+        self.alarms.contains(&(self.id, alarm))
+    }
+}

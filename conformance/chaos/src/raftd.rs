@@ -1,0 +1,236 @@
+//! Drives raftd as its users do: by a configuration file, its command line, the client library and `raftctl`.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
+
+use checked_raft::node::storage::snapshot_store::SnapshotName;
+use itertools::Itertools as _;
+use raft_kv::api::{Outcome, StatusReport, Vote, Written};
+use raft_kv::client::{self, Address, Client, Expected, Options, Swapped, Tls};
+use raft_linearizability::{Answer, Operation};
+use tokio::runtime::{Builder, Runtime};
+
+use crate::environment::process::output_within;
+use crate::feature::Feature;
+use crate::protocol::{
+    Backup, CLIENT_TIMEOUT, DATA, DIVERGED_KEY, ELECTION_TIMEOUT, Error, HEARTBEAT, Host, Member,
+    PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task,
+};
+
+const CONFIG_FILE: &str = "raftd.toml";
+
+/// Writes the configuration into a server's directory, and returns the arguments for a task.
+pub(crate) fn prepare(
+    directory: &Path,
+    settings: &Settings,
+    task: &Task,
+) -> io::Result<Vec<String>> {
+    fs::write(directory.join(CONFIG_FILE), config(settings))?;
+    let words: &[&str] = match task {
+        Task::Serve => &["run"],
+        Task::Init => &["init"],
+        Task::Restore(backup) => &["init", "--backup", &backup.to_string_lossy()],
+        Task::LastEntry => &["recover"],
+        Task::Recover => &["recover", "--lose-what-is-missing"],
+        Task::SalvagePreview => &["recover", "--salvage"],
+        Task::Salvage => &["recover", "--salvage", "--lose-what-is-missing"],
+        Task::RecoverWithout(_) | Task::Import(_) | Task::ConfirmMove => {
+            unreachable!("raftd has no {task:?}")
+        }
+    };
+    let mut words = words.iter().chain(&[CONFIG_FILE]).map(ToString::to_string).collect_vec();
+    let has_founder = settings.seeds.iter().any(|(id, _)| settings.founders.contains_key(id));
+    if matches!(task, Task::Serve) && !has_founder {
+        let first = settings.seeds.first().filter(|(id, _)| *id != settings.id);
+        words.extend(first.map(|(id, host)| format!("--peer={id}={}", host.for_peers())));
+    }
+    Ok(words)
+}
+
+fn config(settings: &Settings) -> String {
+    let Settings { id, host, founders, .. } = settings;
+    let addresses =
+        |it: &Host| format!("peer = '{}'\nclient = '{}'", it.for_peers(), it.for_clients());
+    let [timeout, heartbeat, min, max] =
+        [REQUEST_TIMEOUT, HEARTBEAT, ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT]
+            .map(|it| it.as_millis());
+    let mut lines = vec![
+        format!("cluster = 'chaos'\nid = {id}\ndata = '{DATA}'\nthreads = 1\ncache_mib = 4"),
+        format!("request_timeout = '{timeout}ms'"),
+        format!("strict_durability = {}", settings.has(Feature::StrictDurability)),
+        format!("[timing]\nheartbeat = '{heartbeat}ms'"),
+        format!("election_min = '{min}ms'\nelection_max = '{max}ms'"),
+    ];
+    lines.extend(
+        founders.iter().map(|(id, it)| format!("[[members]]\nid = {id}\n{}", addresses(it))),
+    );
+    if !founders.contains_key(id) {
+        lines.push(format!("[join]\n{}", addresses(host)));
+    }
+    if settings.has(Feature::Snapshots) {
+        lines.push("[snapshots]\nlog_mib = 1".to_owned());
+    }
+    if settings.has(Feature::Tls) {
+        let [ca, certificate, key] = PEM_FILES;
+        lines.push(format!(
+            "[tls]\nauthority = '{ca}'\ncertificate = '{certificate}'\nkey = '{key}'"
+        ));
+    }
+    lines.join("\n")
+}
+
+/// Adds a key to the store of a stopped server, with valid checksums.
+pub(crate) fn diverge(store: &Path) -> Result<(), redb::Error> {
+    let database = redb::Database::open(store)?;
+    let (change, version) = (database.begin_write()?, 1_u64.to_le_bytes());
+    let table = redb::TableDefinition::<&[u8], &[u8]>::new("data");
+    change.open_table(table)?.insert(DIVERGED_KEY.as_bytes(), &version[..])?;
+    Ok(change.commit()?)
+}
+
+pub(crate) struct Connection {
+    /// Follows redirects to the leader.
+    calls: Client,
+    /// Stays at the server.
+    local: Client,
+    runtime: Runtime,
+    raftctl: PathBuf,
+    authorities: Option<PathBuf>,
+}
+
+impl Connection {
+    pub(crate) fn new(
+        host: Host,
+        raftctl: PathBuf,
+        authorities: Option<PathBuf>,
+    ) -> io::Result<Connection> {
+        let tls = authorities.as_ref().map(|it| Tls::read(it, None)).transpose();
+        let tls = tls.map_err(io::Error::other)?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        let url: Address =
+            format!("{scheme}://{}", host.for_clients()).parse().map_err(io::Error::other)?;
+        let options = Options { request_timeout: CLIENT_TIMEOUT, deadline: Duration::ZERO, tls };
+        let client = || Client::new(vec![url.clone()], options.clone()).map_err(io::Error::other);
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        Ok(Connection { calls: client()?, local: client()?, runtime, raftctl, authorities })
+    }
+
+    pub(crate) fn ask(&mut self, request: &Request) -> Response {
+        let at = |it: &Host| format!("--peer {} --client {}", it.for_peers(), it.for_clients());
+        let words = match request {
+            Request::Backup { directory } => return self.backup(directory),
+            Request::Transfer { to } => format!("transfer {to}"),
+            Request::Drain { id } => format!("drain {id}"),
+            Request::AddLearner { id, host } => format!("member add {id} {}", at(host)),
+            Request::Promote { id, replaces: None, .. } => {
+                format!("member promote {id} --patience 1s")
+            }
+            Request::Promote { id, host, replaces: Some(old) } => {
+                format!("member replace {old} {id} {} --patience 1s", at(host))
+            }
+            Request::Remove { id } => format!("member remove {id}"),
+            _ => {
+                let reply =
+                    self.runtime.block_on(over_http(&mut self.calls, &mut self.local, request));
+                return reply.map_err(|error| match error.outcome() {
+                    Outcome::NotDone => Error::NotDone(error.to_string()),
+                    Outcome::Unknown => Error::Unknown(error.to_string()),
+                });
+            }
+        };
+        self.raftctl(&words.split(' ').collect_vec()).map(|_| Reply::Done)
+    }
+
+    fn backup(&self, directory: &Path) -> Response {
+        let path = PathBuf::from(self.raftctl(&["backup", &directory.to_string_lossy()])?.trim());
+        let name = path.file_name().and_then(|it| it.to_str()?.parse::<SnapshotName>().ok());
+        let name =
+            name.ok_or_else(|| Error::WrongAnswer(format!("{} is no backup", path.display())))?;
+        Ok(Reply::Backup(Backup { index: name.last_included.index.0, path }))
+    }
+
+    fn raftctl(&self, words: &[&str]) -> Result<String, Error> {
+        let mut command = Command::new(&self.raftctl);
+        command.args(["--servers", &self.local.target().to_string()]).args(words);
+        command.arg(format!("--timeout={}ms", REQUEST_TIMEOUT.as_millis()));
+        if let Some(authorities) = &self.authorities {
+            command.arg("--ca").arg(authorities);
+        }
+        let output = output_within(&mut command, 2 * CLIENT_TIMEOUT);
+        output.unwrap_or_else(|error| Err(error.to_string())).map_err(Error::Unknown)
+    }
+}
+
+async fn over_http(
+    calls: &mut Client,
+    local: &mut Client,
+    request: &Request,
+) -> Result<Reply, client::Error> {
+    calls.set_next_write(None);
+    match request {
+        Request::Call { key, operation, idempotency_key } => {
+            calls.set_next_write(idempotency_key.map(|it| (it.session, it.serial)));
+            call(calls, key, operation).await.map(Reply::Answer)
+        }
+        Request::ReadAfter { key, .. } => {
+            call(calls, key, &Operation::Get).await.map(Reply::Answer)
+        }
+        Request::Padding(bytes) => {
+            let conflict =
+                calls.compare_and_set(b"padding", Expected::Version(1), vec![b'.'; *bytes]);
+            conflict.await.map(|_| Reply::Done)
+        }
+        Request::OpenSession => calls.open_session().await.map(Reply::Session),
+        Request::CompareStates => calls.compare_states().await.map(|_| Reply::Done),
+        Request::Snapshot => local.snapshot().await.map(|_| Reply::Done),
+        Request::Status => local.report().await.map(status).map(Reply::Status),
+        _ => unreachable!("raftd has no {request:?}"),
+    }
+}
+
+/// Performs an operation of the linearizability checker's model.
+async fn call(
+    client: &mut Client,
+    key: &str,
+    operation: &Operation,
+) -> Result<Answer, client::Error> {
+    let key = key.as_bytes();
+    let written = |Written { version, length }| Answer::Written { version, length };
+    Ok(match operation {
+        Operation::Get => client.get(key).await?.map_or(Answer::Missing, |found| Answer::Found {
+            value: found.value.to_vec().into(),
+            version: found.version,
+        }),
+        Operation::Put { value } => written(client.put(key, value.to_vec()).await?),
+        Operation::Append { suffix } => written(client.append(key, suffix.to_vec()).await?),
+        Operation::CompareAndSet { expected, value } => {
+            let expected = expected.map_or(Expected::Absent, Expected::Version);
+            match client.compare_and_set(key, expected, value.to_vec()).await? {
+                Swapped::Written(answer) => written(answer),
+                Swapped::Conflict { present } => Answer::Conflict { present },
+            }
+        }
+        Operation::Delete => Answer::Deleted { existed: client.delete(key).await?.existed },
+    })
+}
+
+fn status(StatusReport { status, findings, comparison, versions }: StatusReport) -> Status {
+    let members = status.members.iter().map(|it| {
+        (it.id, Member { host: Host::of(&it.peer_address), is_voter: it.vote != Vote::Learns })
+    });
+    let equal =
+        comparison.filter(|it| it.servers.iter().all(|it| it.digest.is_some() && !it.differs));
+    Status {
+        id: status.id,
+        term: status.term,
+        leader: status.leader,
+        applied: status.applied_index,
+        compacted: status.snapshot_index,
+        members: members.collect(),
+        alarms: findings.iter().map(|it| (it.server, it.kind)).collect(),
+        equal_at: equal.map(|it| it.index),
+        hears_all: versions.values().flatten().count() == status.members.len(),
+    }
+}
