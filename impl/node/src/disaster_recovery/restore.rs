@@ -30,7 +30,7 @@ const CHUNK: usize = 256 << 10;
 ///
 /// # Errors
 ///
-/// There is data already, which is not changed. Or the snapshot is damaged, or the files cannot be created.
+/// There is data already or the snapshot is damaged, and nothing is changed. Or the files cannot be created.
 pub(crate) fn create_from(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
@@ -44,6 +44,12 @@ pub(crate) fn create_from(
     let bad_name = |()| NodeError::Snapshot(SnapshotError::BadName(text.clone()));
     let name: SnapshotName = text.parse().map_err(bad_name)?;
     startup::refuse_existing(&**directory)?;
+    // Otherwise a damaged backup would leave a directory in which the next attempt is refused. A pipe can be read only once.
+    if backup.is_file() && measure(backup).map_err(io)? != (name.length, name.checksum) {
+        let reason =
+            "its length or checksum is not the one in its name. Use another copy".to_owned();
+        return Err(SnapshotError::Damaged { path: backup.to_owned(), reason }.into());
+    }
 
     directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
     let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
@@ -122,6 +128,17 @@ impl SnapshotView for Stored {
     }
 }
 
+/// Returns the length and the CRC-32 of a file.
+fn measure(path: &Path) -> io::Result<(u64, u32)> {
+    let (mut file, mut chunk) = (File::open(path)?, vec![0; CHUNK]);
+    let (mut length, mut checksum) = (0, crc32fast::Hasher::new());
+    while let read @ 1.. = file.read(&mut chunk)? {
+        checksum.update(&chunk[..read]);
+        length += read as u64;
+    }
+    Ok((length, checksum.finalize()))
+}
+
 fn copy(mut source: File, directory: &dyn Directory, name: &str) -> io::Result<()> {
     let target = directory.create(name)?;
     let (mut chunk, mut offset) = (vec![0; CHUNK], 0);
@@ -143,20 +160,31 @@ mod tests {
     use crate::storage::directory::OsDirectory;
     use crate::storage::log_store::Sizes;
 
+    /// Tries each of some files as the backup with the contents `ok`, and then opens the log. `None` cannot be read.
+    fn open_after(attempts: &[Option<&str>]) -> Result<(), NodeError> {
+        let home = tempfile::tempdir().unwrap();
+        let data: Arc<dyn Directory> = OsDirectory::at(&home.path().join("data")).unwrap();
+        let (cluster, node) = ("test".to_owned(), NodeId(1));
+        let identity = Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 };
+        let backup = home.path().join(format!("snapshot-1200-3-2-{:08x}", crc32fast::hash(b"ok")));
+        for contents in attempts {
+            match contents {
+                Some(contents) => std::fs::write(&backup, contents).unwrap(),
+                None => std::fs::create_dir(&backup).unwrap(),
+            }
+            let created = create_from(&data, &identity, &backup, None, 1);
+            assert_eq!(created.is_ok(), *contents == Some("ok"), "{created:?}");
+        }
+        startup::open_log(&data, &identity, 1, Sizes::default()).map(drop)
+    }
+
     #[test]
     fn a_server_does_not_start_after_its_creation_from_a_backup_was_interrupted() {
-        let home = tempfile::tempdir().unwrap();
-        let directory: Arc<dyn Directory> = OsDirectory::at(home.path()).unwrap();
-        let (cluster, node) = ("test".to_owned(), NodeId(1));
-        let founders = [node].into();
-        let identity = Identity { cluster, node, founders, backup: None, disk: 1 };
-        // This snapshot is damaged, so the creation ends after the file was copied.
-        let backup = home.path().join("snapshot-1200-3-2-0a1b2c3d");
-        std::fs::write(&backup, "no").unwrap();
-        let data = directory.directory("data").unwrap();
-        let created = create_from(&data, &identity, &backup, None, 1);
-        assert!(matches!(created, Err(NodeError::Snapshot(_))));
-        let opened = startup::open_log(&data, &identity, 1, Sizes::default());
-        assert!(matches!(opened, Err(NodeError::UnfinishedData { .. })));
+        assert!(matches!(open_after(&[None]), Err(NodeError::UnfinishedData { .. })));
+    }
+
+    #[test]
+    fn a_damaged_backup_does_not_prevent_the_restore_of_an_intact_one() {
+        open_after(&[Some("no"), Some("o"), Some("ok")]).unwrap();
     }
 }
