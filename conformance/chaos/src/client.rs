@@ -1,5 +1,6 @@
 //! A client of any server of one cluster. It makes one attempt for each request.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
@@ -19,7 +20,7 @@ pub(crate) struct Access {
 
 pub(crate) struct Client {
     access: Access,
-    connection: Option<(Host, Connection)>,
+    connections: BTreeMap<Host, Connection>,
 }
 
 enum Connection {
@@ -29,17 +30,18 @@ enum Connection {
 
 impl Client {
     pub(crate) fn new(access: &Access) -> Client {
-        Client { access: access.clone(), connection: None }
+        Client { access: access.clone(), connections: BTreeMap::new() }
     }
 
-    pub(crate) fn disconnect(&mut self) {
-        self.connection = None;
+    /// Closes the connections to all other hosts.
+    pub(crate) fn keep_connections(&mut self, hosts: &[Host]) {
+        self.connections.retain(|host, _| hosts.contains(host));
     }
 
     pub(crate) fn ask(&mut self, host: Host, request: &Request) -> Response {
-        let mut connection = match self.connection.take() {
-            Some((to, connection)) if to == host => connection,
-            _ => self.connect(host).map_err(|it| Error::NotDone(it.to_string()))?,
+        let mut connection = match self.connections.remove(&host) {
+            Some(connection) => connection,
+            None => self.connect(host).map_err(|it| Error::NotDone(it.to_string()))?,
         };
         let response = match &mut connection {
             Connection::Service(stream) => {
@@ -47,7 +49,7 @@ impl Client {
             }
             Connection::Raftd(connection) => Ok(connection.ask(request)?),
         };
-        self.connection = Some((host, connection));
+        self.connections.insert(host, connection);
         response
     }
 

@@ -162,7 +162,7 @@ impl Server {
             let log = self.directory().with_extension("log");
             self.process = Some(Process::spawn(&mut self.command(&Task::Serve)?, &log)?);
             (self.has_joined, self.is_excused) = (false, self.excuses > 0);
-            self.client.disconnect();
+            self.client.keep_connections(&[]);
         }
         Ok(())
     }

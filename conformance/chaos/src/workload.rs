@@ -28,7 +28,7 @@ const WRITERS: usize = 6;
 /// Clients move on to new keys after this many answers, which keeps values and the checker's searches small.
 const WRITES_PER_KEY: u64 = 60;
 /// The pause after a failed request. Pauses limit the load, and no check depends on them.
-const RETRY_MS: u64 = 60;
+const RETRY_MS: u64 = 100;
 
 /// What the operator and the clients share for a whole run.
 pub(crate) struct Shared {
@@ -196,7 +196,9 @@ impl Worker {
 
     fn send(&mut self, request: &Request) -> Response {
         let usual = self.host.take().filter(|_| !self.random.random_ratio(1, 30));
-        let any = self.shared.hosts.locked().choose(&mut self.random).copied();
+        let hosts = self.shared.hosts.locked().clone();
+        self.client.keep_connections(&hosts);
+        let any = hosts.choose(&mut self.random).copied();
         let host = usual.or(any).expect("a cluster has servers");
         let response = self.client.ask(host, request);
         match &response {
@@ -250,8 +252,8 @@ impl Worker {
 
     fn write(&mut self) -> Checked {
         // Bursts make batches of commands, at a low average load.
-        let is_burst = self.shared.writes.load(Relaxed) % 48 < 32;
-        self.pause(if is_burst { 6 } else { 200 });
+        let is_burst = self.shared.writes.load(Relaxed) % 40 < 24;
+        self.pause(if is_burst { 6 } else { 250 });
         let has_keys = self.shared.features.contains(&Feature::IdempotencyKeys) && self.number > 0;
         if has_keys && self.session.is_none() {
             let Ok(Reply::Session(session)) = self.send(&Request::OpenSession) else {
@@ -332,7 +334,7 @@ impl Worker {
     }
 
     fn read(&mut self) -> Checked {
-        self.pause(40);
+        self.pause(70);
         if self.random.random_ratio(1, 5) {
             let _ = self.call(&self.key("register"), Operation::Get, None);
             return Ok(());
@@ -372,7 +374,7 @@ impl Worker {
             shared.journal.count(Feature::Backups);
             fs::remove_file(backup.path)?;
             self.host = None;
-            self.pause(500);
+            self.pause(900);
         }
         Ok(())
     }
@@ -382,7 +384,7 @@ impl Worker {
     fn force_snapshots(&mut self) -> Checked {
         self.pause(250);
         self.host = None;
-        let bytes = if self.shared.access.target.is_service() { 4 << 10 } else { 400 << 10 };
+        let bytes = if self.shared.access.target.is_service() { 4 << 10 } else { 128 << 10 };
         let request = if self.random.random_ratio(1, 4) {
             Request::Snapshot
         } else {

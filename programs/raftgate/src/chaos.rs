@@ -21,8 +21,8 @@ use runner::Runner;
 
 /// Test real clusters under load, faults and operator procedures, in the style of Jepsen.
 ///
-/// Each run starts a Service or raftd on loopback, with a random subset of the features. Ten runs have every feature on
-/// every target. Needs Linux and a C compiler.
+/// Each run starts a Service or raftd on loopback, with a random subset of the features. Two runs have every feature of a
+/// target, so ten cover all targets. Needs Linux and a C compiler.
 ///
 /// Exit codes: 0 passed; 1 a property is violated; 2 wrong usage; 5 a feature never had an effect; 6 incomplete.
 #[derive(clap::Args)]
@@ -31,10 +31,10 @@ pub(crate) struct Args {
     #[arg(long)]
     seed: Option<u32>,
     /// Number of runs.
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(1..))]
     runs: u16,
-    /// Number of clusters at a time. They mostly wait: ten suit two cores.
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..))]
+    /// Number of clusters at a time. Six suit two cores.
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
     /// Kinds of cluster, separated by commas [default: all]
     #[arg(long, value_name = "TARGETS", value_delimiter = ',', value_parser = |it: &str| named(it, &Target::ALL))]

@@ -16,9 +16,12 @@ use crate::cluster::Cluster;
 use crate::environment::files::{self, Contents, Damage};
 use crate::environment::process::Process;
 use crate::feature::Feature;
-use crate::protocol::Request;
+use crate::protocol::{Request, Task};
 use crate::server::{HANG_TIMEOUT, Server};
 use crate::violation::{Checked, require};
+
+/// The small files that, by the manual, a server may lose.
+const EXPENDABLE: [&str; 2] = ["answers", "failed-entries"];
 
 /// Returns the files with data that are directly in a directory.
 fn files_in(directory: &Path) -> Vec<PathBuf> {
@@ -43,7 +46,11 @@ fn snapshots(server: &Server) -> Vec<PathBuf> {
 /// Returns whatever else lies beside the log, so that a new kind of file is tested too.
 fn small_files(server: &Server) -> Vec<PathBuf> {
     let is_other = |it: &Path| {
-        LOG_FILES.iter().chain(&[ACKNOWLEDGED_FILE]).any(|name| it.ends_with(name))
+        LOG_FILES
+            .iter()
+            .chain(&[ACKNOWLEDGED_FILE])
+            .chain(&EXPENDABLE)
+            .any(|name| it.ends_with(name))
             || it.to_string_lossy().ends_with("-new")
     };
     files_in(&server.raft_directory()).into_iter().filter(|it| !is_other(it)).collect()
@@ -87,9 +94,10 @@ pub(super) fn while_stopped(cluster: &mut Cluster) -> Checked<bool> {
     cluster.stop(at)?;
     check_small_files(cluster, at)?;
     let server = &cluster.servers[at];
-    let acknowledged = server.raft_directory().join(ACKNOWLEDGED_FILE);
+    let others = [ACKNOWLEDGED_FILE, EXPENDABLE[0], EXPENDABLE[1]]
+        .map(|it| server.raft_directory().join(it));
     let mut files =
-        [logs(server), snapshots(server), vec![acknowledged, server.database()]].concat();
+        [logs(server), snapshots(server), others.into(), vec![server.database()]].concat();
     files.retain(|it| it.exists());
     files.shuffle(&mut cluster.random);
     // The damage may be in bytes that the server does not need. It then starts, and all other checks apply.
@@ -98,7 +106,7 @@ pub(super) fn while_stopped(cluster: &mut Cluster) -> Checked<bool> {
         let is_unchecked = cluster.target.is_service() && file == cluster.servers[at].database();
         let intact = fs::read(&file)?;
         damage(cluster, at, &file, if is_unchecked { &Damage::ALL[..2] } else { &Damage::ALL })?;
-        let kept = cluster.servers[at].run(&crate::protocol::Task::LastEntry)?;
+        let kept = cluster.servers[at].run(&Task::LastEntry)?;
         require!(
             NothingLost,
             kept.as_ref().map_or(true, |it| it.index >= applied),
