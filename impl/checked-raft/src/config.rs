@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use raft_core::NodeId;
@@ -21,7 +22,9 @@ pub struct Config {
     options: Options,
     listen: Option<SocketAddr>,
     memory_budget: Option<u64>,
-    pub(crate) folder: PathBuf,
+    folder: PathBuf,
+    /// The working directory at the first use of this configuration or a clone of it.
+    base: Arc<OnceLock<PathBuf>>,
     pub(crate) is_strict: bool,
     pub(crate) tolerates_divergence: bool,
     pub(crate) heals: bool,
@@ -40,7 +43,8 @@ impl Config {
     ///
     /// `founders` lists the initial members, each with the `host:port` at which its peers reach it. Their ids must be
     /// the same on every server and must never change; their addresses may. `folder` is this server's data directory,
-    /// and must not be shared.
+    /// and must not be shared. A relative path is resolved when this configuration or a clone of it is first used, so the
+    /// working directory may change afterwards.
     pub fn new<A: Into<String>>(
         name: &str,
         id: u64,
@@ -57,6 +61,7 @@ impl Config {
             listen: None,
             memory_budget: None,
             folder,
+            base: Arc::default(),
             is_strict: false,
             tolerates_divergence: false,
             heals: false,
@@ -237,7 +242,15 @@ impl Config {
                  `Config::listen`"
             ))
         })?;
-        Ok(Options { cluster: format!("{PREFIX}{cluster}"), listen, ..self.options.clone() })
+        let data = self.resolve(&self.options.data);
+        let trace_log = self.options.trace_log.as_deref().map(|path| self.resolve(path));
+        Ok(Options {
+            cluster: format!("{PREFIX}{cluster}"),
+            listen,
+            data,
+            trace_log,
+            ..self.options.clone()
+        })
     }
 
     pub(crate) fn network(&self) -> Network {
@@ -286,8 +299,17 @@ impl Config {
         })
     }
 
+    fn resolve(&self, path: &Path) -> PathBuf {
+        self.base.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(path)
+    }
+
+    /// Returns the server's directory.
+    pub(crate) fn folder(&self) -> PathBuf {
+        self.resolve(&self.folder)
+    }
+
     /// Returns the directory that the state gets.
     pub(crate) fn state_folder(&self) -> PathBuf {
-        self.folder.join("state")
+        self.folder().join("state")
     }
 }

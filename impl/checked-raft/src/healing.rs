@@ -20,7 +20,7 @@ const PREFIX: &str = "damaged-";
 
 /// Returns how often the server's data has been moved aside.
 fn attempts(config: &Config) -> usize {
-    let entries = fs::read_dir(&config.folder).into_iter().flatten().flatten();
+    let entries = fs::read_dir(config.folder()).into_iter().flatten().flatten();
     entries
         .filter(|it| {
             it.file_name().to_string_lossy().starts_with(PREFIX) && it.path().join("raft").is_dir()
@@ -71,7 +71,7 @@ pub(crate) fn heal(
     let is_empty = is_state_empty();
     if !matches!(is_empty, Ok(true)) {
         fs::remove_dir_all(&state).map_err(at(&state))?;
-        move_durably(&aside, &config.folder, "state")?;
+        move_durably(&aside, &config.folder(), "state")?;
         fs::remove_dir(&aside).map_err(at(&aside))?;
         is_empty?;
         let why = "self-healing cannot empty a state that lives outside the server's directory. Move both aside";
@@ -79,7 +79,7 @@ pub(crate) fn heal(
     }
     // The ballast holds no data, and the new data needs its space.
     let _ = fs::remove_file(options.data.join(ballast::FILE));
-    move_durably(&config.folder, &aside, "raft")?;
+    move_durably(&config.folder(), &aside, "raft")?;
     let (file, aside) = (damaged.path().display(), aside.display());
     Ok(Some(format!(
         "{file} was corrupt or missing, so this server moved its data to {aside} and took a new id"
@@ -88,10 +88,10 @@ pub(crate) fn heal(
 
 /// Moves the state's directory into a new directory, and returns the latter.
 pub(crate) fn move_state_aside(config: &Config) -> Result<PathBuf, NodeError> {
-    let mut names = (1..u32::MAX).map(|number| config.folder.join(format!("{PREFIX}{number}")));
+    let mut names = (1..u32::MAX).map(|number| config.folder().join(format!("{PREFIX}{number}")));
     let aside = names.find(|it| !it.exists()).unwrap_or_default();
     directory(&aside)?;
-    move_durably(&config.folder, &aside, "state").map(|()| aside)
+    move_durably(&config.folder(), &aside, "state").map(|()| aside)
 }
 
 fn move_durably(from: &Path, to: &Path, name: &str) -> Result<(), NodeError> {

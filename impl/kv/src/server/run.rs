@@ -10,6 +10,7 @@ use std::time::Duration;
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
 use raft_node::certificates::Certificates;
+use raft_node::storage::directory::absolute;
 use raft_node::{Bounds, NodeError, NodeHandle, Options};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -89,10 +90,12 @@ impl Server {
     ///
     /// The server cannot start, or has failed.
     pub fn run(
-        self,
+        mut self,
         metrics: &PrometheusHandle,
         stop: impl Future<Output = ()>,
     ) -> Result<(), ServerError> {
+        self.settings.config.data = absolute(&self.settings.config.data);
+        self.trace_log = self.trace_log.as_deref().map(absolute);
         let config = &self.settings.config;
         if let Err(doubt) = config.timing.check_units() {
             tracing::warn!("{doubt}");

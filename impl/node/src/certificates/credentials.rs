@@ -17,6 +17,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
 
 use super::{expiry, pem};
+use crate::storage::directory::absolute;
 
 /// The size limit of a file, in bytes, in case a path names a database or a device.
 const LARGEST: u64 = 1 << 20;
@@ -208,7 +209,11 @@ impl PemFiles {
             WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
         let of_servers = WebPkiServerVerifier::builder_with_provider(roots, provider);
         Ok(Credentials {
-            files: self.clone(),
+            files: PemFiles {
+                authority: absolute(&self.authority),
+                certificate: absolute(&self.certificate),
+                key: absolute(&self.key),
+            },
             stamps,
             certificate_end: expiry::earliest(&own.cert),
             authority_end: expiry::earliest(&authorities),

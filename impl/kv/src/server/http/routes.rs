@@ -14,6 +14,7 @@ use axum::routing::{get, post};
 use hyper::{HeaderMap, StatusCode, Uri};
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Bytes, NodeId};
+use raft_node::storage::directory::absolute;
 use raft_node::{
     Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, TransferError,
 };
@@ -68,6 +69,7 @@ impl Service {
     ) -> Arc<Service> {
         node.announce_release(version_gate::own());
         let readers = Some(ReadPool::default());
+        let config = Config { data: absolute(&config.data), ..config };
         Arc::new(Service { readers, ..Service::without_threads(config, node, reader, metrics) })
     }
 
