@@ -84,7 +84,8 @@ impl Watch {
         self.0.borrow().clone()
     }
 
-    /// Returns whether the server has stopped. Its last overview remains available.
+    /// Returns whether the server has stopped. Its last overview remains available, as that of a follower
+    /// without a leader.
     pub fn has_ended(&self) -> bool {
         self.0.has_changed().is_err()
     }

@@ -114,12 +114,13 @@ impl Server {
             let ports = self.listen(&volume, metrics)?;
             options.security = ports.certificates.as_ref().map(Certificates::for_peers);
             let started = tokio::select! {
-                started = self.start(options, volume) => started?,
-                () = &mut stop => {
-                    (self.report)(Phase::Stopping);
-                    return Ok(());
-                }
-            };
+                            started = self.start(options, volume) => started?,
+                            () = &mut stop => {
+            tracing::info!(reason = "shutdown requested during startup", "stopped");
+                                (self.report)(Phase::Stopping);
+                                return Ok(());
+                            }
+                        };
             self.serve(started, ports, metrics, stop).await
         });
         runtime.shutdown_timeout(STOP_TIMEOUT);

@@ -335,6 +335,13 @@ impl NodeMetrics {
         }
     }
 
+    /// Resets the gauges that only a leader raises.
+    pub(crate) fn publish_stopped(&self) {
+        let Handles { is_leader, unanswered, backpressure, lag, .. } = &*self.handles;
+        let lags = lag.values().flat_map(|(entries, bytes)| [entries, bytes]);
+        lags.chain([is_leader, unanswered, backpressure]).for_each(|gauge| gauge.set(0.0));
+    }
+
     /// Sets the gauges. `bytes_behind` returns the size of the log behind an index.
     #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
     pub(crate) fn publish(&self, stepper: &NodeStepper, bytes_behind: impl Fn(Index) -> u64) {

@@ -199,7 +199,7 @@ pub struct Replica {
     replaced_bytes: u64,
     log_size: LogSize,
     last_housekeeping: Duration,
-    metrics: NodeMetrics,
+    pub(crate) metrics: NodeMetrics,
 }
 
 impl Replica {

@@ -1,8 +1,9 @@
 //! The thread of a node, which ends when nobody can reach the node any more.
 
 use std::io;
-use std::sync::Mutex;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -33,15 +34,32 @@ struct Running {
     requests: mpsc::Sender<Request>,
 }
 
+/// Logs the first error that stops a node. The program may never ask for that error.
+pub(crate) struct FailureLog(Once);
+
+impl FailureLog {
+    /// Does the work, and logs its error. A panic becomes an error.
+    pub(crate) fn watch<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, NodeError>,
+    ) -> Result<T, NodeError> {
+        catch_unwind(AssertUnwindSafe(work))
+            .unwrap_or_else(|panic| Err(NodeError::Panicked(describe(NAME, &*panic))))
+            .inspect_err(|error| {
+                self.0.call_once(|| tracing::error!(%error, "stopped by an error"))
+            })
+    }
+}
+
 impl NodeThread {
     pub(crate) fn start(
         requests: mpsc::Sender<Request>,
-        run: impl FnOnce() -> Result<(), NodeError> + Send + 'static,
+        run: impl FnOnce(&FailureLog) -> Result<(), NodeError> + Send + 'static,
     ) -> io::Result<NodeThread> {
         let (runs, ended) = sync_channel(0);
         let thread = Thread::start(NAME, move || {
-            let _runs = runs;
-            run()
+            let (_runs, failures) = (runs, FailureLog(Once::new()));
+            failures.watch(|| run(&failures))
         })?;
         Ok(NodeThread(Mutex::new(Some(Running { thread, ended, requests }))))
     }
@@ -67,8 +85,9 @@ impl Drop for NodeThread {
                  machine, and its data directory stays in use meanwhile. Look for a hung disk or \
                  a blocked `apply`"
             );
-        } else if let Err(error) = join(thread) {
-            tracing::error!(%error, "a node had stopped with an error when it was dropped");
+        } else {
+            // The thread has logged its error.
+            let _ = join(thread);
         }
     }
 }

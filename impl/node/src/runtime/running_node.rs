@@ -11,7 +11,7 @@ use super::disk_maintenance::DiskMaintenance;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
 use super::initial_state_check::{InitialStateCheck, refuse_foreign_index};
 use super::inquiries::Inquiries;
-use super::node_thread::NodeThread;
+use super::node_thread::{FailureLog, NodeThread};
 use super::record_file;
 use super::scrubber::Scrubber;
 use super::trace_log::TraceLog;
@@ -247,7 +247,7 @@ impl RunningNode {
             Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
         monitor.lock().stored_alarms = stored_alarms;
         monitor.lock().announcements = read_announcements(&files);
-        let run = move || {
+        let run = move |failures: &FailureLog| {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
@@ -288,7 +288,7 @@ impl RunningNode {
                 calls: call_queue,
             };
             drop(entered);
-            event_loop.run(runtime, inboxes)
+            event_loop.run(runtime, inboxes, failures)
         };
         let thread = Arc::new(NodeThread::start(requests, run).map_err(NodeError::file("thread"))?);
         handle.owner = Some(thread.clone());

@@ -129,6 +129,13 @@ impl EventLoop {
         });
     }
 
+    /// Withdraws the claim to leadership from all that outlives the node: the watch, the handles and the metrics.
+    pub(super) fn show_stopped(&self) {
+        self.replica.metrics.publish_stopped();
+        self.monitor.lock().leads = false;
+        self.overview.send_modify(|shown| (shown.role, shown.leader) = (Role::Follower, None));
+    }
+
     /// Asks for a comparison if a regular one is due. The longer the state takes to read, the rarer they are.
     fn plan_regular_round(&mut self, now: Duration, monitor: &mut Monitor) {
         if matches!(monitor.own.digest, Some((_, Digest::Pending))) {
