@@ -38,7 +38,7 @@ pub enum Alarm {
     LowSpace(Space),
     /// Backpressure: the member's disk or state machine lags so far that the member temporarily accepts no entries.
     Slow,
-    /// The member's latest snapshot could not be written. Contains the state machine's error. The member retries, and
+    /// The member's latest snapshot could not be written. Contains the error. The member retries, and
     /// its log grows in the meantime.
     SnapshotFailed(String),
     /// The member's state at this index has the same values as another server's, but a list or tuple orders them

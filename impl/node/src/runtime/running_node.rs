@@ -1,10 +1,13 @@
 //! Starting and stopping a node.
 
+use std::io;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use raft_core::Config;
+use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 
 use super::disk_maintenance::DiskMaintenance;
@@ -248,10 +251,7 @@ impl RunningNode {
         monitor.lock().stored_alarms = stored_alarms;
         monitor.lock().announcements = read_announcements(&files);
         let run = move |failures: &FailureLog| {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .map_err(NodeError::file("runtime"))?;
+            let runtime = runtime().map_err(NodeError::file("runtime"))?;
             let entered = runtime.enter();
             let (inbox, from_peers) = mpsc::channel(INBOX);
             let (events, from_workers) = mpsc::channel(16);
@@ -304,6 +304,15 @@ impl RunningNode {
     pub fn join(self) -> Result<(), NodeError> {
         self.thread.join()
     }
+}
+
+/// Returns the runtime of the event loop. It always has a thread for blocking work, because Tokio panics if it has none
+/// and the system cannot start one.
+fn runtime() -> io::Result<Runtime> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_all().thread_keep_alive(Duration::MAX).build()?;
+    runtime.spawn(async { drop(tokio::task::spawn_blocking(|| ())) });
+    Ok(runtime)
 }
 
 fn start_workers(

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use raft_core::Index;
 
-use super::checksummed;
 use super::directory::{Directory, File, read_small_file};
+use super::{checksummed, shortage};
 
 /// Releases up to 0.2.0 ignore this file. It is not synced: if it is lost or damaged, the next failure writes it again.
 const FILE: &str = "failed-entries";
@@ -52,6 +52,7 @@ impl FailureNote {
     }
 
     fn write(&mut self, entries: &RangeInclusive<Index>) -> io::Result<()> {
+        let _optional = shortage::never_wait();
         let file = self.file.take().map_or_else(|| self.directory.create(FILE), Ok)?;
         self.file.insert(file).write(0, &checksummed::encode(entries)?)
     }

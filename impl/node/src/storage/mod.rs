@@ -10,6 +10,8 @@ pub mod log_store;
 mod partial_snapshots;
 pub(crate) mod rate_limit;
 pub(crate) mod restore_progress;
+#[doc(hidden)]
+pub mod shortage;
 pub(crate) mod small_files;
 pub mod snapshot_store;
 #[cfg(target_os = "linux")]

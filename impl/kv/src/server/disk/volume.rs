@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
 use raft_node::Locked as _;
-use raft_node::storage::SNAPSHOT_DIRECTORY;
 use raft_node::storage::ballast::Ballast;
 use raft_node::storage::directory::{Directory, File};
+use raft_node::storage::{SNAPSHOT_DIRECTORY, shortage};
 use redb::StorageBackend;
 
 use super::store_file::StoreFile;
@@ -112,7 +112,7 @@ impl Directory for OnVolume<Arc<dyn Directory>> {
         if self.part != Part::Store {
             return Ok(file);
         }
-        let writeback = Writeback::start(&self.path(name))?;
+        let writeback = shortage::retry(|| Writeback::start(&self.path(name)))?;
         *self.volume.writeback.locked() = Arc::downgrade(&writeback);
         Ok(Box::new(StoreFile::new(file, writeback)))
     }

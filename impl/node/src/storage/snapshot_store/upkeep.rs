@@ -9,6 +9,7 @@ use raft_core::Index;
 use super::{CHUNK, SnapshotError, SnapshotName, SnapshotStore};
 use crate::storage::SNAPSHOT_DIRECTORY;
 use crate::storage::directory::{Directory, File};
+use crate::storage::shortage::is_shortage;
 
 impl SnapshotStore {
     /// Opens the store in a data directory.
@@ -63,6 +64,7 @@ impl SnapshotStore {
                     return Some(self.io(&file)(NotFound.into()));
                 }
                 Ok(_) => {}
+                Err(error) if is_shortage(&error) => return None,
                 Err(error) => return Some(self.io(&file)(error)),
             }
         }
