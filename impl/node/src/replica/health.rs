@@ -23,6 +23,12 @@ const FRESH: Duration = Duration::from_secs(3);
 /// this.
 const BACKLOG_SHARE: u64 = 8;
 
+/// The space above the reserve that the largest command needs.
+const ROOM_FOR_ANY_COMMAND: u64 = COST * MAX_COMMAND as u64;
+
+/// A difference in space that is too small to choose a leader by.
+const NEGLIGIBLE_SPACE: u64 = 1 << 20;
+
 impl Replica {
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
     /// start. That stays so.
@@ -198,8 +204,8 @@ impl Replica {
         self.answered.get(&follower).is_some_and(|time| now.saturating_sub(*time) <= within)
     }
 
-    /// Returns the voter that should take over: the fittest that answers, then the fastest, and then the one that has least to
-    /// fetch and to apply.
+    /// Returns the voter that should take over: the fittest that answers, then the one with space for the largest commands,
+    /// then the fastest, and then the one that has least to fetch and to apply.
     pub(super) fn successor(&self, now: Duration) -> Option<(NodeId, Fitness)> {
         let node = self.stepper.node();
         let Role::Leader(leadership) = &node.role else { return None };
@@ -213,11 +219,15 @@ impl Replica {
             } else {
                 Fitness::Fit
             };
-            let ServerHealth { fitness, backlog_bytes, speed, .. } = told.unwrap_or_default();
+            let ServerHealth { fitness, backlog_bytes, speed, space, .. } =
+                told.unwrap_or_default();
+            let room = space.map_or(u64::MAX, |(it, _)| it.free.saturating_sub(it.reserve));
+            let tightness = ROOM_FOR_ANY_COMMAND.saturating_sub(room) / NEGLIGIBLE_SPACE;
             let speed = if speed.is_known { speed } else { self.speed(now) };
             let slowness = (speed.latency().as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
             let lacks = bytes_between(&node.log, matched, node.log.last_index());
-            (Reverse(fitness.min(seen)), slowness, lacks.saturating_add(backlog_bytes), *id)
+            let work = lacks.saturating_add(backlog_bytes);
+            (Reverse(fitness.min(seen)), tightness, slowness, work, *id)
         };
         let within = self.timers.longest_election();
         let can = |id| node.membership.voters.contains(&id) && self.has_answered(id, now, within);
@@ -239,6 +249,7 @@ impl Replica {
                 is_at_least(Fitness::Fit)
                     && self.headroom_of_majority(now).is_some_and(|it| it.bytes > 0)
             }
+            Fitness::Fit if self.has_successor_with_more_space(now) => true,
             Fitness::Fit => {
                 // The followers with the faster state machines may have the slower disks.
                 let is_faster = |(id, _)| {
@@ -250,6 +261,16 @@ impl Replica {
                     && self.successor(now).is_some_and(is_faster)
             }
         }
+    }
+
+    /// Returns whether this leader refuses large commands that its successor would accept. The successor needs twice the
+    /// room, so that disks which fill up together cause no transfers.
+    fn has_successor_with_more_space(&self, now: Duration) -> bool {
+        let Some((own, _)) = self.space.filter(|_| self.is_tight_on_space()) else { return false };
+        let Some((successor, Fitness::Fit)) = self.successor(now) else { return false };
+        let wanted = 2 * own.free.saturating_sub(own.reserve) + NEGLIGIBLE_SPACE;
+        self.headroom_of(now, successor).bytes >= wanted
+            && self.headroom_of_majority(now).is_some_and(|it| it.bytes >= wanted)
     }
 
     /// Reports the space on the disk, as it was after the entries up to `applied` were applied.
@@ -277,7 +298,7 @@ impl Replica {
     /// Returns whether the largest command would be refused, which happens a little above the reserve.
     pub(super) fn is_tight_on_space(&self) -> bool {
         self.space.is_some_and(|(space, _)| {
-            space.free.saturating_sub(space.reserve) < COST * MAX_COMMAND as u64
+            space.free.saturating_sub(space.reserve) < ROOM_FOR_ANY_COMMAND
         })
     }
 
