@@ -16,7 +16,8 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Bytes, NodeId};
 use raft_node::storage::directory::absolute;
 use raft_node::{
-    Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, TransferError,
+    Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, Role,
+    TransferError,
 };
 use tokio::time::{Instant as Deadline, timeout_at};
 
@@ -273,7 +274,13 @@ async fn open_session(
     service.submit(&uri, &HeaderMap::new(), Operation::OpenSessionFor { owner }).await
 }
 
+/// A snapshot of the leader is a backup, so it waits for a read barrier: a new leader may not have applied its log yet.
 async fn take_snapshot(State(service): Shared) -> Reply {
+    if service.node.watch().now().role == Role::Leader {
+        service.node.follower_read_barrier().await.map_err(|error| {
+            Refusal::overloaded(&format!("cannot confirm that the state is current: {error}"))
+        })?;
+    }
     let index = service.in_time(service.node.take_snapshot()).await?;
     let index = index.ok_or_else(|| Refusal::overloaded("the server is stopping"))?;
     Ok(reply::json(StatusCode::ACCEPTED, &SnapshotStarted { index: index.0 }))
