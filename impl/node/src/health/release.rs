@@ -13,7 +13,7 @@ use crate::storage::checksummed;
 use crate::storage::small_files::SmallFiles;
 
 /// The file with the [`Announcements`].
-const FILE: &str = "programs";
+pub(crate) const FILE: &str = "programs";
 
 /// The program that a server runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ impl PartialEq for Announcement {
 /// The latest announcement of each other member. It is stored, because an upgrade restarts this server while others may be down.
 pub(crate) type Announcements = BTreeMap<NodeId, Announcement>;
 
-/// A damaged file does not prevent a start: the members announce themselves again.
+/// The start has refused a damaged file. One in an unknown format is ignored: the members announce themselves again.
 pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
     let read = || {
         files
