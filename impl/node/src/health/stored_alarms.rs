@@ -46,13 +46,23 @@ impl StoredAlarms {
     }
 
     pub(crate) fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
-        let bytes = files.read(FILE)?.unwrap_or_default();
+        let Some(bytes) = files.read(FILE)? else { return Ok(StoredAlarms::default()) };
         let why = "the file is corrupt. It lists the servers whose data diverged or was reverted. \
-             Remove it, and run a consistency check";
-        parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
+             Remove it and `expect-findings`, and run a consistency check";
+        let alarms =
+            parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))?;
+        if alarms.encode() != bytes {
+            // After a rollback, 0.2.0 could empty a file without a checksum. On a full disk, the file works as it is.
+            let _ = alarms.write(files);
+        }
+        Ok(alarms)
     }
 
     pub(crate) fn write(&self, files: &SmallFiles) -> io::Result<()> {
+        files.write(FILE, self.encode())
+    }
+
+    fn encode(&self) -> Vec<u8> {
         let differing = self.differing.iter().filter_map(|(id, alarm)| match alarm {
             Alarm::Differs(index) => Some(format!("differs {} {index}\n", id.0)),
             Alarm::Disputed(index) => Some(format!("disputed {} {index}\n", id.0)),
@@ -62,7 +72,7 @@ impl StoredAlarms {
             self.went_back.iter().map(|(id, time)| format!("went-back {} {time}\n", id.0));
         let copied_from = self.copied_from.iter().map(|id| format!("{IGNORED}{} 0\n", id.0));
         let lines: String = copied_from.chain(differing).chain(went_back).collect();
-        files.write(FILE, encode_lines(IGNORED, &lines))
+        encode_lines(IGNORED, &lines)
     }
 }
 
@@ -87,6 +97,16 @@ fn parse(bytes: &[u8]) -> Option<StoredAlarms> {
 mod tests {
     use super::*;
     use crate::storage::directory::OsDirectory;
+
+    #[test]
+    fn an_empty_file_is_accepted_only_from_an_earlier_release() {
+        let home = tempfile::tempdir().unwrap();
+        let read = || StoredAlarms::read(&SmallFiles::new(OsDirectory::at(home.path()).unwrap()));
+        std::fs::write(home.path().join(FILE), "").unwrap();
+        assert!(read().is_ok() && read().is_ok());
+        std::fs::write(home.path().join(FILE), "").unwrap();
+        assert_eq!(read().unwrap_err().kind(), io::ErrorKind::InvalidData);
+    }
 
     #[test]
     fn findings_are_read_as_they_were_written_and_a_damaged_file_is_not_an_empty_one() {

@@ -104,7 +104,7 @@ fn read(files: &SmallFiles) -> io::Result<BTreeMap<NodeId, u64>> {
     }
     disks.ok_or_else(|| {
         let why = "the file is corrupt. It records the disk identities of the other servers. If none of \
-             them has lost its data, remove the file";
+             them has lost its data, remove the file and `expect-peers`";
         io::Error::new(io::ErrorKind::InvalidData, why)
     })
 }

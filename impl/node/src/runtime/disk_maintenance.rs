@@ -50,13 +50,13 @@ impl DiskMaintenance {
                 if let Err(error) = snapshots.remove_abandoned(applied, ABANDONED) {
                     tracing::debug!(%error, "cannot remove an abandoned partial snapshot");
                 }
+                let is_last =
+                    system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout);
                 let stored_alarms = monitor.lock().stored_alarms.clone();
                 // After a failure, the next round tries again.
                 if stored_alarms != stored && stored_alarms.write(&files).is_ok() {
                     stored = stored_alarms;
                 }
-                let is_last =
-                    system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout);
                 store_announcements(&files, &monitor, &mut announced);
                 if is_last {
                     return;

@@ -12,9 +12,10 @@ use crate::lifecycle::initial_state::{Basis, InitialState, LogStage};
 use crate::state_machine::StateMachine;
 use crate::storage::checksummed;
 use crate::storage::directory::Directory;
+use crate::storage::small_files::SmallFiles;
 
-/// Releases up to 0.2.0 ignore this file. Without it, a server is not compared.
-const FILE: &str = "initial-state";
+/// Releases up to 0.2.0 ignore this file. A server that has never written it is not compared.
+pub(super) const FILE: &str = "initial-state";
 
 /// How a server compares its initial state with those of its peers.
 #[derive(Clone, Copy, Debug)]
@@ -28,12 +29,14 @@ pub struct InitialStateCheck {
 impl InitialStateCheck {
     pub(super) fn run(
         self,
-        directory: &dyn Directory,
+        files: &SmallFiles,
         machine: &dyn StateMachine,
         log: &Log,
     ) -> Result<Option<Basis>, NodeError> {
+        let bytes =
+            files.read_verified(FILE).map_err(NodeError::file(files.directory.path(FILE)))?;
         let stored: Option<InitialState> =
-            checksummed::read_file(directory, FILE, "damaged").ok().flatten();
+            bytes.and_then(|it| checksummed::decode(&it, "damaged").ok());
         let (found, stage) = (self.measure(machine), LogStage::of(log));
         if let Some(found) = found.filter(|it| stored != Some(*it)) {
             if self.has_context
@@ -46,7 +49,7 @@ impl InitialStateCheck {
                 return Err(NodeError::Config(why.to_owned()));
             }
             // A full disk must not keep the server out of its cluster.
-            if let Err(error) = checksummed::write_file(directory, FILE, &found) {
+            if let Err(error) = checksummed::encode(&found).and_then(|it| files.write(FILE, it)) {
                 tracing::warn!(
                     %error,
                     "cannot store the digest of the initial state; continuing, but a later start \

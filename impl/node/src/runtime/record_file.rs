@@ -9,7 +9,8 @@ const FILE: &str = "lifecycle";
 
 pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
     let if_damaged = "the file is corrupt. It records this server's address, and whether it is fenced. If the \
-         directory is not a copy and its cluster was not recovered elsewhere, remove the file";
+         directory is not a copy and its cluster was not recovered elsewhere, remove the file and \
+         `expect-lifecycle`";
     let decode =
         |bytes: Option<Vec<u8>>| bytes.map(|it| checksummed::decode(&it, if_damaged)).transpose();
     files.read(FILE).and_then(decode).map_err(NodeError::file(files.directory.path(FILE)))

@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::disk_maintenance::DiskMaintenance;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
-use super::initial_state_check::{InitialStateCheck, refuse_foreign_index};
+use super::initial_state_check::{self, InitialStateCheck, refuse_foreign_index};
 use super::inquiries::Inquiries;
 use super::node_thread::{FailureLog, NodeThread};
 use super::record_file;
@@ -22,7 +22,7 @@ use super::workers::{Disk, Machine, WorkerEvent};
 use crate::applier::Applier;
 use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
-use crate::health::release::read_announcements;
+use crate::health::release::{self, read_announcements};
 use crate::health::{SharedMonitor, StoredAlarms, stored_alarms};
 use crate::large_stack;
 use crate::lifecycle::initial_state::Basis;
@@ -154,8 +154,9 @@ impl RunningNode {
         // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
         let start = || {
             refuse_foreign_index(&*directory, machine.applied(), &log.1.log)?;
+            let files = SmallFiles::new(directory.clone());
             let basis =
-                initial_state.map_or(Ok(None), |it| it.run(&*directory, &*machine, &log.1.log))?;
+                initial_state.map_or(Ok(None), |it| it.run(&files, &*machine, &log.1.log))?;
             let started = startup::start_from(
                 &directory,
                 &startup,
@@ -337,8 +338,9 @@ pub(crate) fn read_small_files(
     files: &Arc<SmallFiles>,
 ) -> Result<(Arc<KnownPeers>, Option<Record>, StoredAlarms), NodeError> {
     let at = |name| NodeError::file(files.directory.path(name));
-    // Discovery has verified this file. It is read only to be scrubbed.
-    files.read(SEAT_FILE).map_err(at(SEAT_FILE))?;
+    for name in [SEAT_FILE, initial_state_check::FILE, release::FILE] {
+        files.read_verified(name).map_err(at(name))?;
+    }
     let alarms = StoredAlarms::read(files).map_err(at(stored_alarms::FILE))?;
     Ok((Arc::new(KnownPeers::open(files.clone())?), record_file::read(files)?, alarms))
 }

@@ -9,11 +9,11 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use raft_core::{Index, Log, Message};
+use raft_core::{Index, Log, Message, NodeId};
 
-use super::checksummed;
 use super::directory::Directory;
 use super::snapshot_store::SnapshotName;
+use super::{checksummed, small_files};
 use crate::state_machine::{SnapshotView, StateMachineError};
 
 /// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
@@ -61,15 +61,46 @@ impl SnapshotView for Renumbered {
 
 /// Notes durably that the next start has to continue the log at this index.
 pub(crate) fn set_pending(directory: &dyn Directory, first: Index) -> io::Result<()> {
-    checksummed::write_file(directory, PENDING_FILE, &first)
+    checksummed::write_file(directory, PENDING_FILE, &first)?;
+    small_files::mark(directory, PENDING_FILE)
 }
 
-pub(crate) fn pending(directory: &dyn Directory) -> io::Result<Option<Index>> {
-    let if_damaged = "the file `pending-gap` is corrupt; repeat the recovery";
-    checksummed::read_file(directory, PENDING_FILE, if_damaged)
+/// Returns the index at which the log of server `own` has to continue, if a recovery has set one.
+pub(crate) fn pending(
+    directory: &dyn Directory,
+    own: NodeId,
+    log: &Log,
+) -> io::Result<Option<Index>> {
+    let if_damaged = "the file `pending-gap` is corrupt or missing; repeat the recovery";
+    let first = checksummed::read_file(directory, PENDING_FILE, if_damaged)?;
+    // The marker alone proves nothing, because 0.3.0 leaves it behind when it completes a recovery.
+    if first.is_none()
+        && end_before_recovery(own, log) < log.last_index()
+        && directory.contains(&small_files::marker(PENDING_FILE))?
+    {
+        return Err(io::Error::new(io::ErrorKind::NotFound, if_damaged));
+    }
+    Ok(first)
+}
+
+/// Returns the last index of a log without the entries that recoveries of server `own` have put at its end. Each of those
+/// begins a term with a membership, whereas a leader begins its term with a no-op entry.
+pub(crate) fn end_before_recovery(own: NodeId, log: &Log) -> Index {
+    let mut end = log.last_index();
+    while let Some(entry) = log.entry(end)
+        && entry.membership().is_some_and(|it| it.members() == [own].into())
+        && log.entry(end.prev()).map_or(log.base().term, |it| it.term) < entry.term
+    {
+        end = end.prev();
+    }
+    end
 }
 
 pub(crate) fn clear_pending(directory: &dyn Directory) -> io::Result<()> {
+    let marker = small_files::marker(PENDING_FILE);
+    if directory.contains(&marker)? {
+        directory.remove(&marker)?;
+    }
     directory.remove(PENDING_FILE).and_then(|()| directory.sync())
 }
 
