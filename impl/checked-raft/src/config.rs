@@ -15,6 +15,9 @@ use raft_node::{Bounds, Network, NodeError, Options, Transport};
 /// talks to its servers.
 const PREFIX: &str = "service ";
 
+/// The name of the directory that the state gets, inside the server's directory.
+pub(crate) const STATE_DIRECTORY: &str = "state";
+
 /// The configuration of one server: its identity, its peers and its data directory.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent settings")]
@@ -259,6 +262,7 @@ impl Config {
             mode: if self.seeds.is_some() { self.bootstrap } else { Mode::FixedIds },
             seeds: self.seeds.clone().unwrap_or_default(),
             seat: None,
+            tolerates_divergence: self.tolerates_divergence,
         }
     }
 
@@ -310,6 +314,6 @@ impl Config {
 
     /// Returns the directory that the state gets.
     pub(crate) fn state_folder(&self) -> PathBuf {
-        self.folder().join("state")
+        self.folder().join(STATE_DIRECTORY)
     }
 }

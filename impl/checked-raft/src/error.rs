@@ -19,8 +19,8 @@ pub enum ServiceError {
     /// A backup was rejected, or could not be read or written.
     #[error(transparent)]
     Backup(BackupError),
-    /// A bootstrap, restore, recovery or move could cause a split brain, or an index names the wrong entry. Contains the
-    /// reason and the remedy.
+    /// A bootstrap, restore, recovery or move could cause a split brain or spread a diverged state, or an index names the
+    /// wrong entry. Contains the reason and the remedy.
     #[error("{0}. Nothing was changed")]
     Refused(String),
 }

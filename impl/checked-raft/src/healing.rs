@@ -4,19 +4,17 @@
 //! so on inside the server's directory, which may be a mount point.
 
 use std::fs;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::time::Instant;
 
 use raft_node::NodeError;
 use raft_node::discovery::{LifecycleError, operations};
 use raft_node::storage::ballast;
+use raft_node::storage::set_aside::{PREFIX, move_aside, move_durably};
 use tracing::error;
 
-use crate::config::Config;
-use crate::identity::directory;
-
-const PREFIX: &str = "damaged-";
+use crate::config::{Config, STATE_DIRECTORY};
 
 /// Returns how often the server's data has been moved aside.
 fn attempts(config: &Config) -> usize {
@@ -67,11 +65,12 @@ pub(crate) fn heal(
         }
     }
     // The state goes first. After a crash, the next start then finds the same damage.
-    let (aside, state) = (move_state_aside(config)?, config.state_folder());
+    let (home, state) = (config.folder(), config.state_folder());
+    let aside = move_aside(&home, STATE_DIRECTORY).map_err(at(&state))?;
     let is_empty = is_state_empty();
     if !matches!(is_empty, Ok(true)) {
         fs::remove_dir_all(&state).map_err(at(&state))?;
-        move_durably(&aside, &config.folder(), "state")?;
+        move_durably(&aside, &home, STATE_DIRECTORY).map_err(at(&aside))?;
         fs::remove_dir(&aside).map_err(at(&aside))?;
         is_empty?;
         let why = "self-healing cannot empty a state that lives outside the server's directory. Move both aside";
@@ -79,27 +78,11 @@ pub(crate) fn heal(
     }
     // The ballast holds no data, and the new data needs its space.
     let _ = fs::remove_file(options.data.join(ballast::FILE));
-    move_durably(&config.folder(), &aside, "raft")?;
+    move_durably(&home, &aside, "raft").map_err(at(&options.data))?;
     let (file, aside) = (damaged.path().display(), aside.display());
     Ok(Some(format!(
         "{file} was corrupt or missing, so this server moved its data to {aside} and took a new id"
     )))
-}
-
-/// Moves the state's directory into a new directory, and returns the latter.
-pub(crate) fn move_state_aside(config: &Config) -> Result<PathBuf, NodeError> {
-    let mut names = (1..u32::MAX).map(|number| config.folder().join(format!("{PREFIX}{number}")));
-    let aside = names.find(|it| !it.exists()).unwrap_or_default();
-    directory(&aside)?;
-    move_durably(&config.folder(), &aside, "state").map(|()| aside)
-}
-
-fn move_durably(from: &Path, to: &Path, name: &str) -> Result<(), NodeError> {
-    match fs::rename(from.join(name), to.join(name)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        moved => moved.map_err(at(&from.join(name)))?,
-    }
-    [to, from].into_iter().try_for_each(|it| directory(it)?.sync().map_err(at(it)))
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> NodeError {

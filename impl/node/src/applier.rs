@@ -180,11 +180,13 @@ impl Applier {
         }
     }
 
-    /// Applies the rest of a log, whether it is committed or not. The state has reached the log's snapshot.
-    pub(crate) fn apply_all(&mut self, log: &Log) -> Result<(), ApplyError> {
-        let done = usize::try_from(self.applied().since(log.base().index)).unwrap_or(usize::MAX);
+    /// Applies a log up to the index `end`, whether it is committed or not. The state has reached the log's snapshot.
+    pub(crate) fn apply_up_to(&mut self, log: &Log, end: Index) -> Result<(), ApplyError> {
+        let place =
+            |index: Index| usize::try_from(index.since(log.base().index)).unwrap_or(usize::MAX);
+        let rest = place(self.applied())..place(end);
         let at_once = if self.note.is_some() { 1 } else { ENTRIES_AT_ONCE };
-        for entries in log.entries().get(done..).unwrap_or_default().chunks(at_once) {
+        for entries in log.entries().get(rest).unwrap_or_default().chunks(at_once) {
             let first = self.applied().next();
             // In advance, because a command may also hang or abort the process.
             if let Some(note) = &mut self.note {

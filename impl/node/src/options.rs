@@ -50,7 +50,7 @@ pub struct Options {
     pub trace_log: Option<PathBuf>,
 }
 
-/// How a server of a service reaches the others, besides what [`Options`] says.
+/// How a server of a service deals with the others, besides what [`Options`] says.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Network {
@@ -62,6 +62,8 @@ pub struct Network {
     pub seeds: BTreeSet<String>,
     /// The result of discovery, once there is one.
     pub seat: Option<Seat>,
+    /// Whether a state that differs from the others' only raises an alarm.
+    pub tolerates_divergence: bool,
 }
 
 /// How a server treats its data, besides what [`Options`] says.
@@ -70,8 +72,6 @@ pub struct Network {
 pub struct Storage {
     /// See [`LogStore::set_strict`](crate::storage::log_store::LogStore::set_strict).
     pub is_strict: bool,
-    /// Whether a state that differs from the others' only raises an alarm.
-    pub tolerates_divergence: bool,
     /// The ballast that the node uses and refills, unless the program does that itself.
     pub ballast: Option<Arc<Ballast>>,
 }

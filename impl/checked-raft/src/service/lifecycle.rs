@@ -122,11 +122,7 @@ impl<S: Replicated> Service<S> {
         let Identity { options, network } =
             Identity::for_start(&healing::afterwards(config), is_cancelled)?;
         let uses_discovery = network.seat.is_some();
-        let storage = Storage {
-            is_strict: config.is_strict,
-            tolerates_divergence: config.tolerates_divergence,
-            ballast: Some(ballast.clone()),
-        };
+        let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
         let initial = (!config.tolerates_divergence)
             .then_some(InitialStateCheck { version: S::VERSION, has_context });
         let (node, reader) =

@@ -13,11 +13,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use metrics_exporter_prometheus::PrometheusHandle;
-use raft_core::NodeId;
-use raft_node::{Recovery, RunningNode, Salvage};
+use raft_core::{Index, NodeId};
+use raft_node::{NodeError, Recovery, RunningNode, Salvage};
 
 use crate::config::{Config, KeyError};
 use crate::store::{KvStore, StoreError, renumber};
+use disk::volume::STORE_DIRECTORY;
 pub use error::ServerError;
 pub use http::origin_check::Requester;
 pub use http::routes::Service;
@@ -65,7 +66,24 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
     if !perform {
         return Ok(recovery);
     }
+    refuse_store_beyond(config, recovery.last.index)?;
     with_empty_store(config, |empty| RunningNode::recover_behind_gap(&options, empty, renumber))
+}
+
+/// Refuses a store with entries that the log has lost, because the start after a recovery overwrites the store.
+fn refuse_store_beyond(config: &Config, last: Index) -> Result<(), NodeError> {
+    let path = config.data.join(STORE_DIRECTORY);
+    // A store that cannot be opened is left to the start, which refuses it.
+    let applied =
+        KvStore::open(&path, config.cache_mib << 20).map_or(last, |it| it.reader().applied());
+    if applied <= last {
+        return Ok(());
+    }
+    let why = format!(
+        "the store has applied index {applied}, but the log ends at {last}. Recover another server, \
+         or add --salvage, which moves the store aside"
+    );
+    Err(NodeError::File { path, error: io::Error::other(why) })
 }
 
 /// Does what [`recover`] does, with what is left of a damaged log.
@@ -80,12 +98,14 @@ pub fn salvage(config: &Config, perform: bool) -> Result<Salvage, ServerError> {
     if !perform {
         return Ok(preview);
     }
-    with_empty_store(config, |empty| raft_node::salvage_behind_gap(&options, empty, renumber))
+    with_empty_store(config, |empty| {
+        raft_node::salvage_behind_gap(&options, empty, renumber, STORE_DIRECTORY)
+    })
 }
 
 fn with_empty_store<T>(
     config: &Config,
-    recover: impl FnOnce(Box<KvStore>) -> Result<T, raft_node::NodeError>,
+    recover: impl FnOnce(Box<KvStore>) -> Result<T, NodeError>,
 ) -> Result<T, ServerError> {
     // The server's own store must not get entries that are not committed: the recovery may be interrupted.
     let scratch = config.data.join("kv-recovery");

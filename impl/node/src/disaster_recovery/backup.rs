@@ -21,7 +21,7 @@ use crate::state_machine::SnapshotView;
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::{self, Renumbered};
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotReader, SnapshotStore};
-use crate::storage::{SNAPSHOT_DIRECTORY, UNFINISHED_FILE, checksummed};
+use crate::storage::{RESTORED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, checksummed};
 
 const MAGIC: &[u8] = b"checked-raft backup 1\n";
 
@@ -123,7 +123,10 @@ pub fn restore(
     first_index: fn(Index) -> Index,
 ) -> Result<Index, BackupError> {
     create_cluster(directory, startup, seat, first_index, |staging| {
-        unpack(startup, version, backup, staging)
+        let name = unpack(startup, version, backup, staging)?;
+        // The creation of the log syncs the directory.
+        directory.create(RESTORED_FILE).map_err(NodeError::file(directory.path(RESTORED_FILE)))?;
+        Ok(name)
     })
 }
 

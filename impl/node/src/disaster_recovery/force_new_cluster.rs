@@ -132,7 +132,7 @@ fn state_after(log: &Log, applier: &mut Applier) -> Result<Box<dyn SnapshotView>
     if log.base().index.0 > 0 {
         applier.restore(SnapshotName::of(log.snapshot())?)?;
     }
-    applier.apply_all(log)?;
+    applier.apply_up_to(log, log.last_index())?;
     Ok(applier.view()?)
 }
 

@@ -24,6 +24,7 @@ use crate::state_machine::StateMachine;
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::Renumber;
 pub use crate::storage::index_gap::first_index_at;
+use crate::storage::set_aside;
 use force_new_cluster::Mode;
 pub use force_new_cluster::Recovery;
 use salvage::Remains;
@@ -150,7 +151,7 @@ pub fn salvage_preview(options: &Options) -> Result<Salvage, NodeError> {
 }
 
 /// Does what [`recover_with_gap_at_start`] does, with what is left of a damaged log. A state on the disk may be ahead of
-/// that, so `remove_state` is called first.
+/// that, so its directory, `state` inside `home`, is moved aside first.
 ///
 /// # Errors
 ///
@@ -159,12 +160,14 @@ pub fn salvage_with_gap_at_start(
     options: &Options,
     network: &Network,
     first_index: fn(Index) -> Index,
-    remove_state: &dyn Fn() -> Result<(), NodeError>,
+    home: &Path,
+    state: &str,
 ) -> Result<Salvage, LifecycleError> {
-    salvage(options, network, Mode::GapAtStart(first_index, Vec::new()), remove_state)
+    salvage(options, network, Mode::GapAtStart(first_index, Vec::new()), home, state)
 }
 
-/// Does what [`RunningNode::recover_behind_gap`] does, with what is left of a damaged log.
+/// Does what [`RunningNode::recover_behind_gap`] does, with what is left of a damaged log. The directory `state` inside
+/// the data directory is moved aside first.
 ///
 /// # Errors
 ///
@@ -173,8 +176,9 @@ pub fn salvage_behind_gap(
     options: &Options,
     empty: Box<dyn StateMachine>,
     renumber: Renumber,
+    state: &str,
 ) -> Result<Salvage, NodeError> {
-    salvage(options, &Network::default(), Mode::BehindGap(empty, renumber), &|| Ok(()))
+    salvage(options, &Network::default(), Mode::BehindGap(empty, renumber), &options.data, state)
         .map_err(|error| as_node_error(error, options))
 }
 
@@ -182,12 +186,26 @@ fn salvage(
     options: &Options,
     network: &Network,
     mode: Mode,
-    remove_state: &dyn Fn() -> Result<(), NodeError>,
+    home: &Path,
+    state: &str,
 ) -> Result<Salvage, LifecycleError> {
     let directory = existing_directory(options)?;
     let startup = checked_startup(&directory, options)?;
     let remains = Remains::read(&directory, &startup)?;
     let stopped =
         operations::Stopped::with_log(options, network, &remains.identity, &remains.state.log)?;
-    stopped.recover(|| remove_state().and_then(|()| remains.recover(&directory, &startup, mode)))
+    stopped.recover(|| {
+        keep_state(home, state).map_err(NodeError::file(home.join(state)))?;
+        remains.recover(&directory, &startup, mode)
+    })
+}
+
+/// Moves the directory of a state aside, unless there is nothing in it.
+fn keep_state(home: &Path, name: &str) -> io::Result<()> {
+    let state = home.join(name);
+    if state.try_exists()? && state.read_dir()?.next().is_some() {
+        let aside = set_aside::move_aside(home, name)?;
+        tracing::warn!(path = %aside.display(), "moved the state aside; it may have writes that the salvage drops");
+    }
+    Ok(())
 }

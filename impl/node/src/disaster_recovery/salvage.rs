@@ -19,7 +19,7 @@ use crate::storage::log_store::salvage::{Prefix, last_acknowledged};
 use crate::storage::log_store::{Files, Identity, LogStore, LogStoreError, is_first_layout};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::storage::{
-    ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, index_gap,
+    ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, index_gap, set_aside,
 };
 
 /// The number of bytes that are copied at a time.
@@ -124,8 +124,10 @@ impl Remains {
         startup: &Startup,
         mode: Mode,
     ) -> Result<Salvage, NodeError> {
-        let copies = format!("before-salvage-{}", self.number);
-        copy_log(&**directory, &copies).map_err(NodeError::file(directory.path(&copies)))?;
+        let home = directory.path("");
+        let copies = set_aside::unused_name(&home, "before-salvage-", self.number)
+            .map_err(NodeError::file(&home))?;
+        keep_files(&**directory, &copies).map_err(NodeError::file(directory.path(&copies)))?;
         let (_, write) = force_new_cluster::prepare(
             directory,
             &self.state,
@@ -198,21 +200,32 @@ fn rebased(
     Some(state)
 }
 
-/// Copies the files of the log into a subdirectory. What cannot be read stays blank.
-fn copy_log(directory: &dyn Directory, name: &str) -> io::Result<()> {
-    let (copies, mut buffer) = (directory.directory(name)?, vec![0; CHUNK]);
+/// Keeps the log and the snapshots in a subdirectory. The salvage overwrites the former, and the next start deletes the latter.
+fn keep_files(directory: &dyn Directory, name: &str) -> io::Result<()> {
+    let (copies, snapshots) =
+        (directory.directory(name)?, directory.directory(SNAPSHOT_DIRECTORY)?);
     for name in LOG_FILES.into_iter().chain([ACKNOWLEDGED_FILE]) {
-        let (original, copy) = (directory.open(name)?, copies.create(name)?);
-        let length = original.len()?;
-        copy.set_len(length)?;
-        for offset in (0..length).step_by(CHUNK) {
-            let chunk = &mut buffer[..usize::try_from(length - offset).unwrap_or(CHUNK).min(CHUNK)];
-            match original.read(offset, chunk) {
-                Err(error) if is_damage(&error) => {}
-                read => read.and_then(|()| copy.write(offset, chunk))?,
-            }
-        }
-        copy.sync_data()?;
+        copy(directory, &*copies, name)?;
+    }
+    for name in snapshots.list()?.iter().filter(|it| it.parse::<SnapshotName>().is_ok()) {
+        // A snapshot never changes, so a link is as good as a copy.
+        std::fs::hard_link(snapshots.path(name), copies.path(name))
+            .or_else(|_| copy(&*snapshots, &*copies, name))?;
     }
     copies.sync()
+}
+
+/// Copies a file. What cannot be read stays blank.
+fn copy(from: &dyn Directory, to: &dyn Directory, name: &str) -> io::Result<()> {
+    let (original, copy, mut buffer) = (from.open(name)?, to.create(name)?, vec![0; CHUNK]);
+    let length = original.len()?;
+    copy.set_len(length)?;
+    for offset in (0..length).step_by(CHUNK) {
+        let chunk = &mut buffer[..usize::try_from(length - offset).unwrap_or(CHUNK).min(CHUNK)];
+        match original.read(offset, chunk) {
+            Err(error) if is_damage(&error) => {}
+            read => read.and_then(|()| copy.write(offset, chunk))?,
+        }
+    }
+    copy.sync_data()
 }

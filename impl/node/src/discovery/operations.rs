@@ -11,6 +11,7 @@ use super::error::LifecycleError;
 use super::search::{PAUSE, runtime};
 use super::seat_file;
 use crate::error::NodeError;
+use crate::health::{Alarm, StoredAlarms, stored_alarms};
 use crate::lifecycle::offline::{self, Refusal};
 use crate::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
 use crate::membership::{AddressBook, Members};
@@ -75,7 +76,8 @@ pub fn permit_restore(options: &Options, network: &Network) -> Result<(), Lifecy
 ///
 /// # Errors
 ///
-/// That could create a second cluster, or the data cannot be opened or written. The call can be repeated.
+/// That could create a second cluster or spread a diverged state, or the data cannot be opened or written. The call
+/// can be repeated.
 pub fn recover<T>(
     options: &Options,
     network: &Network,
@@ -139,6 +141,14 @@ impl<'s> Stopped<'s> {
         rewrite_log: impl FnOnce() -> Result<T, NodeError>,
     ) -> Result<T, LifecycleError> {
         let Stopped { options, network, files, member, node } = self;
+        let alarms = StoredAlarms::read(&files)
+            .map_err(NodeError::file(files.directory.path(stored_alarms::FILE)))?;
+        // A disputed state is not refused, because a recovery is how an operator settles a dispute.
+        if let Some(Alarm::Differs(index)) = alarms.differing.get(&options.id)
+            && !network.tolerates_divergence
+        {
+            return Err(Refusal::Diverged(*index).into());
+        }
         let record = with_client(options, network, |client| {
             let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
             Ok(offline::recover(&member, &node, ask)?)

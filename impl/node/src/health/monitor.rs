@@ -297,8 +297,17 @@ impl Monitor {
         }) {
             self.stored_alarms.copied_from = None;
         }
-        self.stored_alarms.differing.retain(|id, _| {
-            comparison.digests.get(id).is_some_and(|digest| Some(*digest) != comparison.agreed)
+        let agreeing = comparison.digests.values().filter(|it| Some(**it) == comparison.agreed);
+        let has_witness = agreeing.count() > 1;
+        self.stored_alarms.differing.retain(|id, alarm| {
+            // A diverged state stays wrong when its server is removed, or becomes a majority by itself.
+            let is_own_verdict = *id == own && matches!(alarm, Alarm::Differs(_));
+            match comparison.digests.get(id) {
+                Some(digest) => {
+                    Some(*digest) != comparison.agreed || is_own_verdict && !has_witness
+                }
+                None => is_own_verdict,
+            }
         });
         for server in comparison.differing() {
             if !self.stored_alarms.differing.contains_key(&server) {
@@ -456,6 +465,22 @@ mod tests {
         let disputed = [1, 3].map(|id| (id, Alarm::Disputed(ROUND.index)));
         assert_eq!(alarms_after(&[[7, 0, 8], [7, 7, 0]], Some(1)), disputed);
         assert_eq!(alarms_after(&[[7, 0, 8], [7, 7, 7]], Some(1)), []);
+    }
+
+    #[test]
+    fn a_server_that_is_alone_or_removed_keeps_its_verdict_but_not_a_dispute() {
+        let keeps = |alarm: Alarm, voter| {
+            let mut monitor =
+                Monitor { own: with_digest(7, Order::InDigest), ..Monitor::default() };
+            monitor.stored_alarms.differing.insert(TWO, alarm);
+            monitor.compare(TWO, &Membership::of_voters([voter].into()), Duration::ZERO);
+            monitor.stored_alarms.differing.contains_key(&TWO)
+        };
+        for voter in [TWO, NodeId(3)] {
+            assert!(
+                keeps(Alarm::Differs(Index(1)), voter) && !keeps(Alarm::Disputed(Index(1)), voter)
+            );
+        }
     }
 
     #[test]

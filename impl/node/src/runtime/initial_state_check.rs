@@ -10,9 +10,10 @@ use crate::health::Digest;
 use crate::health::consistency_check::digest;
 use crate::lifecycle::initial_state::{Basis, InitialState, LogStage};
 use crate::state_machine::StateMachine;
-use crate::storage::checksummed;
 use crate::storage::directory::Directory;
+use crate::storage::log_store::Identity;
 use crate::storage::small_files::SmallFiles;
+use crate::storage::{RESTORED_FILE, checksummed};
 
 /// Releases up to 0.2.0 ignore this file. A server that has never written it is not compared.
 pub(super) const FILE: &str = "initial-state";
@@ -78,8 +79,20 @@ impl InitialStateCheck {
 pub(super) fn refuse_foreign_index(
     directory: &dyn Directory,
     applied: Index,
+    identity: &Identity,
     log: &Log,
 ) -> Result<(), NodeError> {
+    // The first start after a restore would overwrite such a state. After an import, it may be the source itself.
+    if identity.backup.is_some_and(|it| it.last_included == log.last())
+        && ![Index::ZERO, log.last_index()].contains(&applied)
+        && directory.contains(RESTORED_FILE).map_err(NodeError::file(directory.path("")))?
+    {
+        return Err(NodeError::Config(format!(
+            "the state has the applied index {applied}, so it is from before the restore \
+             into {}. Move the state aside, and start the server with an empty one",
+            directory.path("").display()
+        )));
+    }
     if applied == Index::ZERO || LogStage::of(log) != LogStage::Empty {
         return Ok(());
     }

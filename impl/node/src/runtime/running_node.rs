@@ -153,7 +153,7 @@ impl RunningNode {
         let (machine, made) = open()?;
         // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
         let start = || {
-            refuse_foreign_index(&*directory, machine.applied(), &log.1.log)?;
+            refuse_foreign_index(&*directory, machine.applied(), log.0.identity(), &log.1.log)?;
             let files = SmallFiles::new(directory.clone());
             let basis =
                 initial_state.map_or(Ok(None), |it| it.run(&files, &*machine, &log.1.log))?;
@@ -250,6 +250,7 @@ impl RunningNode {
         handle.routing =
             Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
         monitor.lock().stored_alarms = stored_alarms;
+        monitor.lock().tolerates_divergence = network.tolerates_divergence;
         monitor.lock().announcements = read_announcements(&files);
         let run = move |failures: &FailureLog| {
             let runtime = runtime().map_err(NodeError::file("runtime"))?;
@@ -324,7 +325,6 @@ fn start_workers(
     supervisor: Supervisor,
     events: mpsc::Sender<WorkerEvent>,
 ) -> Workers {
-    monitor.lock().tolerates_divergence = storage.tolerates_divergence;
     let disk = Disk::start(log, &supervisor, events.clone());
     let machine = Machine::start(applier, &supervisor, events.clone());
     let scrubber =

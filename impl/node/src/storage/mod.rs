@@ -11,6 +11,8 @@ mod partial_snapshots;
 pub(crate) mod rate_limit;
 pub(crate) mod restore_progress;
 #[doc(hidden)]
+pub mod set_aside;
+#[doc(hidden)]
 pub mod shortage;
 pub(crate) mod small_files;
 pub mod snapshot_store;
@@ -33,6 +35,9 @@ pub(crate) const SEAT_FILE: &str = "seat";
 
 /// The name of the file that is there while the data is created from a backup.
 pub(crate) const UNFINISHED_FILE: &str = "unfinished";
+
+/// The name of the empty file that tells the data of a restored service from imported data.
+pub(crate) const RESTORED_FILE: &str = "restored";
 
 /// The name of the directory that exists until the founders of a restored cluster have agreed on their index gap.
 /// The name of the temporary cluster in which they agree begins with it.
