@@ -106,10 +106,16 @@ impl StateMachine for Notes {
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, Error> {
-        let connection = Connection::open(&self.path)?;
-        connection.execute_batch("BEGIN")?;
-        // The first read fixes what the transaction sees.
-        Ok(Box::new(View { index: applied(&connection)?, connection }))
+        let open = || {
+            let connection = Connection::open(&self.path)?;
+            connection.execute_batch("BEGIN")?;
+            // The first read fixes what the transaction sees.
+            Ok(View { index: applied(&connection)?, connection })
+        };
+        Ok(match open() {
+            Ok(view) => Box::new(view),
+            Err(error) => Box::new(FailedView(self.applied, error)),
+        })
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), Error> {
@@ -150,5 +156,19 @@ impl SnapshotView for View {
             serde_json::to_writer(&mut *out, &note?)?;
         }
         Ok(())
+    }
+}
+
+/// Stands for a view that could not be opened, for example for lack of file descriptors. An error from `snapshot` would stop
+/// the server, whereas one from `write_to` is retried.
+struct FailedView(Index, rusqlite::Error);
+
+impl SnapshotView for FailedView {
+    fn index(&self) -> Index {
+        self.0
+    }
+
+    fn write_to(&self, _: &mut dyn Write) -> Result<(), Error> {
+        Err(self.1.to_string().into())
     }
 }
