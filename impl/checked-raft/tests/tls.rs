@@ -169,3 +169,17 @@ fn a_security_built_by_hand_has_an_expiry_alarm_and_resumes_no_session() {
         assert_eq!(handshake(&site, &security), Some(HandshakeKind::Full));
     }
 }
+
+#[test]
+fn relative_files_are_reloaded_after_a_change_of_the_working_directory() {
+    crate::embedding::process::alone(|site| {
+        let authority = authority("authority", 365);
+        install(site, 1, &issue(&authority, &valid("node-1", 365)));
+        std::env::set_current_dir(&site.home).unwrap();
+        let config = site.config(1).tls_files("1.ca", "1.pem", "1.key").unwrap();
+        let server = Service::start(config).unwrap();
+        std::env::set_current_dir("1").unwrap();
+        install(site, 1, &issue(&authority, &valid("node-1", 2)));
+        await_alarms(&server, "CertificateExpires");
+    });
+}

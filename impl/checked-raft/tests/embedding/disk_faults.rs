@@ -15,6 +15,7 @@ use checked_raft::{
 use raft_core::{Entry, Index, Payload, Term};
 use raft_testing::PATIENCE;
 
+use super::example::state as sqlite;
 use super::pipes::{ABC, Pipes, joined, soon};
 use crate::support::{Site, Sum};
 
@@ -192,6 +193,94 @@ async fn an_emptied_log_is_refused_and_its_snapshot_can_be_salvaged() {
     refusal(site.config(1)).await;
     Service::<Sum>::salvage(site.config(1)).await.unwrap();
     assert_eq!(joined(site.config(1)).await.query_stale(()), Ok(1));
+}
+
+#[tokio::test]
+async fn a_small_file_that_was_emptied_or_deleted_prevents_the_start() {
+    let pipes = Pipes::new();
+    let (first, _second) = (pipes.start("a", &["a"]).await, pipes.start("b", &["a"]).await);
+    soon(first.watch().until(|it| it.all_upgraded && it.members.members().len() == 2)).await;
+    first.shutdown().await.unwrap();
+    for name in ["seat", "peers", "lifecycle", "programs", "initial-state"] {
+        let file = pipes.folder("a/raft").join(name);
+        let intact = fs::read(&file).unwrap();
+        for deletes in [false, true] {
+            if deletes { fs::remove_file(&file) } else { fs::write(&file, "") }.unwrap();
+            let error = refusal(pipes.config("a", &["a"])).await;
+            assert!(matches!(&error, NodeError::File { path, .. } if *path == file), "{error}");
+        }
+        fs::write(file, intact).unwrap();
+        // As in the directory of an earlier release, or after a crash before the marker.
+        fs::remove_file(pipes.folder(&format!("a/raft/expect-{name}"))).unwrap();
+    }
+    let _first = pipes.start("a", &["a"]).await;
+    assert!(pipes.folder("a/raft/expect-peers").exists());
+}
+
+#[tokio::test]
+async fn a_recovery_whose_pending_gap_was_deleted_has_to_be_repeated() {
+    let site = with_snapshot_and_log().await;
+    let data = site.home.path().join("1/raft");
+    Service::<Sum>::recover(site.config(1)).await.unwrap();
+    fs::remove_file(data.join("pending-gap")).unwrap();
+    assert!(refusal(site.config(1)).await.to_string().contains("repeat the recovery"));
+    Service::<Sum>::recover(site.config(1)).await.unwrap();
+    joined(site.config(1)).await.shutdown().await.unwrap();
+    // 0.3.0 leaves the marker when it completes a recovery.
+    fs::write(data.join("expect-pending-gap"), "").unwrap();
+    assert_eq!(joined(site.config(1)).await.query_stale(()), Ok(1111));
+}
+
+#[tokio::test]
+async fn each_salvage_keeps_its_own_copy_of_the_log_and_the_snapshot() {
+    let site = with_snapshot_and_log().await;
+    let data = site.home.path().join("1/raft");
+    for contents in ["first", "second"] {
+        for file in ["log-a", "log-b", "acknowledged"] {
+            fs::write(data.join(file), contents).unwrap();
+        }
+        Service::<Sum>::salvage(site.config(1)).await.unwrap();
+    }
+    let snapshot = fs::read_dir(data.join("snapshots")).unwrap().next().unwrap().unwrap();
+    joined(site.config(1)).await.shutdown().await.unwrap();
+    assert_eq!(fs::read(data.join("before-salvage-0/log-a")).unwrap(), b"first");
+    assert!(data.join("before-salvage-0").join(snapshot.file_name()).exists());
+}
+
+/// Opens a server whose database is outside its `Directory`.
+async fn with_database(site: &Site, name: &str) -> Result<Service<sqlite::Notes>, ServiceError> {
+    Service::open_with(site.config(1), site.home.path().join(name)).await
+}
+
+#[tokio::test]
+async fn a_state_that_is_one_entry_ahead_of_a_salvaged_log_is_refused() {
+    let site = Site::of(1);
+    let server = with_database(&site, "old").await.unwrap();
+    for now in [1, 2] {
+        server.submit(sqlite::Command::Expire { now }).await.unwrap();
+    }
+    server.shutdown().await.unwrap();
+    let log = site.home.path().join("1/raft/log-a");
+    flip(&log, last_record(&log) + 10);
+    for _ in 0..2 {
+        Service::<sqlite::Notes>::salvage(site.config(1)).await.unwrap();
+        let error = with_database(&site, "old").await.unwrap_err();
+        assert!(error.to_string().contains("the recovered log ends"), "{error}");
+    }
+    with_database(&site, "new").await.unwrap();
+}
+
+#[tokio::test]
+async fn a_state_from_before_a_restore_is_not_overwritten() {
+    let site = Site::of(1);
+    let server = with_database(&site, "old").await.unwrap();
+    let backup = std::io::Cursor::new(server.backup(Vec::new()).await.unwrap().1);
+    server.shutdown().await.unwrap();
+    fs::remove_dir_all(site.home.path().join("1")).unwrap();
+    Service::<sqlite::Notes>::restore(site.config(1), backup).await.unwrap();
+    let error = with_database(&site, "old").await.unwrap_err();
+    assert!(error.to_string().contains("before the restore"), "{error}");
+    with_database(&site, "new").await.unwrap();
 }
 
 /// Adds a note, or deletes all.

@@ -1,7 +1,7 @@
 //! What a server still serves after the consistency check has found that its state differs.
 
 use checked_raft::node::Comparison;
-use checked_raft::{Alarm, Config, NodeId, Service, State, block_on};
+use checked_raft::{Alarm, Config, NodeId, Service, ServiceError, State, block_on};
 use raft_testing::wait_for;
 use serde::{Deserialize, Serialize};
 
@@ -64,4 +64,19 @@ fn in_alarm_only_mode_a_diverged_server_stays_in_service() {
     let site = Site::of(3);
     let (_right, wrong) = diverged(&site, Config::consistency_alarm_only);
     assert_eq!(block_on(wrong.query(())), Ok(2));
+}
+
+#[test]
+fn a_diverged_server_is_recovered_only_in_alarm_only_mode() {
+    let site = Site::of(3);
+    drop(diverged(&site, |config| config));
+    let recovery = block_on(Service::<Doubling>::recover(site.config(3))).map(drop);
+    let salvage = block_on(Service::<Doubling>::salvage(site.config(3))).map(drop);
+    for result in [recovery, salvage] {
+        assert!(
+            matches!(&result, Err(ServiceError::Refused(why)) if why.contains("differs")),
+            "{result:?}"
+        );
+    }
+    block_on(Service::<Doubling>::recover(site.config(3).consistency_alarm_only())).unwrap();
 }

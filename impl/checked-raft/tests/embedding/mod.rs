@@ -13,6 +13,7 @@ mod guide;
 mod import;
 mod pipes;
 mod poison;
+pub(crate) mod process;
 mod slow_servers;
 mod split_brain;
 mod sqlite;

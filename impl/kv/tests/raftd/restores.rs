@@ -3,7 +3,9 @@
 use raft_kv::client::Client;
 
 use crate::support::cluster::{Cluster, Processes, start, wait_for};
+use crate::support::http::ask;
 use crate::support::operator::{joins, member, offline, says};
+use crate::support::programs::{assert_exit, raftd};
 
 fn put(cluster: &Cluster, key: &str) -> u64 {
     cluster.runtime.block_on(session(cluster).put(key.as_bytes(), "value")).unwrap().version
@@ -154,7 +156,38 @@ fn a_salvage_keeps_the_writes_before_the_damage() {
     log[place] ^= 1;
     std::fs::write(cluster.path("node-3/log-a"), log).unwrap();
 
-    offline("recover", &cluster.config(3), &["--salvage", "--lose-what-is-missing"]);
+    let store = std::fs::read(cluster.path("node-3/kv/state.redb")).unwrap();
+    for _ in 0..2 {
+        offline("recover", &cluster.config(3), &["--salvage", "--lose-what-is-missing"]);
+    }
     cluster.start(3);
     assert_eq!(["kept", "dropped"].map(|key| version(&cluster, key)), [Some(kept), None]);
+    assert!(std::fs::read(cluster.path("node-3/damaged-1/kv/state.redb")).unwrap() == store);
+}
+
+#[test]
+fn a_leader_that_cannot_confirm_its_state_takes_no_snapshot_for_a_backup() {
+    let mut cluster = Cluster::with_fixed_leader("request_timeout = \"500ms\"");
+    backup(&cluster);
+    (2..=3).for_each(|id| cluster.kill(id));
+    let (status, text) = ask(cluster.client_ports[0], "POST /v1/snapshot HTTP/1.1", "Host: localhost\r\n");
+    assert!(status == 503 && text.contains("cannot confirm"), "{text}");
+}
+
+#[test]
+fn a_store_that_is_ahead_of_its_log_is_not_recovered() {
+    let (mut cluster, _) = Cluster::single("").ready();
+    cluster.terminate(1);
+    let log = ["log-a", "log-b", "acknowledged"].map(|name| cluster.path("node-1").join(name));
+    let log = log.map(|path| (std::fs::read(&path).unwrap(), path));
+    cluster.start(1);
+    put(&cluster, "key");
+    cluster.terminate(1);
+    for (older, path) in log {
+        std::fs::write(path, older).unwrap();
+    }
+    let output =
+        raftd(&["recover", "--lose-what-is-missing"]).arg(cluster.config(1)).output().unwrap();
+    assert_exit(&output, 3);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("the log ends at"));
 }

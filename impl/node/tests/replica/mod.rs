@@ -8,6 +8,7 @@ mod leader_alive;
 mod member_changes;
 mod outcomes;
 mod snapshots;
+mod space;
 mod transfer;
 
 use std::collections::BTreeSet;
