@@ -11,10 +11,11 @@ mod tls;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Index, NodeId};
-use raft_node::{NodeError, Recovery, RunningNode, Salvage};
+use raft_node::{NodeError, Options, Recovery, RunningNode, Salvage};
 
 use crate::config::{Config, KeyError};
 use crate::store::{KvStore, StoreError, renumber};
@@ -67,7 +68,15 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
         return Ok(recovery);
     }
     refuse_store_beyond(config, recovery.last.index)?;
+    let options = with_certificates(config, options)?;
     with_empty_store(config, |empty| RunningNode::recover_behind_gap(&options, empty, renumber))
+}
+
+/// A recovery asks the other members whether they still have a quorum, and with TLS they answer only a peer.
+fn with_certificates(config: &Config, options: Options) -> Result<Options, ServerError> {
+    let load = |files| tls::watched(files, options.id, Arc::default());
+    let security = config.tls.as_ref().map(load).transpose()?.map(|it| it.for_peers());
+    Ok(Options { security, ..options })
 }
 
 /// Refuses a store with entries that the log has lost, because the start after a recovery overwrites the store.
@@ -98,6 +107,7 @@ pub fn salvage(config: &Config, perform: bool) -> Result<Salvage, ServerError> {
     if !perform {
         return Ok(preview);
     }
+    let options = with_certificates(config, options)?;
     with_empty_store(config, |empty| {
         raft_node::salvage_behind_gap(&options, empty, renumber, STORE_DIRECTORY)
     })

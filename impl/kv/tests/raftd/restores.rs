@@ -170,7 +170,8 @@ fn a_leader_that_cannot_confirm_its_state_takes_no_snapshot_for_a_backup() {
     let mut cluster = Cluster::with_fixed_leader("request_timeout = \"500ms\"");
     backup(&cluster);
     (2..=3).for_each(|id| cluster.kill(id));
-    let (status, text) = ask(cluster.client_ports[0], "POST /v1/snapshot HTTP/1.1", "Host: localhost\r\n");
+    let (status, text) =
+        ask(cluster.client_ports[0], "POST /v1/snapshot HTTP/1.1", "Host: localhost\r\n");
     assert!(status == 503 && text.contains("cannot confirm"), "{text}");
 }
 
