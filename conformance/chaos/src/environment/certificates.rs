@@ -34,7 +34,12 @@ impl Authority {
         server: &Settings,
         trusted: &str,
     ) -> io::Result<()> {
-        let names = [certificate_name(NodeId(server.id)), server.host.0.to_string()];
+        let (id, host) = (certificate_name(NodeId(server.id)), server.host.0.to_string());
+        let names = match server.target {
+            target if target.uses_discovery() => vec![host],
+            target if target.is_service() => vec![id],
+            _ => vec![id, host],
+        };
         let key = KeyPair::generate().map_err(io::Error::other)?;
         let certificate = CertificateParams::new(names).and_then(|it| it.signed_by(&key, &self.0));
         let texts = [trusted, &certificate.map_err(io::Error::other)?.pem(), &key.serialize_pem()];

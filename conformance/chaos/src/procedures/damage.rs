@@ -123,6 +123,9 @@ pub(super) fn while_stopped(cluster: &mut Cluster) -> Checked<bool> {
 /// Damages a running server's files. After its scrub, it has to restart.
 pub(super) fn while_running(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
+    // The first scrub comes at a fixed time. The pause before a later one depends on the machine's speed.
+    cluster.servers[at].kill();
+    cluster.converge()?;
     cluster.servers[at].process.iter_mut().for_each(Process::pause);
     let server = &cluster.servers[at];
     let chosen = [logs(server), small_files(server), snapshots(server)]

@@ -1,8 +1,10 @@
 //! Replacing and moving servers.
 
+use raft_kv::api::AlarmKind;
 use rand::RngExt as _;
 
 use crate::cluster::{Cluster, must};
+use crate::feature::Feature;
 use crate::protocol::{Request, Task};
 use crate::server::{Role, Server};
 use crate::violation::Checked;
@@ -49,7 +51,15 @@ pub(super) fn replace_disk_of(cluster: &mut Cluster, at: usize) -> Checked {
     cluster.add(Some(old.settings.host), role)
 }
 
+/// By the manual, a server cannot move if its peers authenticate it by its address.
+fn is_bound_to_address(cluster: &Cluster) -> bool {
+    cluster.target.uses_discovery() && cluster.has(Feature::Tls)
+}
+
 pub(super) fn move_server(cluster: &mut Cluster) -> Checked<bool> {
+    if is_bound_to_address(cluster) {
+        return Ok(false);
+    }
     cluster.schedule_faults()?;
     let at = cluster.any_server();
     cluster.stop(at)?;
@@ -61,8 +71,9 @@ pub(super) fn move_server(cluster: &mut Cluster) -> Checked<bool> {
 pub(super) fn move_all(cluster: &mut Cluster) -> Checked<bool> {
     let has_founder =
         cluster.servers.iter().any(|it| cluster.founders.contains_key(&it.settings.id));
-    if cluster.target.is_service() && !cluster.target.uses_discovery() && !has_founder {
-        // The configuration of such a server has no address that is still in use.
+    // With fixed ids, a service is configured only with the addresses of its initial members.
+    let is_lost = cluster.target.is_service() && !cluster.target.uses_discovery() && !has_founder;
+    if is_lost || is_bound_to_address(cluster) {
         return Ok(false);
     }
     cluster.disable_all();
@@ -86,5 +97,5 @@ fn relocate(cluster: &mut Cluster, at: usize) -> Checked {
 
 /// A moved server is fenced until a member confirms the move.
 fn await_confirmation(cluster: &mut Cluster) -> Checked<bool> {
-    cluster.expecting(&[raft_kv::api::AlarmKind::Fenced], |_| Ok(true))
+    cluster.expecting(&[AlarmKind::Fenced], |_| Ok(true))
 }
