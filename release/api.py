@@ -2,10 +2,10 @@
 """Lists what programs can rely on in the libraries, one fact in a line, and names what a release had and is gone.
 
     release/api.py check [PROFILE]   compares with every list release/surface/COMMIT.api
-    release/api.py list SOURCES      prints the list of a release
+    release/api.py list SOURCES      prints the facts of a release that no list has yet
 
 It builds nothing after `cargo test` with the same profile, and needs no history. The types of parameters and fields
-are not compared. A list has no `#[doc(hidden)]` item, unless an earlier list has it.
+are not compared. A new list has no `#[doc(hidden)]` item.
 """
 
 import json
@@ -204,9 +204,9 @@ def api(crates: dict[str, Json], with_hidden: bool = True) -> set[str]:
     return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
 
 
-def offered(crates: dict[str, Json], released: set[str]) -> set[str]:
-    """Returns the facts that a release records."""
-    return api(crates) & (api(crates, with_hidden=False) | released)
+def additions(crates: dict[str, Json], released: set[str]) -> set[str]:
+    """Returns the facts that a release records. The check takes the union of all lists, so none repeats a fact."""
+    return (api(crates) & api(crates, with_hidden=False)) - released
 
 
 def is_kept(fact: str, today: set[str]) -> bool:
@@ -237,6 +237,7 @@ if __name__ == "__main__":
             check(profile)
         case ["list", sources]:
             earlier = {fact for path in HERE.glob("surface/*.api") for fact in path.read_text().splitlines()}
-            print(*sorted(offered(dict(describe(pathlib.Path(sources).resolve(), "dev")), earlier)), sep="\n")
+            for fact in sorted(additions(dict(describe(pathlib.Path(sources).resolve(), "dev")), earlier)):
+                print(fact)
         case _:
             sys.exit(__doc__)

@@ -2,7 +2,7 @@
 """Lists what scripts and clients can rely on, one fact in a line, and names what a release had and is gone.
 
     release/surface.py check PROGRAMS            compares with every list in release/surface
-    release/surface.py list PROGRAMS SOURCES     prints the list of a release
+    release/surface.py list PROGRAMS SOURCES     prints the facts of a release that no list has yet
 
 PROGRAMS is a folder with the four programs. Metrics and keys are read from the pages that the code generates.
 """
@@ -200,6 +200,8 @@ if __name__ == "__main__":
         case ["check", programs]:
             check(programs)
         case ["list", programs, sources]:
-            print(*sorted(surface(programs, sources)), sep="\n")
+            earlier = {fact for path in HERE.glob("surface/*.txt") for fact in path.read_text().splitlines()}
+            for fact in sorted(surface(programs, sources) - earlier):
+                print(fact)
         case _:
             sys.exit(__doc__)

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from api import Json, api, describe, is_kept, offered
+from api import Json, additions, api, describe, is_kept
 
 BREAKING = [
     ("pub fn f() {}", ""),
@@ -89,11 +89,13 @@ class Changes(unittest.TestCase):
 class HiddenItems(unittest.TestCase):
     def test_a_new_one_is_not_recorded(self) -> None:
         crates = crates_of(HIDDEN)
-        self.assertEqual(offered(crates, set()), {it for it in api(crates) if "secret" not in it} - {"library::m1::m"})
+        self.assertEqual(additions(crates, set()), {it for it in api(crates) if "secret" not in it} - {"library::m1::m"})
 
-    def test_a_released_one_stays_recorded(self) -> None:
-        crates = crates_of(HIDDEN)
-        self.assertEqual(offered(crates, api(crates)), api(crates))
+
+class Lists(unittest.TestCase):
+    def test_a_release_records_only_what_no_earlier_list_has(self) -> None:
+        earlier, later = crates_of(["pub fn old() {}"]), crates_of(["pub fn old() {} pub fn new() {}"])
+        self.assertEqual(additions(later, api(earlier)), {"library::m0::new", "library::m0::new()"})
 
 
 if __name__ == "__main__":
