@@ -187,7 +187,8 @@ def data(binary: str, archive: str) -> None:
             with contextlib.closing(Servers(kind, pathlib.Path(home, kind))) as servers:
                 servers.start(binary, *FOUNDERS)
                 write_data(servers)
-                tar.add(servers.directory, kind)
+                # The ballast is 8 MiB without content, and a server allocates it again.
+                tar.add(servers.directory, kind, filter=lambda it: None if it.name.endswith("/spare") else it)
                 # A backup takes a snapshot, so it is made after the logs are archived.
                 servers.start(binary, *FOUNDERS)
                 backup = servers.directory / "backup"

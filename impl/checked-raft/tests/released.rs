@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
-use checked_raft::{Config, NodeId, Peer, Service, Transport, block_on};
+use checked_raft::{CallError, Config, NodeId, Peer, Service, State, Transport, block_on};
 use raft_testing::{PATIENCE, repository, wait_for};
 use tokio::runtime::Runtime;
 
@@ -18,10 +18,13 @@ use crate::support::Site;
 use server::ledger::{InMemory, OnDisk};
 use server::{AnyLedger, reply};
 
-const RELEASES: [&str; 2] = ["fe3d2209", "a2401177"];
+const RELEASES: [&str; 3] = ["fe3d2209", "a2401177", "22537592"];
 
 /// The archives from 0.2.0 on also have clusters that use discovery, backups, and values in the extended encoding.
 const SINCE_0_2: &[&str] = RELEASES.split_at(1).1;
+
+/// The archives from 0.3.0 on also have the files `lifecycle`, `programs` and `initial-state`.
+const SINCE_0_3: &[&str] = RELEASES.split_at(2).1;
 
 /// Returns a site whose directory has the files that a release wrote for one kind of service.
 fn unpack(release: &str, kind: &str) -> Site {
@@ -164,5 +167,48 @@ fn the_backup_of_a_release_restores_its_state_and_answers() {
             Reopened::<InMemory>::restored(release, &format!("memory{suffix}")).is_whole();
             Reopened::<OnDisk>::restored(release, &format!("disk{suffix}")).is_whole();
         }
+    }
+}
+
+#[test]
+fn a_server_agrees_with_the_lifecycle_record_and_the_initial_state_that_a_release_stored() {
+    let runtime = Runtime::new().unwrap();
+    let _for_transports = runtime.enter();
+    let files = |site: &Site| {
+        ["lifecycle", "initial-state"]
+            .map(|name| fs::read(site.home.path().join("1/raft").join(name)).unwrap())
+    };
+    for release in SINCE_0_3 {
+        let reopened = Reopened::<InMemory>::with_discovery(release, "memory-discovery");
+        assert_eq!(files(&reopened.site), files(&unpack(release, "memory-discovery")));
+    }
+}
+
+#[test]
+fn the_version_gate_goes_by_the_announcements_that_a_release_stored() {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    enum Shape {
+        Added,
+    }
+    #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
+    struct Upgraded;
+    impl State for Upgraded {
+        type Command = (u64, Shape);
+        type Answer = ();
+        type Query = ();
+        type Reply = ();
+
+        fn apply(&mut self, _: Self::Command) {}
+
+        fn query(&self, (): ()) {}
+    }
+    let file = |site: &Site| site.home.path().join("1/raft/programs");
+    for release in SINCE_0_3 {
+        let site = Site::of(3);
+        site.start::<Upgraded>(1).stop().unwrap();
+        fs::copy(file(&unpack(release, "memory")), file(&site)).unwrap();
+        let result = block_on(site.start::<Upgraded>(1).submit((0, Shape::Added)));
+        let lacks = "the variant `Added`".to_owned();
+        assert_eq!(result, Err(CallError::NotUpgraded { member: NodeId(2), lacks }));
     }
 }

@@ -138,6 +138,11 @@ fn the_data_of_the_sixth_release_opens_whole() {
 }
 
 #[test]
+fn the_data_of_the_seventh_release_opens_whole() {
+    opens_whole("22537592");
+}
+
+#[test]
 fn a_server_names_the_versions_of_the_members_that_run() {
     let mut cluster = Cluster::started("");
     let names = |cluster: &Cluster, members: &str| {
