@@ -1,12 +1,15 @@
 //! Commands that only some members can read.
 
-use checked_raft::{CallError, NodeId, Replicated, Service, State, block_on};
+use std::process::Command;
+
+use checked_raft::proptest::strategy::Just;
+use checked_raft::{CallError, Check, NodeId, Replicated, Service, State, block_on};
 use raft_testing::wait_for;
 use serde::{Deserialize, Serialize};
 
 use crate::support::Site;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 enum Before {
     Tick,
 }
@@ -23,6 +26,19 @@ enum After {
 #[serde(tag = "type")]
 struct Tagged {
     count: u8,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Request<Op> {
+    Run {
+        op: Op,
+        #[serde(flatten)]
+        labels: std::collections::BTreeMap<String, String>,
+    },
+}
+
+fn run<Op>(op: Op) -> Request<Op> {
+    Request::Run { op, labels: [("team".to_owned(), "blue".to_owned())].into() }
 }
 
 /// Defines a state that ignores its commands.
@@ -48,6 +64,8 @@ macro_rules! state {
 
 state!(Old, Before,);
 state!(New, After,);
+state!(OldFlat, Request<Before>,);
+state!(NewFlat, Request<After>,);
 state!(Opcodes, u32,);
 state! {
     Declaring,
@@ -106,4 +124,32 @@ fn a_declared_version_is_checked_from_the_first_command_on() {
     let (_old, new) = (site.start::<Opcodes>(1), site.start::<Declaring>(2));
     assert_eq!(block_on(new.submit(100)), rejected(1, "version 1"));
     assert_eq!(block_on(new.submit(99)), Ok(()));
+}
+
+#[test]
+fn of_a_type_with_a_blind_spot_only_the_new_commands_are_rejected() {
+    let site = Site::of(2);
+    let (_old, new) = (site.start::<OldFlat>(1), site.start::<NewFlat>(2));
+    assert_eq!(block_on(new.submit(run(After::Tick))), Ok(()));
+    assert_eq!(block_on(new.submit(run(After::Reset))), rejected(1, "the variant `Reset`"));
+}
+
+/// It runs itself as a child process, to read the standard error.
+#[test]
+fn check_and_the_startup_log_name_a_blind_spot_and_the_remedy() {
+    const NAME: &str = "version_gate::check_and_the_startup_log_name_a_blind_spot_and_the_remedy";
+    if std::env::var_os("SHOW_BLIND_SPOTS").is_some() {
+        let check = Check::<OldFlat>::new(Just(run(Before::Tick)), Just(()));
+        check.runs_alone(0).cluster_runs(0).regressions(None).run().unwrap();
+        tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+        return Site::of(1).start::<OldFlat>(1).stop().unwrap();
+    }
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    let output = child.args(["--exact", NAME]).env("SHOW_BLIND_SPOTS", "1").output().unwrap();
+    raft_testing::assert_exit(&output, 0);
+    let said = String::from_utf8_lossy(&output.stderr);
+    for source in ["warning: ", "WARN"] {
+        let parts = [source, "Before>::Run`: `flatten`", "`command_version`"];
+        assert!(said.lines().any(|line| parts.iter().all(|it| line.contains(it))), "{said}");
+    }
 }

@@ -24,6 +24,7 @@ mod subject;
 
 use std::any::type_name;
 use std::fmt;
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -45,6 +46,7 @@ use step::{RunOf, SHORT, Step, StepOf};
 use subject::{FRESH_COPY, Subject};
 
 use crate::context::OpenWith;
+use crate::version_gate::Inspection;
 
 /// The number of steps of a run in which queries race with the state machine.
 /// A short batch is over before the other thread has had a turn.
@@ -63,6 +65,9 @@ const PAUSED_RUNS: usize = 40;
 /// copy*: a new instance that applies the same commands one at a time. Then simulated clusters of production nodes add
 /// partitions and membership changes, and their client histories must be linearizable. A failing run is shrunk and
 /// saved in `raft-regressions/`, and later tests replay it.
+///
+/// It also prints a warning for each place in the command type where the version gate can miss a change. These warnings do not fail
+/// the test.
 ///
 /// Generate keys from a small set, so that commands interact. Use [`Check`] to change the settings.
 ///
@@ -210,6 +215,10 @@ impl<S: Checkable> Check<S> {
     /// Panics if the regression file cannot be read. Also panics, with the remedy, if the state blocks and the caller is
     /// a task of a current-thread tokio runtime.
     pub fn run(self) -> Result<Coverage, Finding> {
+        for warning in Inspection::of::<S>().warnings {
+            // The test harness would discard the `eprintln!` of a test that passes.
+            let _ = writeln!(std::io::stderr(), "warning: {warning}");
+        }
         runtime::blocking(|| self.replay_and_search())
     }
 

@@ -1,27 +1,58 @@
 //! The version gate: a command that some member cannot read is rejected before it enters the log.
 //!
-//! Each server announces its `VERSION` and the [`Schema`] of its commands. While all members announce the same, the gate costs one
+//! Each server announces its `VERSION` and the [schema](schema::Schema) of its commands. While all members announce the same, the gate costs one
 //! comparison. It goes by what a member announced last, so one that is down blocks only what it could not read.
+//!
+//! The schema comes from the type's serde code: [`derive`](mod@derive) walks the type, and asks the [`inspector`] about each [`place`], which
+//! runs [probes](probe). Whatever serde hides is a [blind spot](blind_spot), about which each start and `check` warn.
 
+mod announcement;
+mod blind_spot;
+mod derive;
+mod inspector;
+mod place;
 mod probe;
 mod schema;
 #[cfg(test)]
 mod tests;
+mod value;
 
+use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{Bytes, NodeId};
-use raft_node::{Announcement, CallError, NodeHandle, Release};
+use raft_node::{Announcement, CallError, NodeHandle, Release, large_stack};
 
-use crate::encoding::{decode_known_fields, encode};
+use crate::encoding::decode_known_fields;
 use crate::replicated::Replicated;
-use schema::{Schema, Value};
+use announcement::{Announced, announce};
+use value::Value;
 
 /// The number of the node's ticks, about a second, within which a member that has just started announces itself.
 const PATIENCE: usize = 5;
 
+/// A `Deserialize` may panic at an invented value, and that must not end the process.
+const MAY_INVENT: bool = cfg!(panic = "unwind");
+
+/// What the gate knows about a program's command type.
+pub(crate) struct Inspection {
+    announcement: Bytes,
+    /// One for each place where the gate can miss a change, with the remedy.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Inspection {
+    pub(crate) fn of<S: Replicated>() -> Inspection {
+        let inspect = || announce::<S::Command>(Announcement::MAX_SCHEMA, MAY_INVENT);
+        let (announcement, blind_spots) = large_stack::run(inspect).unwrap_or_else(|_| inspect());
+        Inspection { announcement, warnings: blind_spots.warnings(type_name::<S::Command>()) }
+    }
+}
+
 pub(crate) struct VersionGate {
-    own: Schema,
+    own: Announced,
+    /// Whether the log says that a member describes its commands in less detail.
+    has_warned: AtomicBool,
     /// Whether every member is known, or has had the time to announce itself since this server started.
     has_listened: AtomicBool,
 }
@@ -29,11 +60,19 @@ pub(crate) struct VersionGate {
 impl VersionGate {
     /// Announces this program to the other servers.
     pub(crate) fn new<S: Replicated>(node: &NodeHandle) -> VersionGate {
-        let own = probe::schema_of::<S::Command>(Announcement::MAX_SCHEMA - 8);
+        let Inspection { announcement, warnings } = Inspection::of::<S>();
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
+        let own = Announced::decode(announcement.as_slice(), MAY_INVENT);
         let release =
             Release { version: env!("CARGO_PKG_VERSION").to_owned(), commands: S::VERSION };
-        node.announce_program(release, encode(&own).expect("a schema is plain data"));
-        VersionGate { own, has_listened: AtomicBool::new(false) }
+        node.announce_program(release, announcement);
+        VersionGate {
+            own,
+            has_warned: AtomicBool::new(false),
+            has_listened: AtomicBool::new(false),
+        }
     }
 
     /// Returns whether every command may pass, because all members run the same program.
@@ -73,17 +112,36 @@ impl VersionGate {
         if let Some((member, _)) = others.iter().find(|(_, it)| it.version < version) {
             return Some((*member, format!("version {version}")));
         }
-        let schema = |(member, it): &(NodeId, Announcement)| {
-            Some((*member, decode_known_fields::<Schema>(it.schema.as_slice()).ok()?))
+        others.first()?;
+        let search = || {
+            let value = decode_known_fields::<Value>(command.as_slice()).ok()?;
+            Some(
+                others
+                    .iter()
+                    .find_map(|(member, it)| Some((*member, self.lacks(*member, it, &value)?))),
+            )
         };
-        let mut schemas = others.iter().filter_map(schema).peekable();
-        schemas.peek()?;
-        let value = decode_known_fields::<Value>(command.as_slice()).ok()?;
-        // Serde reads some names that it does not list, such as the tag of a struct.
-        let unlisted = self.own.unknown_names(&value);
-        schemas.find_map(|(member, it)| {
-            Some((member, it.unknown_names(&value).difference(&unlisted).next()?.clone()))
-        })
+        // A command that could be encoded can still be too deep to read on the caller's stack.
+        search().or_else(|| large_stack::run(search).ok()?)?
+    }
+
+    fn lacks(
+        &self,
+        member: NodeId,
+        announcement: &Announcement,
+        command: &Value,
+    ) -> Option<String> {
+        let theirs = Announced::decode(announcement.schema.as_slice(), MAY_INVENT);
+        let says_less = theirs.schema.0.is_empty() || self.own.is_extended && !theirs.is_extended;
+        if says_less && !self.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                %member,
+                "a member describes its commands in less detail than this server. If it runs \
+                 checked-raft 0.3.0 or earlier, the version gate can miss a change: upgrade it \
+                 before you use new commands, or declare them with `command_version`"
+            );
+        }
+        theirs.schema.lacks(command, &self.own.schema).map(|it| it.to_string())
     }
 }
 

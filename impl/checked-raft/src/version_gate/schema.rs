@@ -1,125 +1,262 @@
 //! The names of the variants and fields that a program can read, and the search for others in a command.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::collections::{BTreeMap, HashMap};
+use std::{fmt, ptr};
 
-use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 
-/// The place of a type in its [`Schema`].
+use super::value::{Kind, Value};
+
+/// The limit on the types that read one and the same value. Only a malformed schema reaches it.
+const MAX_INLINE: usize = 32;
+
+/// The place of a type in its [`Schema`]. A type whose id is not in the schema may accept any value.
 pub(super) type TypeId = usize;
 
-/// The types within a command, which is the first. Servers exchange and store this, so its names are fixed.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The hash of the name of a field or variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Name([u8; 4]);
+
+impl Name {
+    pub(super) fn of(text: &str) -> Name {
+        let hash = xxhash_rust::xxh3::xxh3_64(text.as_bytes()).to_le_bytes();
+        Name(std::array::from_fn(|it| hash[it]))
+    }
+}
+
+pub(super) type Members = BTreeMap<Name, TypeId>;
+
+/// The command type, followed by every type that it contains.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Schema(pub(super) Vec<Type>);
 
-/// A type whose id is not in the schema may accept any value.
-#[derive(Debug, Serialize, Deserialize)]
+/// Servers exchange and store this by position, so its variants and their fields are fixed.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Type {
-    Struct(BTreeMap<String, TypeId>),
-    Enum(BTreeMap<String, TypeId>),
-    /// An enum whose variant is the value of a field.
-    Tagged(String, Vec<String>),
+    Any,
+    /// The fields, and the flattened type that reads all other entries.
+    Struct(Members, Option<TypeId>),
+    Enum(Members),
+    /// An enum whose variant is the value of a field. The variant's type reads the other entries.
+    Tagged(Name, Members),
+    /// The variants, each with the kinds of value that it may accept.
+    Untagged(Vec<(TypeId, Vec<Kind>)>),
     Tuple(Vec<TypeId>),
     Sequence(TypeId),
     Map(TypeId, TypeId),
-    Any,
+}
+
+impl Type {
+    pub(super) fn inner_ids(&mut self) -> Vec<&mut TypeId> {
+        match self {
+            Type::Any => Vec::new(),
+            Type::Struct(fields, rest) => fields.values_mut().chain(rest).collect(),
+            Type::Enum(variants) | Type::Tagged(_, variants) => variants.values_mut().collect(),
+            Type::Untagged(variants) => variants.iter_mut().map(|(id, _)| id).collect(),
+            Type::Tuple(ids) => ids.iter_mut().collect(),
+            Type::Sequence(id) => vec![id],
+            Type::Map(keys, values) => vec![keys, values],
+        }
+    }
+}
+
+/// What a schema lacks to read a part of a value.
+#[derive(Clone, Copy)]
+pub(super) enum Lack<'v> {
+    Field(&'v str),
+    Variant(&'v str),
+    UntaggedVariant,
+    Tuple(usize),
+}
+
+impl fmt::Display for Lack<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Lack::Field(name) => write!(f, "the field `{name}`"),
+            Lack::Variant(name) => write!(f, "the variant `{name}`"),
+            Lack::UntaggedVariant => f.write_str("a variant of an untagged enum"),
+            Lack::Tuple(length) => write!(f, "a tuple of {length} fields"),
+        }
+    }
 }
 
 impl Schema {
-    /// Describes the variants and fields of a value that this schema lacks.
-    pub(super) fn unknown_names(&self, value: &Value) -> BTreeSet<String> {
-        let (mut unknown, mut open) = (BTreeSet::new(), vec![(0, value)]);
-        while let Some((id, value)) = open.pop() {
-            let Some(known) = self.0.get(id) else { continue };
-            let what = if matches!(known, Type::Struct(_)) { "field" } else { "variant" };
-            let mut lacks = |name: &str| unknown.extend([format!("the {what} `{name}`")]);
-            match (known, value) {
-                (Type::Struct(names) | Type::Enum(names), Value::Map(pairs)) => {
-                    for (key, inner) in pairs {
-                        let Value::Text(name) = key else { continue };
-                        names.get(name).map_or_else(|| lacks(name), |id| open.push((*id, inner)));
+    /// Returns what this schema lacks to read a value that a program with the schema `writer` has written.
+    ///
+    /// The writer can read its value, so a part that its own schema lacks proves nothing. Serde reads some names that it does
+    /// not list, such as the tag of a struct. It follows that equal schemas never reject a value.
+    pub(super) fn lacks<'v>(&self, value: &'v Value, writer: &Schema) -> Option<Lack<'v>> {
+        let unlisted = Search::run(writer, value, HashMap::new());
+        let unlisted = unlisted.iter().map(|it| (it.part, it.has_fallback)).collect();
+        Search::run(self, value, unlisted).first().map(|it| it.lack)
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Unknown<'v> {
+    /// Parts are told apart by address: the same name may be known in one place and new in another.
+    part: *const Value,
+    lack: Lack<'v>,
+    has_fallback: bool,
+}
+
+/// A value that a type reads.
+#[derive(Clone)]
+struct Visit<'v> {
+    value: &'v Value,
+    /// The entries that no outer type has taken.
+    entries: Vec<&'v (Value, Value)>,
+    /// The number of outer types that read the same value.
+    outer_types: usize,
+    /// Whether an enclosing untagged enum has a variant, such as a string, that accepts unknown names as data.
+    has_fallback: bool,
+}
+
+impl<'v> Visit<'v> {
+    fn of(value: &'v Value, has_fallback: bool) -> Visit<'v> {
+        Visit { value, entries: value.entries().iter().collect(), outer_types: 0, has_fallback }
+    }
+}
+
+struct Search<'s, 'v> {
+    schema: &'s Schema,
+    /// The parts that the writer's schema lacks, and whether the writer has a fallback for each.
+    unlisted: HashMap<*const Value, bool>,
+    unknown: Vec<Unknown<'v>>,
+    /// Without this cache, nested untagged enums would take exponential time.
+    untagged: HashMap<(TypeId, *const Value, bool), Vec<Unknown<'v>>>,
+}
+
+impl<'s, 'v> Search<'s, 'v> {
+    fn run(
+        schema: &'s Schema,
+        value: &'v Value,
+        unlisted: HashMap<*const Value, bool>,
+    ) -> Vec<Unknown<'v>> {
+        let mut search = Search { schema, unlisted, unknown: Vec::new(), untagged: HashMap::new() };
+        search.visit(0, Visit::of(value, false));
+        search.unknown
+    }
+
+    fn report(&mut self, part: &Value, lack: Lack<'v>, has_fallback: bool) {
+        let part = ptr::from_ref(part);
+        // What only the writer's fallback reads needs a fallback here too.
+        if self.unlisted.get(&part).is_none_or(|by_fallback| *by_fallback && !has_fallback) {
+            self.unknown.push(Unknown { part, lack, has_fallback });
+        }
+    }
+
+    fn variant(
+        &mut self,
+        variants: &Members,
+        key: &'v Value,
+        has_fallback: bool,
+    ) -> Option<TypeId> {
+        let name = key.as_text()?;
+        let id = variants.get(&Name::of(name)).copied();
+        if id.is_none() {
+            self.report(key, Lack::Variant(name), has_fallback);
+        }
+        id
+    }
+
+    fn visit(&mut self, id: TypeId, mut visit: Visit<'v>) {
+        let Visit { value, has_fallback, .. } = visit;
+        let inner = |value| Visit::of(value, has_fallback);
+        visit.outer_types += 1;
+        let Some(known) = self.schema.0.get(id).filter(|_| visit.outer_types < MAX_INLINE) else {
+            return;
+        };
+        match (known, value) {
+            (Type::Struct(fields, rest), _) => {
+                for entry @ (key, value) in std::mem::take(&mut visit.entries) {
+                    let Some(name) = key.as_text() else { continue };
+                    match fields.get(&Name::of(name)) {
+                        Some(id) => self.visit(*id, inner(value)),
+                        None if rest.is_some() => visit.entries.push(entry),
+                        None => self.report(key, Lack::Field(name), has_fallback),
                     }
                 }
-                (Type::Enum(names), Value::Text(name)) if !names.contains_key(name) => lacks(name),
-                (Type::Tagged(tag, names), Value::Map(pairs)) => {
-                    let tagged =
-                        pairs.iter().find(|(key, _)| matches!(key, Value::Text(it) if it == tag));
-                    if let Some((_, Value::Text(name))) = tagged
-                        && !names.contains(name)
-                    {
-                        lacks(name);
-                    }
+                if let Some(rest) = rest {
+                    self.visit(*rest, visit);
                 }
-                (Type::Tuple(ids), Value::Sequence(items)) if items.len() > ids.len() => {
-                    unknown.insert(format!("a tuple of {} fields", items.len()));
-                }
-                (Type::Tuple(ids), Value::Sequence(items)) => {
-                    open.extend(ids.iter().copied().zip(items));
-                }
-                (Type::Sequence(id), Value::Sequence(items)) => {
-                    open.extend(items.iter().map(|it| (*id, it)));
-                }
-                (Type::Map(keys, values), Value::Map(pairs)) => {
-                    open.extend(pairs.iter().flat_map(|(key, it)| [(*keys, key), (*values, it)]));
-                }
-                _ => {}
             }
+            (Type::Enum(variants), _) => {
+                self.variant(variants, value, has_fallback);
+                for (key, content) in visit.entries {
+                    if let Some(id) = self.variant(variants, key, has_fallback) {
+                        self.visit(id, inner(content));
+                    }
+                }
+            }
+            (Type::Tagged(tag, variants), _) => {
+                if let Some(position) = position_of(*tag, &visit)
+                    && let Some(id) =
+                        self.variant(variants, &visit.entries.remove(position).1, has_fallback)
+                {
+                    self.visit(id, visit);
+                }
+            }
+            (Type::Untagged(variants), _) => {
+                let key = (id, ptr::from_ref(value), has_fallback);
+                let cached = self.untagged.get(&key).cloned();
+                let unknown = cached.unwrap_or_else(|| self.closest_variant(variants, visit));
+                self.unknown.extend(&unknown);
+                self.untagged.insert(key, unknown);
+            }
+            (Type::Tuple(ids), Value::Sequence(items)) if items.len() > ids.len() => {
+                self.report(value, Lack::Tuple(items.len()), has_fallback);
+            }
+            (Type::Tuple(ids), Value::Sequence(items)) => {
+                ids.iter().zip(items).for_each(|(id, item)| self.visit(*id, inner(item)));
+            }
+            (Type::Sequence(id), Value::Sequence(items)) => {
+                for item in items {
+                    self.visit(*id, inner(item));
+                }
+            }
+            (Type::Map(keys, values), _) => {
+                for (key, value) in visit.entries {
+                    self.visit(*keys, inner(key));
+                    self.visit(*values, inner(value));
+                }
+            }
+            _ => {}
         }
-        unknown
     }
-}
 
-/// An encoded value, as far as it can contain names.
-pub(super) enum Value {
-    Text(String),
-    Sequence(Vec<Value>),
-    Map(Vec<(Value, Value)>),
-    Other,
-}
-
-impl<'de> Deserialize<'de> for Value {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
-        deserializer.deserialize_any(ValueVisitor)
-    }
-}
-
-struct ValueVisitor;
-
-macro_rules! visit_other {
-    ($($method:ident($($type:ty)?))*) => {$(
-        fn $method<E>(self $(, _: $type)?) -> Result<Value, E> {
-            Ok(Value::Other)
+    /// Returns what the best-fitting variant of an untagged enum lacks. A fallback does not count as a fit: it would read a new
+    /// variant as data, and the servers would diverge.
+    fn closest_variant(
+        &mut self,
+        variants: &[(TypeId, Vec<Kind>)],
+        mut visit: Visit<'v>,
+    ) -> Vec<Unknown<'v>> {
+        let (types, start) = (&self.schema.0, self.unknown.len());
+        let (fallbacks, described): (Vec<_>, Vec<_>) = variants
+            .iter()
+            .filter(|(id, kinds)| match (types.get(*id), visit.value) {
+                (Some(Type::Tagged(tag, _)), Value::Map(_)) => position_of(*tag, &visit).is_some(),
+                (Some(Type::Struct(..) | Type::Enum(_) | Type::Map(..)), Value::Map(_))
+                | (Some(Type::Tuple(_) | Type::Sequence(_)), Value::Sequence(_)) => true,
+                (Some(it), Value::Map(_) | Value::Sequence(_)) if *it != Type::Any => false,
+                (_, value) => value.kind().is_some_and(|it| kinds.contains(&it)),
+            })
+            .map(|(id, _)| *id)
+            .partition(|id| matches!(types.get(*id), None | Some(Type::Any)));
+        if fallbacks.is_empty() && described.is_empty() {
+            self.report(visit.value, Lack::UntaggedVariant, visit.has_fallback);
+            return self.unknown.split_off(start);
         }
-    )*};
+        visit.has_fallback |= !fallbacks.is_empty();
+        let unknown = described.into_iter().map(|id| {
+            self.visit(id, visit.clone());
+            self.unknown.split_off(start)
+        });
+        unknown.min_by_key(Vec::len).unwrap_or_default()
+    }
 }
 
-impl<'de> Visitor<'de> for ValueVisitor {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("any value")
-    }
-
-    visit_other!(visit_bool(bool) visit_i64(i64) visit_u64(u64) visit_f64(f64) visit_bytes(&[u8]) visit_unit() visit_none());
-
-    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
-        Ok(Value::Text(text.to_owned()))
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        Value::deserialize(deserializer)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
-        std::iter::from_fn(|| items.next_element().transpose())
-            .collect::<Result<_, _>>()
-            .map(Value::Sequence)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<Value, A::Error> {
-        std::iter::from_fn(|| pairs.next_entry().transpose())
-            .collect::<Result<_, _>>()
-            .map(Value::Map)
-    }
+fn position_of(field: Name, visit: &Visit<'_>) -> Option<usize> {
+    visit.entries.iter().position(|(key, _)| key.as_text().map(Name::of) == Some(field))
 }
