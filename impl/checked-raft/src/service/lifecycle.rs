@@ -21,7 +21,7 @@ use crate::healing;
 use crate::identity::{Identity, directory};
 use crate::replicated::{Opened, Replicated};
 use crate::shared_reader::SharedReader;
-use crate::version_gate::VersionGate;
+use crate::version_gate::{Inspection, VersionGate};
 
 impl<S: Replicated> Service<S> {
     /// Starts a server: opens its data directory, initializes it if it has no data, and spawns the server's threads.
@@ -125,6 +125,8 @@ impl<S: Replicated> Service<S> {
         let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
         let initial = (!config.tolerates_divergence)
             .then_some(InitialStateCheck { version: S::VERSION, has_context });
+        // This can take a while, during which a running node would not have announced its `VERSION`.
+        let inspection = Inspection::of::<S>();
         let (node, reader) =
             RunningNode::open_with_sessions(options.clone(), network, storage, initial, || {
                 let (machine, reader) = opened.map_or_else(open_state, Ok)?;
@@ -134,7 +136,7 @@ impl<S: Replicated> Service<S> {
             node.handle.report_disk_damage(damage);
         }
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
-        let gate = VersionGate::new::<S>(&handle);
+        let gate = VersionGate::new::<S>(&handle, inspection);
         handle.compare_states_regularly();
         let node = Mutex::new(Some(node));
         let validating = handle.validating(|bytes| {

@@ -59,8 +59,8 @@ pub(crate) struct VersionGate {
 
 impl VersionGate {
     /// Announces this program to the other servers.
-    pub(crate) fn new<S: Replicated>(node: &NodeHandle) -> VersionGate {
-        let Inspection { announcement, warnings } = Inspection::of::<S>();
+    pub(crate) fn new<S: Replicated>(node: &NodeHandle, inspection: Inspection) -> VersionGate {
+        let Inspection { announcement, warnings } = inspection;
         for warning in warnings {
             tracing::warn!("{warning}");
         }
