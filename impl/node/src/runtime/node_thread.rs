@@ -46,7 +46,7 @@ impl FailureLog {
         catch_unwind(AssertUnwindSafe(work))
             .unwrap_or_else(|panic| Err(NodeError::Panicked(describe(NAME, &*panic))))
             .inspect_err(|error| {
-                self.0.call_once(|| tracing::error!(%error, "stopped by an error"))
+                self.0.call_once(|| tracing::error!(%error, "stopped by an error"));
             })
     }
 }
