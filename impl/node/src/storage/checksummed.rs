@@ -27,8 +27,9 @@ pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -
     if format != [FORMAT] {
         return Err(damaged());
     }
-    data.take(u64::from_le_bytes(length)).read_to_end(&mut body)?;
-    if body.is_empty() || crc32fast::hash(&body).to_le_bytes() != checksum {
+    let length = u64::from_le_bytes(length);
+    let is_short = (data.take(length).read_to_end(&mut body)? as u64) < length;
+    if is_short || body.is_empty() || crc32fast::hash(&body).to_le_bytes() != checksum {
         return Err(damaged());
     }
     postcard::from_bytes(&body).map_err(|_| damaged())
@@ -78,4 +79,20 @@ pub(crate) fn decode_lines<'b>(kind: &str, bytes: &'b [u8]) -> Option<&'b str> {
         return (text.is_empty() || text.ends_with('\n')).then_some(text);
     }
     text.split_once('\n').map(|(_, lines)| lines).filter(|it| encode_lines(kind, it) == bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_flipped_bit_is_damage() {
+        let intact = encode(&"value").unwrap();
+        for bit in 0..8 * intact.len() {
+            let mut bytes = intact.clone();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            let kind = decode::<String>(&bytes, "damaged").map_err(|it| it.kind());
+            assert_eq!(kind, Err(io::ErrorKind::InvalidData), "bit {bit}");
+        }
+    }
 }
