@@ -4,9 +4,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use raft_kv::client::{Client, Options, Tls};
 
-use crate::support::cluster::{Cluster, PATIENCE, wait_for};
+use crate::support::cluster::{CALM, Cluster, PATIENCE, wait_for};
 use crate::support::http::{ask, await_ok, get, rest, say};
-use crate::support::programs::{assert_exit, raftctl, stderr};
+use crate::support::programs::{assert_exit, assert_failure, raftctl, raftd, stderr};
 
 fn certificates(cluster: &Cluster) {
     let made = raftctl(&["cert", "--force", "--nodes", "3", "--out"])
@@ -45,6 +45,17 @@ fn a_cluster_with_certificates_serves_those_who_have_one() {
     cluster.put(&mut client, b"key", "value");
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
     assert_eq!(found.value, "value");
+}
+
+#[test]
+fn a_recovery_finds_the_quorum_of_a_cluster_with_certificates() {
+    let mut cluster = Cluster::new(CALM);
+    certificates(&cluster);
+    (1..=3).for_each(|id| configure(&cluster, id, id));
+    (1..=2).for_each(|id| cluster.start(id));
+    cluster.put(&mut client(&cluster), b"key", "value");
+    let recovery = raftd(&["recover", "--lose-what-is-missing"]).arg(cluster.config(3)).output();
+    assert_failure(&recovery.unwrap(), 3, &["is running at"]);
 }
 
 /// Runs `raftctl` with a scheme for the servers. Returns its message and its exit code.
