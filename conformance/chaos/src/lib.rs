@@ -38,6 +38,7 @@ pub use environment::programs::{Programs, SERVICE_COMMAND};
 pub use environment::proxy::{Link, Mode};
 pub use feature::{Feature, Features, Kind, Target};
 pub use plan::Plan;
+pub use raftd::call;
 pub use run::{Report, run};
 pub use service::main as service_main;
 pub use violation::{Property, Stop, Violation};

@@ -190,8 +190,12 @@ async fn over_http(
     }
 }
 
-/// Performs an operation of the linearizability checker's model.
-async fn call(
+/// Performs an operation of the linearizability checker's model at raftd.
+///
+/// # Errors
+///
+/// The client's.
+pub async fn call(
     client: &mut Client,
     key: &str,
     operation: &Operation,

@@ -6,7 +6,6 @@ mod clusters;
 mod embedding;
 mod files;
 mod guide;
-mod kills;
 mod large_states;
 #[path = "../examples/locks.rs"]
 #[expect(dead_code, reason = "only its test is used here")]

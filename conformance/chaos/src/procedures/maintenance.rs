@@ -7,6 +7,7 @@ use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 
 use crate::cluster::Cluster;
+use crate::environment::certificates::Authority;
 use crate::protocol::{Error, Reply, Request, Settings, UNENCODABLE_KEY};
 use crate::violation::{Checked, require};
 
@@ -108,7 +109,7 @@ pub(super) fn rotate_certificates(cluster: &mut Cluster) -> Checked<bool> {
     cluster.add_authority()?;
     let (old, new) = (cluster.authorities.len() - 2, cluster.authorities.len() - 1);
     for (issuer, first_trusted) in [(old, old), (new, old), (new, new)] {
-        let trusted = cluster.authorities[first_trusted..].iter().map(|it| it.pem()).join("");
+        let trusted = cluster.authorities[first_trusted..].iter().map(Authority::pem).join("");
         for server in &cluster.servers {
             cluster.authorities[issuer].issue(&server.directory(), &server.settings, &trusted)?;
         }

@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 
 use super::example::state::{Command, Notes, Query};
 use super::example::{self, transport};
-use crate::kills::Process;
 use crate::support::Site;
 
 /// Makes the test a process of the example. It has the arguments, one on each line.
@@ -19,6 +18,14 @@ const ARGUMENTS: &str = "CHECKED_RAFT_TEST_ARGUMENTS";
 
 const NAME: &str =
     "embedding::sqlite::three_processes_outlive_a_lost_disk_a_lost_majority_and_the_loss_of_all";
+
+struct Process(std::process::Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.0.kill().and_then(|()| self.0.wait()).unwrap();
+    }
+}
 
 #[test]
 fn the_notes_are_the_same_on_every_server() {

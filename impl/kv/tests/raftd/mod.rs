@@ -8,7 +8,6 @@ mod connections;
 mod disks;
 mod failures;
 mod garbage;
-mod kills;
 mod member_changes;
 mod members;
 mod metrics;

@@ -205,10 +205,7 @@ impl Cluster {
 
     /// Returns a client that waits for a slow disk.
     pub(crate) fn client(&self) -> Client {
-        self.client_with_timeout(PATIENCE / 2)
-    }
-
-    pub(crate) fn client_with_timeout(&self, request_timeout: Duration) -> Client {
+        let request_timeout = PATIENCE / 2;
         let options = Options { request_timeout, deadline: PATIENCE, ..Options::default() };
         Client::new(self.addresses(), options).unwrap()
     }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft_kv::api::Outcome;
-use raft_kv::client::{Client, Error, Expected, Found, Swapped};
+use raft_kv::client::{Client, Error};
 use raft_linearizability::{Answer, Bytes, History, Operation, Recorder};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -184,7 +184,7 @@ impl Worker {
             let (key, operation) = self.pick();
             let ticket =
                 self.shared.recorder.invoke(self.number, key.as_str().into(), operation.clone());
-            match ask(&mut self.client, &key, &operation).await {
+            match raft_chaos::call(&mut self.client, &key, &operation).await {
                 Ok(answer) => {
                     self.seen.insert(key, version(&answer));
                     self.shared.recorder.returned(ticket, answer);
@@ -241,28 +241,4 @@ fn version(answer: &Answer) -> Option<u64> {
         Answer::Conflict { present } => *present,
         Answer::Missing | Answer::Deleted { .. } => None,
     }
-}
-
-async fn ask(client: &mut Client, key: &str, operation: &Operation) -> Result<Answer, Error> {
-    let key = key.as_bytes();
-    let written = |written: raft_kv::api::Written| Answer::Written {
-        version: written.version,
-        length: written.length,
-    };
-    Ok(match operation {
-        Operation::Get => client.get(key).await?.map_or(Answer::Missing, |found| {
-            let Found { value, version } = found;
-            Answer::Found { value: value.to_vec().into(), version }
-        }),
-        Operation::Put { value } => written(client.put(key, value.to_vec()).await?),
-        Operation::Append { suffix } => written(client.append(key, suffix.to_vec()).await?),
-        Operation::CompareAndSet { expected, value } => {
-            let expected = expected.map_or(Expected::Absent, Expected::Version);
-            match client.compare_and_set(key, expected, value.to_vec()).await? {
-                Swapped::Written(answer) => written(answer),
-                Swapped::Conflict { present } => Answer::Conflict { present },
-            }
-        }
-        Operation::Delete => Answer::Deleted { existed: client.delete(key).await?.existed },
-    })
 }

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use itertools::Itertools;
+use raft_chaos::{Link, Mode};
 use raft_kv::api::Status;
 use raft_kv::client::{Client, Options};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::proxy::{Link, Mode};
 use super::server::Server;
 
 /// The longest time that anything may take here before the test fails.
@@ -112,7 +112,8 @@ impl Cluster {
         let founders: Vec<u64> = (1..=servers).collect();
         let ports = free_ports(2 * ids.len());
         let (peer_ports, client_ports) = ports.split_at(ids.len());
-        let link = |target: &u16| Link::new(runtime.handle(), *target);
+        let at = |port| ([127, 0, 0, 1], port).into();
+        let link = |target: &u16| Link::new(runtime.handle(), at(0), at(*target)).unwrap();
         let doors: Vec<Link> = client_ports.iter().map(link).collect();
         let pairs = ids.iter().copied().cartesian_product(ids.iter().copied());
         let links = pairs

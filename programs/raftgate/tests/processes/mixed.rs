@@ -7,12 +7,12 @@
 use std::str::FromStr;
 use std::time::Duration;
 
+use raft_chaos::Mode;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::clients::{Ballast, Load};
 use super::cluster::{Cluster, pairs};
-use super::proxy::Mode;
 use super::snapshots::SMALL;
 use super::verdict::{Floor, judge};
 

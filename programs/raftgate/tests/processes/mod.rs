@@ -1,9 +1,9 @@
 //! `raftd` processes on loopback, three in most tests, are killed, halted and cut off from each other. Their
 //! guarantees are checked.
 //!
-//! Everything else in this crate runs the node inside of one process, with simulated time and
-//! failures. Here, both are real: processes are killed by SIGKILL and halted by SIGSTOP,
-//! connections go through [proxies](proxy) that stall and reset them, and time is the machine's. So
+//! These tests check what `raftgate chaos` does not: the servers' trace logs, and that leaders are
+//! stable. Time and failures are real: processes are killed by SIGKILL and halted by SIGSTOP,
+//! connections go through the proxies of `raftgate chaos` that stall and reset them, and time is the machine's. So
 //! no run is like another one. The following must hold in each run:
 //!
 //! - The history of the clients is linearizable.
@@ -13,14 +13,11 @@
 
 mod clients;
 mod cluster;
-mod cuts;
-mod kills;
 mod latency;
 mod mixed;
 mod outages;
 mod planned_stops;
-mod program;
-mod proxy;
+pub(crate) mod program;
 mod replacement;
 mod server;
 mod snapshots;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools;
+use raft_chaos::Mode;
 use raft_kv::api::Status;
 use raft_testing::size;
 
 use super::clients::Load;
 use super::cluster::{Cluster, IDS, WITHOUT_CHECK_QUORUM, others};
-use super::proxy::Mode;
 use super::verdict::{Floor, judge};
 
 /// The longest election timeout of the default configuration.

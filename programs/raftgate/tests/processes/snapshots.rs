@@ -1,9 +1,10 @@
 //! A follower is down for so long that it needs a snapshot, and the connections break during the
 //! transfer.
 
+use raft_chaos::Mode;
+
 use super::clients::{Ballast, Load};
 use super::cluster::{Cluster, others};
-use super::proxy::Mode;
 use super::verdict::{Floor, judge};
 
 /// A configuration with frequent snapshots.
