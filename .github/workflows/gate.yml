@@ -102,6 +102,8 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
+      - name: Let `raftgate chaos` mount small disks in a user namespace
+        run: test -z "${RUNNER_ENVIRONMENT-}" || sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       # These two steps are `.ci/run`, for one shard.
       - name: Tools
         run: .ci/prepare

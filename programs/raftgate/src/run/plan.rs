@@ -67,6 +67,8 @@ pub(crate) struct Check {
     pub(crate) merge_if_changed: Vec<PathBuf>,
     /// Whether it leaves cores idle, so that it runs beside another check.
     pub(crate) waits: bool,
+    /// Whether it would starve another check, so that none runs beside it.
+    pub(crate) alone: bool,
     /// The time after which it is ended.
     pub(crate) budget: Duration,
     /// A program and its arguments.
@@ -122,6 +124,8 @@ struct CheckInFile {
     merge_if_changed: Vec<PathBuf>,
     #[serde(default)]
     waits: bool,
+    #[serde(default)]
+    alone: bool,
     budget: Spanned<String>,
     command: Spanned<String>,
     #[serde(default)]
@@ -208,7 +212,9 @@ impl CheckInFile {
         if command.is_empty() {
             return Err((self.command.span(), "the command is empty".to_owned()));
         }
-        let CheckInFile { name, about, tiers, merge_if_changed, waits, budget, reports, .. } = self;
+        let CheckInFile {
+            name, about, tiers, merge_if_changed, waits, alone, budget, reports, ..
+        } = self;
         let (name, budget) = (name.into_inner(), duration(&budget)?);
         Ok(Check {
             name,
@@ -216,6 +222,7 @@ impl CheckInFile {
             tiers,
             merge_if_changed,
             waits,
+            alone,
             budget,
             command,
             reports,

@@ -54,8 +54,12 @@ struct Running<'s> {
 /// A check that computes uses all cores, so these run one by one, the quickest first. Of those that wait, the longest
 /// begins first: at the end it would run alone.
 fn next(queue: &[&Planned], running: &[Running<'_>]) -> Option<usize> {
-    if running.len() >= 2 {
+    if running.len() >= 2 || running.iter().any(|it| it.check.alone) {
         return None;
+    }
+    // These come first, so nothing runs yet.
+    if let Some(alone) = queue.iter().position(|it| it.check.alone) {
+        return Some(alone);
     }
     let has_idle_cores = running.iter().all(|it| it.check.waits);
     let computes = queue.iter().position(|it| !it.check.waits).filter(|_| has_idle_cores);

@@ -1,6 +1,8 @@
 //! `raftgate` as scripts use it: signals, pipes, files, and options with the same meaning in every
 //! command.
 
+#[cfg(target_os = "linux")]
+mod chaos;
 mod compare;
 mod conform;
 mod lab;
