@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::environment::files::{self, Contents, Damage};
 use crate::environment::process::Process;
 use crate::feature::Feature;
-use crate::protocol::{Request, Task};
+use crate::protocol::Task;
 use crate::server::{HANG_TIMEOUT, Server};
 use crate::violation::{Checked, require};
 
@@ -150,7 +150,6 @@ pub(super) fn self_healing(cluster: &mut Cluster) -> Checked<bool> {
     let leader = cluster.leader()?.0;
     let at = cluster.any_voter_except(&[leader]);
     let other = cluster.any_voter_except(&[leader, at]);
-    cluster.insist(at, &Request::Snapshot)?;
     cluster.stop(at)?;
     let server = &cluster.servers[at];
     let (id, data, directory) = (server.settings.id, server.data(), server.raft_directory());
@@ -162,9 +161,7 @@ pub(super) fn self_healing(cluster: &mut Cluster) -> Checked<bool> {
     for file in &choices[cluster.random.random_range(0..choices.len())] {
         damage(cluster, at, file, &Damage::ALL[..2])?;
     }
-    let before = Contents::of(
-        snapshots(&cluster.servers[at]).into_iter().max_by_key(|it| snapshot_index(it)),
-    );
+    let before = Contents::of(small_files(&cluster.servers[at]));
 
     // The leader still believes in its quorum, but this data may be needed for one.
     cluster.servers[other].disable();
@@ -180,11 +177,7 @@ pub(super) fn self_healing(cluster: &mut Cluster) -> Checked<bool> {
     cluster.servers[at].settings.healing_timeout = Some(HANG_TIMEOUT);
     let healed = cluster.try_start(at)?;
     cluster.servers[at].settings.healing_timeout = None;
-    require!(
-        NothingLost,
-        before.missing_from(&data).is_none(),
-        "self-healing has deleted a snapshot"
-    );
+    require!(NothingLost, before.missing_from(&data).is_none(), "self-healing has deleted a file");
     if healed.is_err() && cluster.has(Feature::OwnDatabase) {
         // The library does not know that database.
         return replace_disk_of(cluster, at).map(|()| false);
