@@ -31,9 +31,10 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    /// Begins a fault at a server that has these peers.
+    /// Begins a fault at a server that has these peers. The cluster has to work while a fault `is_held`.
     pub(crate) fn begin(
         feature: Feature,
+        is_held: bool,
         server: &mut Server,
         peers: &[Host],
         network: &Network,
@@ -68,7 +69,8 @@ impl Fault {
                     Mode::Reset,
                     Mode::ResetAfter(random.random_range(1..3000)),
                 ];
-                let mode = modes[random.random_range(0..modes.len())];
+                // By the manual, a leader stays if its links pass heartbeats and break at longer messages.
+                let mode = modes[random.random_range(0..modes.len() - usize::from(is_held))];
                 server.note(format_args!("{mode:?}: {:?}", fault.cut_links));
                 fault.cut_links.iter().for_each(|(from, to)| network.link(*from, *to).set(mode));
             }

@@ -25,8 +25,9 @@ pub(crate) const DATA: &str = "volume/data";
 pub(crate) const OWN_DATABASE: &str = "volume/data/state.redb";
 pub(crate) const PEM_FILES: [&str; 3] = ["ca.pem", "server.pem", "server.key"];
 
-/// No command writes this key, so only a diverged state has it.
-pub(crate) const DIVERGED_KEY: &str = "diverged";
+/// The first key of the state, and its value in a diverged state. The right value has the same length.
+pub(crate) const CANARY_KEY: &str = "canary";
+pub(crate) const DIVERGED_VALUE: &str = "wrong";
 /// A service panics at a command for this key.
 pub(crate) const POISON_KEY: &str = "poison";
 /// A service cannot write a snapshot while it has this key.
@@ -74,6 +75,8 @@ pub(crate) struct Settings {
     /// The servers that the operator runs: the seeds of discovery, or raftd's fallback addresses.
     pub(crate) seeds: Vec<(u64, Host)>,
     pub(crate) is_upgraded: bool,
+    /// Whether the server has run before, so that it may not start empty.
+    pub(crate) has_data: bool,
     /// The program applies the poison commands up to this index.
     pub(crate) poison_fixed_through: u64,
     /// How long self-healing waits for a quorum, if it is on.
@@ -156,7 +159,7 @@ pub(crate) enum Request {
     Remove {
         id: u64,
     },
-    /// Makes a service write [`DIVERGED_KEY`] along with its next command.
+    /// Makes a service write [`DIVERGED_VALUE`] along with its next command.
     Diverge,
 }
 
@@ -182,6 +185,8 @@ pub(crate) enum Error {
     NotDone(String),
     Unknown(String),
     LogFull,
+    NoSpace,
+    NotUpgraded,
     AnswerLost,
     /// The answer names another command or index.
     WrongAnswer(String),
@@ -224,6 +229,8 @@ pub(crate) struct Status {
     pub(crate) equal_at: Option<u64>,
     /// Whether every other member is connected, and has announced its program.
     pub(crate) hears_all: bool,
+    /// The term and the applied index when the task of `while_leader` last began.
+    pub(crate) leader_task: Option<(u64, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -15,8 +15,8 @@ use tokio::runtime::{Builder, Runtime};
 use crate::environment::process::output_within;
 use crate::feature::Feature;
 use crate::protocol::{
-    Backup, CLIENT_TIMEOUT, DATA, DIVERGED_KEY, ELECTION_TIMEOUT, Error, HEARTBEAT, Host, Member,
-    PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task,
+    Backup, CANARY_KEY, CLIENT_TIMEOUT, DATA, DIVERGED_VALUE, ELECTION_TIMEOUT, Error, HEARTBEAT,
+    Host, Member, PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task,
 };
 
 const CONFIG_FILE: &str = "raftd.toml";
@@ -81,12 +81,13 @@ fn config(settings: &Settings) -> String {
     lines.join("\n")
 }
 
-/// Adds a key to the store of a stopped server, with valid checksums.
+/// Changes a value in the store of a stopped server, with valid checksums.
 pub(crate) fn diverge(store: &Path) -> Result<(), redb::Error> {
     let database = redb::Database::open(store)?;
     let (change, version) = (database.begin_write()?, 1_u64.to_le_bytes());
     let table = redb::TableDefinition::<&[u8], &[u8]>::new("data");
-    change.open_table(table)?.insert(DIVERGED_KEY.as_bytes(), &version[..])?;
+    let stored = [&version, DIVERGED_VALUE.as_bytes()].concat();
+    change.open_table(table)?.insert(CANARY_KEY.as_bytes(), &*stored)?;
     Ok(change.commit()?)
 }
 
@@ -135,6 +136,9 @@ impl Connection {
                 let reply =
                     self.runtime.block_on(over_http(&mut self.calls, &mut self.local, request));
                 return reply.map_err(|error| match error.outcome() {
+                    _ if matches!(error, client::Error::Refused { status: 507, .. }) => {
+                        Error::NoSpace
+                    }
                     Outcome::NotDone => Error::NotDone(error.to_string()),
                     Outcome::Unknown => Error::Unknown(error.to_string()),
                 });
@@ -235,6 +239,7 @@ fn status(StatusReport { status, findings, comparison, versions }: StatusReport)
         members: members.collect(),
         alarms: findings.iter().map(|it| (it.server, it.kind)).collect(),
         equal_at: equal.map(|it| it.index),
+        leader_task: None,
         hears_all: versions.values().flatten().count() == status.members.len(),
     }
 }

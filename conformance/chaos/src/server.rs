@@ -128,6 +128,7 @@ impl Server {
     pub(crate) fn wipe(&mut self) -> io::Result<()> {
         self.disable();
         self.note("wiped");
+        self.settings.has_data = false;
         if self.data().exists() { fs::remove_dir_all(self.data()) } else { Ok(()) }
     }
 
@@ -254,7 +255,7 @@ impl Server {
 
     pub(crate) fn status(&mut self) -> Option<Status> {
         let Ok(Reply::Status(status)) = self.ask(&Request::Status) else { return None };
-        self.settings.id = status.id;
+        (self.settings.id, self.settings.has_data) = (status.id, true);
         Some(status)
     }
 }

@@ -22,7 +22,7 @@ pub enum Property {
     NothingLost,
     /// A state that is known to differ is never served.
     DivergenceContained,
-    /// No command is accepted that a member cannot read.
+    /// The gate rejects exactly the commands that some member cannot read.
     VersionGate,
     /// An undamaged server always starts, and does not stop by itself.
     KeepsRunning,

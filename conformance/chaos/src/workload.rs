@@ -83,7 +83,9 @@ pub(crate) fn outcome(response: &Response) -> Outcome {
         Ok(Reply::Answer(Answer::Written { version, length })) => {
             Outcome::Acknowledged { version, length }
         }
-        Err(Error::NotDone(_) | Error::LogFull) => Outcome::NotDone,
+        Err(Error::NotDone(_) | Error::LogFull | Error::NoSpace | Error::NotUpgraded) => {
+            Outcome::NotDone
+        }
         _ => Outcome::Unknown,
     }
 }
@@ -209,6 +211,10 @@ impl Worker {
             Err(Error::AnswerLost) if self.shared.access.target.is_in_memory() => {
                 let details = format!("an in-memory state has lost the answer to {request:?}");
                 self.shared.journal.stop(Property::NothingLost.violated(details));
+            }
+            Err(Error::NotUpgraded) => {
+                let details = format!("{request:?} was rejected, although every version knows it");
+                self.shared.journal.stop(Property::VersionGate.violated(details));
             }
             Err(_) => self.pause(RETRY_MS),
         }

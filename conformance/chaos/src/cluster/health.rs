@@ -7,8 +7,8 @@ use raft_kv::api::AlarmKind;
 use raft_linearizability::{Answer, Operation};
 
 use super::Cluster;
-use crate::feature::Feature;
-use crate::protocol::{DIVERGED_KEY, Member, Reply, Request, Status};
+use crate::feature::{Feature, Target};
+use crate::protocol::{CANARY_KEY, DIVERGED_VALUE, Member, Reply, Request, Status};
 use crate::server::{Role, Server};
 use crate::violation::{Checked, Property, require};
 use crate::workload::text;
@@ -25,8 +25,12 @@ const SERIOUS_ALARMS: [AlarmKind; 6] = [
 
 const LARGE_KEY: &str = "large";
 
-fn large_value() -> String {
-    "a snapshot has several chunks. ".repeat(10_000)
+/// Returns a value of several snapshot chunks. For raftd, it is the largest that there can be.
+fn large_value(target: Target) -> String {
+    let bytes = if target.is_service() { 300 << 10 } else { raft_kv::command::MAX_VALUE };
+    let mut value = "0123456789".repeat(bytes.div_ceil(10));
+    value.truncate(bytes);
+    value
 }
 
 impl Cluster<'_> {
@@ -57,6 +61,7 @@ impl Cluster<'_> {
             statuses.iter().try_for_each(|status| it.check_alarms(status))?;
             let leaders = statuses.iter().enumerate().filter(|it| it.1.is_leader());
             let Some((at, leader)) = leaders.max_by_key(|it| it.1.term) else { return Ok(None) };
+            it.check_leader_task(leader)?;
             let is_current = |it: &Status| {
                 it.leader == leader.leader
                     && it.applied >= due
@@ -179,9 +184,35 @@ impl Cluster<'_> {
         Ok(())
     }
 
+    /// Waits until a server has stored a new snapshot.
+    pub(crate) fn await_snapshot(&mut self, at: usize) -> Checked {
+        let before = self.status(at)?.compacted;
+        self.wait_until("a snapshot", |it| {
+            let server = &mut it.servers[at];
+            // raftd answers before it has stored the snapshot.
+            server.status().is_some_and(|it| it.compacted > before)
+                || server.ask(&Request::Snapshot).is_ok() && it.target.is_service()
+        })
+    }
+
+    /// Checks that a leader's task began with all that an earlier leader was seen to have applied.
+    fn check_leader_task(&mut self, leader: &Status) -> Checked {
+        let (term, due) = std::mem::replace(&mut self.latest_leader, (leader.term, leader.applied));
+        if let Some((_, applied)) = leader.leader_task.filter(|it| it.0 > term) {
+            require!(
+                Linearizable,
+                applied >= due,
+                "the task of a leader began at index {applied}, but an earlier leader had applied {due}"
+            );
+        }
+        Ok(())
+    }
+
     /// Writes the keys that are not the workload's, and returns the index of that write.
     pub(crate) fn write_fixed_keys(&mut self) -> Checked<u64> {
-        let value = if self.has(Feature::LargeState) { large_value() } else { String::new() };
+        self.call(0, CANARY_KEY, Operation::Put { value: "right".into() })?;
+        let value =
+            if self.has(Feature::LargeState) { large_value(self.target) } else { String::new() };
         match self.call(0, LARGE_KEY, Operation::Put { value: value.as_str().into() })? {
             Answer::Written { version, .. } => Ok(version),
             other => Err(Property::Linearizable.violated(format!("a put got `{other}`"))),
@@ -203,7 +234,7 @@ impl Cluster<'_> {
         promise: Property,
     ) -> Checked<BTreeMap<String, String>> {
         let (name, mut state) = (self.servers[at].name.clone(), BTreeMap::new());
-        let is_clean = self.call(at, DIVERGED_KEY, Operation::Get)? == Answer::Missing;
+        let is_clean = text(&self.call(at, CANARY_KEY, Operation::Get)?) != DIVERGED_VALUE;
         require!(DivergenceContained, is_clean, "{name} serves a state that was found to differ");
         let keys = self.shared.ledger.locked().keys();
         for key in keys {
@@ -213,7 +244,11 @@ impl Cluster<'_> {
         }
         if self.has(Feature::LargeState) && through >= self.first_index {
             let value = text(&self.call(at, LARGE_KEY, Operation::Get)?);
-            require!(NothingLost, value == large_value(), "the large value has changed at {name}");
+            require!(
+                NothingLost,
+                value == large_value(self.target),
+                "the large value has changed at {name}"
+            );
             self.count(Feature::LargeState);
             state.insert(LARGE_KEY.to_owned(), value);
         }

@@ -63,6 +63,8 @@ pub(crate) struct Cluster<'r> {
     /// The number of clusters so far, and the index at which the clients of the latest have begun.
     generations: u64,
     first_index: u64,
+    /// The term and the applied index of the leader that was seen last.
+    latest_leader: (u64, u64),
     servers_created: u64,
     fsync_ms: u32,
     programs: Arc<Programs>,
@@ -108,6 +110,7 @@ impl<'r> Cluster<'r> {
             suspects: Features::new(),
             generations: 0,
             first_index: 0,
+            latest_leader: (0, 0),
             servers_created: 0,
             programs,
             is_cancelled,
@@ -143,6 +146,7 @@ impl<'r> Cluster<'r> {
             seeds: Vec::new(),
             is_upgraded: self.has(Feature::TwoVersions) && self.random.random(),
             poison_fixed_through: self.poison_fixed_through,
+            has_data: false,
             healing_timeout: None,
             log_limit: None,
         };
@@ -332,6 +336,7 @@ impl<'r> Cluster<'r> {
             first_index,
             self.random.random(),
         ));
+        self.latest_leader = (0, 0);
         (self.generations, self.first_index) = (self.generations + 1, first_index);
     }
 

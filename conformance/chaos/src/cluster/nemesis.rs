@@ -61,7 +61,8 @@ impl Cluster<'_> {
                 it.servers[other].ask(&Request::Padding(LARGE_COMMAND)).is_ok()
             })?;
         }
-        self.end_faults(|_, _| true)
+        self.end_faults(|_, _| true)?;
+        self.await_snapshot(victim)
     }
 
     pub(super) fn advance_faults(&mut self) -> Checked {
@@ -83,6 +84,7 @@ impl Cluster<'_> {
             peers.remove(at);
             let fault = Fault::begin(
                 feature,
+                end.is_none(),
                 &mut self.servers[at],
                 &peers,
                 &self.network,

@@ -246,6 +246,9 @@ pub(super) fn recover(cluster: &mut Cluster) -> Checked<bool> {
     if cluster.random.random() {
         cluster.servers[survivor].disable();
         cluster.await_writes(10)?;
+    } else {
+        // The log then ends with an acknowledged command.
+        cluster.stop_clients()?;
     }
     recover_from(cluster, survivor, common, true).map(|_| true)
 }
@@ -272,11 +275,7 @@ pub(super) fn recover_from(
 pub(super) fn salvage(cluster: &mut Cluster) -> Checked<bool> {
     let (common, survivor) = (common_index(cluster)?, cluster.any_server());
     // Without a snapshot, damage to the first record would leave nothing to salvage.
-    cluster.wait_until("a snapshot", |it| {
-        let server = &mut it.servers[survivor];
-        server.status().is_some_and(|it| it.compacted > 0)
-            || server.ask(&Request::Snapshot).is_ok() && it.target.is_service()
-    })?;
+    cluster.await_snapshot(survivor)?;
     cluster.await_writes(15)?;
     if cluster.random.random() {
         cluster.stop(survivor)?;

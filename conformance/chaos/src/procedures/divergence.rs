@@ -3,7 +3,7 @@
 use std::{fs, io};
 
 use raft_kv::api::AlarmKind;
-use raft_linearizability::{Answer, Operation};
+use raft_linearizability::Operation;
 use rand::RngExt as _;
 
 use super::damage::check_small_files;
@@ -11,10 +11,11 @@ use super::disasters::{common_index, recover_from, strike};
 use super::membership::replace_disk_of;
 use crate::cluster::Cluster;
 use crate::feature::Feature;
-use crate::protocol::{DIVERGED_KEY, Reply, Request, Task};
+use crate::protocol::{CANARY_KEY, DIVERGED_VALUE, Reply, Request, Task};
 use crate::raftd;
 use crate::server::Server;
 use crate::violation::{Checked, require};
+use crate::workload::text;
 
 /// The number of polls after which the operator stops waiting for a dispute to be settled.
 const DISPUTE_POLLS: u32 = 40;
@@ -93,8 +94,10 @@ fn await_verdict(cluster: &mut Cluster, at: usize) -> Checked<Verdict> {
     })?;
     if matches!(verdict, Verdict::Equal) {
         check_unserved(cluster, at)?;
-        // This ends the drain.
+        // This ends the drain. raftd shows its state only as the leader.
         cluster.servers[at].kill();
+        cluster.converge()?;
+        check_unserved(cluster, at)?;
     }
     Ok(verdict)
 }
@@ -108,10 +111,11 @@ fn has_stored_verdict(server: &Server) -> bool {
 fn check_unserved(cluster: &mut Cluster, at: usize) -> Checked {
     let (leader, to) = (cluster.leader()?.0, cluster.servers[at].settings.id);
     let _ = cluster.servers[leader].ask(&Request::Transfer { to });
-    let stale = Request::ReadAfter { key: DIVERGED_KEY.to_owned(), index: 0 };
-    for read in [Request::call(DIVERGED_KEY, Operation::Get), stale] {
+    let stale = Request::ReadAfter { key: CANARY_KEY.to_owned(), index: 0 };
+    for read in [Request::call(CANARY_KEY, Operation::Get), stale] {
         let server = &mut cluster.servers[at];
-        let is_served = matches!(server.ask(&read), Ok(Reply::Answer(Answer::Found { .. })));
+        let is_served =
+            matches!(server.ask(&read), Ok(Reply::Answer(it)) if text(&it) == DIVERGED_VALUE);
         require!(
             DivergenceContained,
             !is_served,

@@ -8,7 +8,7 @@ use rand::seq::SliceRandom as _;
 
 use crate::cluster::Cluster;
 use crate::environment::certificates::Authority;
-use crate::protocol::{Error, Reply, Request, Settings, UNENCODABLE_KEY};
+use crate::protocol::{Error, IdempotencyKey, Reply, Request, Response, Settings, UNENCODABLE_KEY};
 use crate::violation::{Checked, require};
 
 pub(super) fn rolling_restart(cluster: &mut Cluster) -> Checked<bool> {
@@ -140,4 +140,33 @@ pub(super) fn full_log(cluster: &mut Cluster) -> Checked<bool> {
     (0..cluster.servers.len())
         .try_for_each(|at| cluster.insist(at, &Request::Snapshot).map(drop))?;
     Ok(true)
+}
+
+/// Fills every disk beyond its reserve. Writes are then refused, but a new client can read and delete.
+pub(super) fn fill_all_disks(cluster: &mut Cluster) -> Checked {
+    cluster.servers.iter().try_for_each(|it| it.disk.fill(7 << 20))?;
+    let mut at_leader = |what, request: Request, is_expected: fn(&Response) -> bool| {
+        cluster.wait_for(what, |it| {
+            Ok(it.find_leader().map(|(at, _)| it.servers[at].ask(&request)).filter(is_expected))
+        })
+    };
+    let _ = at_leader("a refusal for full disks", Request::Padding(1), |it| {
+        matches!(it, Err(Error::NoSpace))
+    })?;
+    let Ok(Reply::Session(session)) =
+        at_leader("a session on full disks", Request::OpenSession, Result::is_ok)?
+    else {
+        unreachable!("the request has succeeded")
+    };
+    for operation in [Operation::Get, Operation::Delete] {
+        let idempotency_key = Some(IdempotencyKey { session, serial: 1 });
+        let request = Request::Call { key: "obsolete".to_owned(), operation, idempotency_key };
+        let _ = at_leader("a read or delete on full disks", request, Result::is_ok)?;
+    }
+    // A snapshot that lacks space must not be the last.
+    let at = cluster.leader()?.0;
+    let _ = cluster.servers[at].ask(&Request::Snapshot);
+    cluster.servers.iter().try_for_each(|it| it.disk.free())?;
+    cluster.await_writes(5)?;
+    cluster.await_snapshot(at)
 }

@@ -17,6 +17,10 @@ pub(crate) use maintenance::finish_upgrade;
 pub(crate) fn play(cluster: &mut Cluster, feature: Feature) -> Checked {
     if feature.kind() == Kind::Fault {
         cluster.tolerate(feature)?;
+        if feature == Feature::FullDisk {
+            cluster.settle()?;
+            maintenance::fill_all_disks(cluster)?;
+        }
         return cluster.settle();
     }
     // Each returns whether it has had its effect.

@@ -1,15 +1,15 @@
-//! The commands of the test service in its two versions, and their effect on a key.
+//! The commands of the test service in each version, and their effect on a key.
 
 use std::fmt::Debug;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 use checked_raft::{Import, Index, OpenWith};
 use raft_linearizability::{Answer, Operation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::{DIVERGED_KEY, POISON_KEY};
+use crate::protocol::{CANARY_KEY, DIVERGED_VALUE, POISON_KEY};
 
 /// A key-value store, in memory or on disk.
 pub(super) trait Store<V>:
@@ -36,6 +36,7 @@ pub(super) struct Context {
     pub(super) own_database: Option<std::path::PathBuf>,
     pub(super) poison_fixed_through: Index,
     pub(super) diverges: Arc<AtomicBool>,
+    pub(super) leader_task: Arc<Mutex<Option<(u64, u64)>>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,6 +63,10 @@ impl<V: Version> Command<V> {
         }
     }
 
+    pub(super) fn frees_space(&self) -> bool {
+        matches!(self, Command::Write { operation: Operation::Delete, .. })
+    }
+
     /// Applies the command to a store, in which `replace` sets or removes a key and returns its former value.
     pub(super) fn apply<E>(
         self,
@@ -70,7 +75,8 @@ impl<V: Version> Command<V> {
         mut replace: impl FnMut(&str, Option<Value>) -> Result<Option<Value>, E>,
     ) -> Result<Receipt, E> {
         if context.diverges.swap(false, Ordering::Relaxed) {
-            replace(DIVERGED_KEY, Some(Value { text: String::new(), version: 1 }))?;
+            let right = replace(CANARY_KEY, None)?;
+            replace(CANARY_KEY, right.map(|it| Value { text: DIVERGED_VALUE.to_owned(), ..it }))?;
         }
         let mut receipt = Receipt { command: self.name(), index, answer: Answer::Missing };
         if let Command::Write { key, operation } = self {
@@ -107,17 +113,17 @@ fn perform(operation: &Operation, stored: &mut Option<Value>, Index(version): In
     Answer::Written { version, length }
 }
 
-/// The part of the command type in which the two versions of the program differ.
+/// The part of the command type in which the versions of the program differ.
 pub(super) trait Version:
     Debug + Serialize + DeserializeOwned + Send + Sync + 'static
 {
-    /// Returns the commands that the version before this one does not know.
+    /// Returns the commands that the old version does not know.
     fn additions() -> Vec<Self>;
 }
 
 /// Defines a version whose types have these further variants and fields, in the styles that serde offers.
 macro_rules! version {
-    ($name:ident, [$($variant:ident)?], [$($field:ident)?]) => {
+    ($name:ident, [$($variant:ident)?], [$($field:ident)?], [$($unused:ident)?]) => {
         pub(super) mod $name {
             use serde::{Deserialize, Serialize};
 
@@ -128,7 +134,8 @@ macro_rules! version {
                 Tagged(Tagged),
                 BesideFlatten(BesideFlatten),
                 BesideUntagged(BesideUntagged),
-                $($variant)?
+                $($variant,)?
+                $($unused)?
             }
 
             #[derive(Debug, Serialize, Deserialize)]
@@ -157,8 +164,9 @@ macro_rules! version {
     };
 }
 
-version!(old, [], []);
-version!(new, [Added], [added]);
+version!(old, [], [], []);
+version!(new, [Added], [added], []);
+version!(newer, [Added], [added], [Unused]);
 
 impl Version for old::Styles {
     fn additions() -> Vec<Self> {
@@ -177,5 +185,14 @@ impl Version for new::Styles {
             Self::BesideFlatten(BesideFlatten { fields: Fields::default(), plain: Plain::Added }),
             Self::BesideUntagged(BesideUntagged::Added),
         ]
+    }
+}
+
+impl Version for newer::Styles {
+    fn additions() -> Vec<Self> {
+        let bytes = checked_raft::encode(&new::Styles::additions());
+        bytes
+            .and_then(|it| checked_raft::decode(it.as_slice()))
+            .expect("this version only adds a variant")
     }
 }

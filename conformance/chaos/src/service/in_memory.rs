@@ -47,6 +47,10 @@ impl<V: Version> StateWithContext for Map<V> {
         receipt
     }
 
+    fn frees_space(command: &Command<V>) -> bool {
+        command.frees_space()
+    }
+
     fn query(&self, _: &Context, key: String) -> Option<Value> {
         self.values.get(&key).cloned()
     }

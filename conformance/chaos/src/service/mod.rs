@@ -11,7 +11,9 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
+use checked_raft::node::Locked as _;
 use checked_raft::{Config, InMemory, Index, Role, Service};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -20,7 +22,7 @@ use crate::protocol::{
     DATA, ELECTION_TIMEOUT, EXIT_AS_LEADER, EXIT_FAILED, EXIT_REFUSED, HEARTBEAT, OWN_DATABASE,
     PEM_FILES, REQUEST_TIMEOUT, Settings, Task,
 };
-use command::{Context, Store, Value, Version, new, old};
+use command::{Context, Store, Value, Version, new, newer, old};
 use in_memory::Map;
 use on_disk::OnDisk;
 
@@ -36,7 +38,10 @@ pub fn main(argument: &str) -> ExitCode {
     let run = || -> Ended {
         let (settings, task): (Settings, Task) = serde_json::from_str(argument)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        if settings.is_upgraded {
+        // Upgraded servers differ too, so that the gate has to consider several programs.
+        if settings.is_upgraded && rand::random() {
+            runtime.block_on(run_version::<newer::Styles>(&settings, task))
+        } else if settings.is_upgraded {
             runtime.block_on(run_version::<new::Styles>(&settings, task))
         } else {
             runtime.block_on(run_version::<old::Styles>(&settings, task))
@@ -89,7 +94,8 @@ async fn serve<V: Version, S: Store<V>>(settings: &Settings, config: Config) -> 
             .has(Feature::OwnDatabase)
             .then_some(std::path::absolute(OWN_DATABASE)?),
         poison_fixed_through: Index(settings.poison_fixed_through),
-        diverges: std::sync::Arc::default(),
+        diverges: Arc::default(),
+        leader_task: Arc::default(),
     };
     let service = Service::<S>::open_with(config, context.clone()).await?;
     if settings.has(Feature::RelativePaths) {
@@ -97,9 +103,18 @@ async fn serve<V: Version, S: Store<V>>(settings: &Settings, config: Config) -> 
         fs::create_dir_all(elsewhere)?;
         std::env::set_current_dir(elsewhere)?;
     }
-    requests::serve(TcpListener::bind(settings.host.for_clients())?, service.clone(), context);
+    requests::serve(
+        TcpListener::bind(settings.host.for_clients())?,
+        service.clone(),
+        context.clone(),
+    );
+    let task = async || {
+        let term = service.watch().now().term.0;
+        let status = service.node().status().await;
+        *context.leader_task.locked() = status.map(|it| (term, it.applied_index.0));
+    };
     let ended = tokio::select! {
-        ended = service.stopped() => ended,
+        () = service.while_leader(task) => service.stopped().await,
         _ = terminate.recv() => service.shutdown().await,
     };
     if let Err(error) = &ended {
@@ -129,6 +144,9 @@ fn config(settings: &Settings) -> Result<Config, Box<dyn Error>> {
     if settings.has(Feature::Tls) {
         let [authority, certificate, key] = PEM_FILES.map(|it| home.join(it));
         config = config.tls_files(authority, certificate, key)?;
+    }
+    if settings.has_data {
+        config = config.existing_data_only();
     }
     if settings.has(Feature::StrictDurability) {
         config = config.strict_durability();

@@ -40,6 +40,10 @@ impl<V: Version> Replicated for OnDisk<V> {
     type Reply = Option<Value>;
     type Reader = Arc<Database>;
 
+    fn frees_space(command: &Command<V>) -> bool {
+        command.frees_space()
+    }
+
     fn read(database: &Arc<Database>, key: String) -> Result<Option<Value>, Error> {
         Ok(database.begin_read()?.open_table(VALUES)?.get(&*key)?.map(|it| value(it.value())))
     }

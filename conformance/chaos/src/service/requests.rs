@@ -2,13 +2,13 @@
 
 use std::fmt::Display;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use checked_raft::node::{Address, MemberChange};
+use checked_raft::node::{Address, Locked as _, MemberChange};
 use checked_raft::{Alarm, CallError, Index, Name, NodeId, Service};
 use raft_kv::api::AlarmKind;
 use raft_linearizability::Operation;
@@ -60,6 +60,8 @@ impl From<CallError> for Error {
         match error {
             CallError::Unknown => unknown(error),
             CallError::AnswerLost => Error::AnswerLost,
+            CallError::NotUpgraded { .. } => Error::NotUpgraded,
+            CallError::NoSpace(_) => Error::NoSpace,
             CallError::LogFull => Error::LogFull,
             _ => Error::NotDone(error.to_string()),
         }
@@ -96,11 +98,16 @@ async fn respond<V: Version, S: Store<V>>(
         Request::Subscribe { after } => return subscribe(service, after).await,
         Request::Backup { directory } => {
             let path = directory.join(format!("backup-{}", rand::random::<u32>()));
-            let (index, _) =
-                service.backup(File::create(&path).map_err(unknown)?).await.map_err(unknown)?;
+            let file = BufWriter::with_capacity(1 << 20, File::create(&path).map_err(unknown)?);
+            let (index, file) = service.backup(file).await.map_err(unknown)?;
+            // The library has to flush the writer. Dropping it whole would do that here.
+            drop(file.into_parts());
             return Ok(Reply::Backup(Backup { index: index.0, path }));
         }
-        Request::Status => return status(service).await.map(Reply::Status),
+        Request::Status => {
+            let leader_task = *context.leader_task.locked();
+            return Ok(Reply::Status(Status { leader_task, ..status(service).await? }));
+        }
         Request::Join => {
             service.join(REQUEST_TIMEOUT).await?;
             return status(service).await.map(Reply::Status);
@@ -163,14 +170,16 @@ fn check_receipt(receipt: &Receipt, command: &str, index: Index) -> Result<(), E
 async fn submit_additions<V: Version, S: Store<V>>(service: &Service<S>) -> Response {
     let calls = V::additions().into_iter().map(Command::Versioned).map(|command| {
         let service = service.clone();
-        async move { (command.name(), service.submit(command).await) }
+        let key =
+            rand::random::<bool>().then(|| IdempotencyKey { session: rand::random(), serial: 1 });
+        async move { (command.name(), submit(&service, key, command).await) }
     });
     let (mut accepted, mut rejected) = (Vec::new(), 0);
     for (name, result) in calls.collect::<JoinSet<_>>().join_all().await {
         match result {
-            Ok(_) | Err(CallError::Unknown | CallError::AnswerLost) => accepted.push(name),
-            Err(CallError::NotUpgraded { .. }) => rejected += 1,
-            Err(_) => {}
+            Err(Error::NotUpgraded) => rejected += 1,
+            Err(Error::NotDone(_) | Error::NoSpace | Error::LogFull) => {}
+            _ => accepted.push(name),
         }
     }
     Ok(Reply::Gated { accepted, rejected })
@@ -216,6 +225,7 @@ async fn status<V, S: Store<V>>(service: &Service<S>) -> Result<Status, Error> {
         members: members.iter().map(member).collect(),
         alarms,
         equal_at: equal.map(|it| it.index.0),
+        leader_task: None,
         hears_all: members.keys().all(|it| *it == id || node.release_of(NodeId(*it)).is_some()),
     })
 }

@@ -146,3 +146,20 @@ fn a_page_of_an_allowed_origin_reaches_the_leader_without_a_redirection() {
         }
     }
 }
+
+#[test]
+fn a_write_that_a_page_retries_at_each_server_is_applied_once() {
+    let cluster = Cluster::with_fixed_leader("allowed_origins = [\"https://app.example\"]");
+    let mut client = cluster.client();
+    let session = cluster.runtime.block_on(client.open_session()).unwrap();
+    let append = format!(
+        "POST /v1/kv/k/append HTTP/1.1\r\nHost: localhost\r\nOrigin: https://app.example\r\n\
+         Raft-Client: {session}\r\nRaft-Serial: 1\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx"
+    );
+    for &port in &cluster.client_ports {
+        await_ok(port, "/readyz");
+        let answer = rest(say(port, append.as_bytes()));
+        assert_eq!(&answer[9..12], "200", "{answer}");
+    }
+    assert_eq!(cluster.runtime.block_on(client.get(b"k")).unwrap().unwrap().value, "x");
+}

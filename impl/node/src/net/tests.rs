@@ -493,3 +493,24 @@ async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_
     connection.receive_pong().await.unwrap();
     assert!(connection.receive_pong().await.is_err());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_stays_down_is_dialled_at_least_once_a_second() {
+    let (dialled, mut attempts) = mpsc::channel(1);
+    let transport = Transport::new(move |_| {
+        let _ = dialled.try_send(());
+        async { Err::<tokio::io::Empty, _>(std::io::ErrorKind::ConnectionRefused.into()) }
+    });
+    let dialler = Dialler {
+        address: "host:1".to_owned(),
+        fallbacks: Arc::default(),
+        hello: hello(TWO, 2),
+        connector: Connector::Program(transport),
+        refusals: Arc::default(),
+    };
+    let (supervisor, _panics) = Supervisor::new();
+    let _link = super::Link::start(dialler, 1 << 20, &supervisor);
+    for _ in 0..100 {
+        tokio::time::timeout(Duration::from_secs(1), attempts.recv()).await.unwrap().unwrap();
+    }
+}
