@@ -60,7 +60,7 @@ impl Fault {
                 server.outages += 1;
             }
             Feature::Pause => {
-                fault.has_struck = server.process.as_mut().map(Process::pause).is_some()
+                fault.has_struck = server.process.as_mut().map(Process::pause).is_some();
             }
             Feature::Partition => {
                 let modes = [
@@ -75,7 +75,7 @@ impl Fault {
                 fault.cut_links.iter().for_each(|(from, to)| network.link(*from, *to).set(mode));
             }
             Feature::CrashAtFsync => {
-                server.disk.set(Register::FsyncsUntilCrash, random.random_range(1..20))?
+                server.disk.set(Register::FsyncsUntilCrash, random.random_range(1..20))?;
             }
             Feature::SlowDisk => {
                 let latency = [60, 200, 600_000][random.random_range(0..3)];
@@ -94,7 +94,7 @@ impl Fault {
             // No process can start without descriptors.
             Feature::NoDescriptors if server.status().is_none() => {}
             Feature::NoDescriptors => {
-                server.process.iter().for_each(|it| it.exhaust_descriptors(true))
+                server.process.iter().for_each(|it| it.exhaust_descriptors(true));
             }
             _ => unreachable!("{feature} is not a fault"),
         }
@@ -147,7 +147,7 @@ impl Fault {
             Feature::FailingDisk => server.disk.set(Register::IsFailing, 0)?,
             Feature::FullDisk => server.disk.free()?,
             Feature::NoDescriptors => {
-                server.process.iter().for_each(|it| it.exhaust_descriptors(false))
+                server.process.iter().for_each(|it| it.exhaust_descriptors(false));
             }
             _ => self
                 .cut_links

@@ -1,5 +1,6 @@
 //! The choice of what each run exercises (swarm testing: a feature that is always on can hide another's bug).
 
+use itertools::Itertools as _;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -31,7 +32,7 @@ impl Plan {
     /// Returns two plans with random subsets of the features, and consecutive seeds. Each feature is in at least one.
     pub fn split(&self) -> [Plan; 2] {
         let mut random = SmallRng::seed_from_u64(self.seed);
-        let mut features = Vec::from_iter(self.features.iter().copied());
+        let mut features = self.features.iter().copied().collect_vec();
         features.shuffle(&mut random);
         features.sort_by_key(|it| it.kind() as u8);
         let mut plans =
@@ -48,8 +49,7 @@ impl Plan {
 
     /// Returns the feature of each round. Some procedures come twice in a row.
     pub(crate) fn rounds(&self, random: &mut SmallRng) -> Vec<Option<Feature>> {
-        let mut features =
-            Vec::from_iter(self.features.iter().copied().filter(|it| it.has_round()));
+        let mut features = self.features.iter().copied().filter(|it| it.has_round()).collect_vec();
         if features.is_empty() {
             return vec![None; MIN_ROUNDS];
         }
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn every_two_features_meet_in_some_run() {
-        let plans = Vec::from_iter((0..50).flat_map(|seed| everything(seed).split()));
+        let plans = (0..50).flat_map(|seed| everything(seed).split()).collect_vec();
         let mut all = everything(0).features;
         all.retain(|it| it.kind() != Kind::Unguarded);
         for (one, other) in itertools::iproduct!(&all, &all) {
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn every_procedure_comes_twice_in_a_row_in_some_run() {
         let (plan, mut random) = (everything(0), SmallRng::seed_from_u64(0));
-        let runs = Vec::from_iter((0..80).map(|_| plan.rounds(&mut random)));
+        let runs = (0..80).map(|_| plan.rounds(&mut random)).collect_vec();
         for feature in plan.features.iter().filter(|it| it.kind() == Kind::Procedure) {
             assert!(runs.iter().flat_map(|it| it.windows(2)).any(|it| it == [Some(*feature); 2]));
         }

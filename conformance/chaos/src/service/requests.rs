@@ -114,7 +114,7 @@ async fn respond<V: Version, S: Store<V>>(
         }
         Request::Snapshot => drop(service.snapshot().await?),
         Request::CompareStates if service.watch().now().role == checked_raft::Role::Leader => {
-            node.compare_states()
+            node.compare_states();
         }
         Request::CompareStates => return Err(Error::NotDone("this is not the leader".to_owned())),
         Request::Transfer { to } => drop(node.transfer(Some(NodeId(to))).await.map_err(unknown)?),

@@ -496,9 +496,9 @@ async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_
 
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_stays_down_is_dialled_at_least_once_a_second() {
-    let (dialled, mut attempts) = mpsc::channel(1);
+    let (sender, mut attempts) = mpsc::channel(1);
     let transport = Transport::new(move |_| {
-        let _ = dialled.try_send(());
+        let _ = sender.try_send(());
         async { Err::<tokio::io::Empty, _>(std::io::ErrorKind::ConnectionRefused.into()) }
     });
     let dialler = Dialler {
