@@ -121,6 +121,11 @@ impl Server {
             .join("state.redb")
     }
 
+    /// The library cannot do this for a database of the program's own, so it asks the operator.
+    pub(crate) fn move_database_aside(&self) -> io::Result<()> {
+        fs::rename(self.database(), self.database().with_extension("old"))
+    }
+
     pub(crate) fn note(&self, event: impl std::fmt::Display) {
         self.shared.journal.note(format_args!("{}: {event}", self.name));
     }

@@ -175,13 +175,13 @@ pub(super) fn self_healing(cluster: &mut Cluster) -> Checked<bool> {
 
     cluster.start(other)?;
     cluster.servers[at].settings.healing_timeout = Some(HANG_TIMEOUT);
-    let healed = cluster.try_start(at)?;
+    let mut healed = cluster.try_start(at)?;
+    if healed.is_err() && cluster.has(Feature::OwnDatabase) {
+        cluster.servers[at].move_database_aside()?;
+        healed = cluster.try_start(at)?;
+    }
     cluster.servers[at].settings.healing_timeout = None;
     require!(NothingLost, before.missing_from(&data).is_none(), "self-healing has deleted a file");
-    if healed.is_err() && cluster.has(Feature::OwnDatabase) {
-        // The library does not know that database.
-        return replace_disk_of(cluster, at).map(|()| false);
-    }
     require!(
         Recovers,
         healed.as_ref().is_ok_and(|it| it.id != id),

@@ -294,12 +294,11 @@ pub(super) fn salvage(cluster: &mut Cluster) -> Checked<bool> {
     let server = &cluster.servers[0];
     let (data, database, is_own) =
         (server.data(), server.database(), cluster.has(Feature::OwnDatabase));
-    let before = Contents::of(logs(server).into_iter().chain((!is_own).then(|| database.clone())));
+    let before = Contents::of(logs(server).into_iter().chain((!is_own).then_some(database)));
     let announced = must(server, &Task::SalvagePreview)?;
     run_with_crash(cluster, 0, &Task::Salvage)?;
     if is_own && cluster.try_start(0)?.is_err() {
-        // The library cannot move a database that it does not know.
-        fs::rename(&database, database.with_extension("old"))?;
+        cluster.servers[0].move_database_aside()?;
     }
     resume(cluster, ends.kept(announced), Property::NothingLost, hosts(&lost))?;
     let missing = before.missing_from(&data);

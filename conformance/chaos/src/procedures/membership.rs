@@ -5,7 +5,7 @@ use rand::RngExt as _;
 
 use crate::cluster::{Cluster, must};
 use crate::feature::Feature;
-use crate::protocol::{Request, Task};
+use crate::protocol::{Request, Settings, Task};
 use crate::server::{Role, Server};
 use crate::violation::Checked;
 
@@ -64,6 +64,14 @@ pub(super) fn move_server(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
     cluster.stop(at)?;
     relocate(cluster, at)?;
+    let Settings { id, host, .. } = cluster.servers[at].settings;
+    if !cluster.target.is_service() {
+        let other = cluster.any_voter_except(&[at]);
+        cluster.insist(other, &Request::AddLearner { id, host })?;
+    } else if cluster.founders.contains_key(&id) {
+        // The others read an initial member's address from their configuration.
+        cluster.disable_all();
+    }
     cluster.enable_all();
     await_confirmation(cluster)
 }
