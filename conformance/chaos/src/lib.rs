@@ -1,6 +1,6 @@
 //! A fault test of whole clusters, in the style of Jepsen: real processes, files and loopback connections.
 //!
-//! A [`Plan`] names a [`Target`] and a subset of the [`Feature`]s. [`run`] starts that cluster and its clients, and
+//! A [`Plan`] names a [`Target`] and a subset of the [`Feature`]s. [`run()`] starts that cluster and its clients, and
 //! plays rounds. A round injects a fault or performs a procedure of the manual, and ends when the cluster is healthy.
 //!
 //! | module | job |

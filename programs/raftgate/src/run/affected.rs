@@ -80,7 +80,7 @@ mod tests {
     fn a_change_tests_its_crate_and_the_dependants() {
         assert_eq!(tested_after("other-rafts/course/src/lib.rs"), ["raft-course", "raftcheck"]);
         let library = tested_after("impl/checked-raft/src/feed.rs");
-        assert_eq!(library, ["checked-raft", "raft-host-models"]);
+        assert_eq!(library, ["checked-raft", "raft-chaos", "raft-gate", "raft-host-models"]);
     }
 
     #[test]
@@ -97,6 +97,13 @@ mod tests {
     fn the_proof_is_affected_by_the_core_and_not_by_the_library() {
         assert!(narrowed("proof", "model/core/src/commit.rs").is_some());
         assert!(narrowed("proof", "impl/checked-raft/src/feed.rs").is_none());
+    }
+
+    #[test]
+    fn a_change_of_the_library_or_raftctl_runs_chaos() {
+        for file in ["impl/checked-raft/src/feed.rs", "impl/kv/src/bin/raftctl/backup.rs"] {
+            assert!(narrowed("chaos", file).is_some(), "{file}");
+        }
     }
 
     #[test]
