@@ -353,5 +353,7 @@ pub(super) fn poison(cluster: &mut Cluster) -> Checked<bool> {
 
 /// Reads the index from a server's error, as the manual tells the operator.
 fn failed_index(server: &Server) -> Option<u64> {
-    number_after(server.failure.as_ref()?.rsplit_once("at the entry of")?.1, "index")
+    // An earlier line of the log may be about an earlier poison command.
+    let error = server.failure.as_ref()?.lines().last()?;
+    number_after(error.split_once("at the entry of")?.1, "index")
 }
