@@ -15,6 +15,8 @@ use raft_view::verdict::Verdict;
 use serde::Serialize;
 use stateright::{Checker as _, Expectation, Model, Property};
 
+use crate::shared::key_pairs;
+
 /// A model whose counterexamples people can read.
 pub trait Explorable:
     Model<State: Clone + Hash + PartialEq + Send + Sync, Action: Clone + PartialEq + Display>
@@ -25,6 +27,24 @@ pub trait Explorable:
     /// Explains a state that violates a property. Returns the further steps that make the damage visible, if it is not
     /// yet, and lines that describe the result.
     fn explain(&self, property: &str, state: &Self::State) -> (Vec<Self::Action>, Vec<String>);
+
+    /// Returns every condition under which a property is not checked.
+    fn exemptions(&self) -> Vec<Exemption<Self>>;
+}
+
+/// A condition under which some properties are not checked.
+pub struct Exemption<M: Model> {
+    pub properties: &'static [&'static str],
+    pub reason: &'static str,
+    pub applies: fn(&M, &M::State) -> bool,
+}
+
+/// How many states of a search an [`Exemption`] applies to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Exempt {
+    pub properties: &'static [&'static str],
+    pub reason: &'static str,
+    pub states: u64,
 }
 
 /// What a caller shares with its running searches.
@@ -52,6 +72,9 @@ pub struct Report {
     /// The vacuity checks that some state satisfies, and the others.
     pub witnesses: Vec<&'static str>,
     pub witnesses_missed: Vec<&'static str>,
+    pub exempt: Vec<Exempt>,
+    /// The probability that two states, or two arguments of a cached step, had the same 64-bit hash.
+    pub collision_odds: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub counterexample: Option<Counterexample>,
 }
@@ -104,9 +127,14 @@ fn explore<M: Explorable>(
         model.properties().into_iter().partition(is_invariant);
     invariants.retain(|it| control.properties.is_empty() || control.properties.contains(it.name));
     let witnesses = witnesses.into_iter().map(|it| (it, AtomicBool::new(false))).collect();
-    let observed = Observed { model, invariants, witnesses, control, end: OnceLock::new() };
+    let is_checked = |name: &&str| invariants.iter().any(|it| it.name == *name);
+    let exemptions =
+        model.exemptions().into_iter().filter(|it| it.properties.iter().any(is_checked));
+    let exemptions = exemptions.map(|it| (it, AtomicU64::new(0))).collect();
+    let (key_pairs, end) = Default::default();
+    let observed = Observed { model, invariants, witnesses, exemptions, key_pairs, control, end };
     let checker = observed.checker().spawn_bfs().join();
-    let Observed { model, invariants, witnesses, end, .. } = checker.model();
+    let Observed { model, invariants, witnesses, exemptions, key_pairs, end, .. } = checker.model();
     let witnesses = |is_reached| -> Vec<_> {
         witnesses.iter().filter(|it| it.1.load(Relaxed) == is_reached).map(|it| it.0.name).collect()
     };
@@ -121,19 +149,33 @@ fn explore<M: Explorable>(
         let steps = path.into_actions().iter().chain(&further).map(ToString::to_string).collect();
         Counterexample { property, steps, result }
     });
+    let exempt = exemptions.iter().map(|(it, states)| Exempt {
+        properties: it.properties,
+        reason: it.reason,
+        states: states.load(Relaxed),
+    });
+    let distinct_states = checker.unique_state_count() as u64;
     Report {
         name,
         bounds,
         verdict,
-        distinct_states: checker.unique_state_count() as u64,
+        distinct_states,
         transitions: checker.state_count().saturating_sub(1) as u64,
         depth: checker.max_depth().saturating_sub(1) as u64,
         seconds: began.elapsed().as_secs_f64(),
         properties: invariants.iter().map(|it| it.name).collect(),
         witnesses: witnesses(true),
         witnesses_missed: witnesses(false),
+        exempt: exempt.collect(),
+        collision_odds: collision_odds(distinct_states, key_pairs.load(Relaxed)),
         counterexample,
     }
+}
+
+/// The birthday bound.
+#[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
+fn collision_odds(states: u64, key_pairs: u64) -> f64 {
+    ((states as f64).powi(2) / 2.0 + key_pairs as f64) / 2_f64.powi(64)
 }
 
 /// The one property that stateright sees. By itself, it would replace a counterexample by later ones, and would call a
@@ -149,6 +191,9 @@ struct Observed<M: Model> {
     model: M,
     invariants: Vec<Property<M>>,
     witnesses: Vec<(Property<M>, AtomicBool)>,
+    /// Each with the number of states to which it applies.
+    exemptions: Vec<(Exemption<M>, AtomicU64)>,
+    key_pairs: AtomicU64,
     control: Arc<Control>,
     end: OnceLock<End>,
 }
@@ -160,6 +205,10 @@ impl<M: Model> Observed<M> {
             is_reached.store((witness.condition)(&self.model, state), Relaxed);
         }
         let violated = self.invariants.iter().find(|it| !(it.condition)(&self.model, state));
+        for (exemption, states) in &self.exemptions {
+            states.fetch_add((exemption.applies)(&self.model, state).into(), Relaxed);
+        }
+        self.key_pairs.store(key_pairs(), Relaxed);
         let stopped = self.control.stop.load(Relaxed).then_some(End::Stopped);
         let end = violated.map(|it| End::Violated(it.name)).or(stopped);
         end.is_none_or(|end| self.end.set(end).is_err())

@@ -2,11 +2,13 @@
 //! hashes each of them once, and computes each of their steps once.
 
 use std::any::Any;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher as _, Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
+
+use foldhash::{fast, quality};
 
 /// The number of results after which the cache starts again.
 const MAX_CACHED: usize = 1 << 20;
@@ -50,15 +52,22 @@ impl<T> PartialEq for Shared<T> {
 impl<T> Eq for Shared<T> {}
 
 pub(crate) fn fingerprint(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
+    quality::FixedState::default().hash_one(value)
+}
+
+thread_local! {
+    static KEY_PAIRS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns the number of pairs of keys that have been in this thread's cache together. Each pair could have collided.
+pub(crate) fn key_pairs() -> u64 {
+    KEY_PAIRS.get()
 }
 
 /// Returns the result of a pure function. The key has to contain the function's name and all of its arguments.
 pub(crate) fn cached<T: Clone + 'static>(key: impl Hash, compute: impl FnOnce() -> T) -> T {
     thread_local! {
-        static RESULTS: RefCell<HashMap<u64, Box<dyn Any>>> = RefCell::default();
+        static RESULTS: RefCell<HashMap<u64, Box<dyn Any>, fast::FixedState>> = RefCell::default();
     }
     let key = fingerprint(&key);
     if let Some(result) = RESULTS.with_borrow(|it| it.get(&key)?.downcast_ref().cloned()) {
@@ -69,6 +78,7 @@ pub(crate) fn cached<T: Clone + 'static>(key: impl Hash, compute: impl FnOnce() 
         if results.len() >= MAX_CACHED {
             results.clear();
         }
+        KEY_PAIRS.set(KEY_PAIRS.get() + results.len() as u64);
         results.insert(key, Box::new(result.clone()));
     });
     result

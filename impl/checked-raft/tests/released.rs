@@ -174,13 +174,13 @@ fn the_backup_of_a_release_restores_its_state_and_answers() {
 fn a_server_agrees_with_the_lifecycle_record_and_the_initial_state_that_a_release_stored() {
     let runtime = Runtime::new().unwrap();
     let _for_transports = runtime.enter();
-    let files = |site: &Site| {
-        ["lifecycle", "initial-state"]
-            .map(|name| fs::read(site.home.path().join("1/raft").join(name)).unwrap())
-    };
+    let file = |site: &Site, name| fs::read(site.home.path().join("1/raft").join(name)).unwrap();
     for release in SINCE_0_3 {
         let reopened = Reopened::<InMemory>::with_discovery(release, "memory-discovery");
-        assert_eq!(files(&reopened.site), files(&unpack(release, "memory-discovery")));
+        let (now, then) = (&reopened.site, &unpack(release, "memory-discovery"));
+        assert_eq!(file(now, "initial-state"), file(then, "initial-state"));
+        // The record may have grown at its end. Its format, length and checksum take 13 bytes.
+        assert!(file(now, "lifecycle")[13..].starts_with(&file(then, "lifecycle")[13..]));
     }
 }
 

@@ -78,6 +78,9 @@ pub struct Storage {
 
 impl Network {
     pub(crate) fn settings(&self, options: &Options) -> Settings {
+        if self.mode == Mode::FixedIds {
+            return Settings::with_fixed_ids(&options.address, &options.founders, BTreeSet::new());
+        }
         let (address, seeds) = (options.address.clone(), self.seeds.clone());
         Settings { address, seeds, mode: self.mode, without: BTreeSet::new() }
     }
@@ -89,12 +92,15 @@ impl Network {
         record: Option<Record>,
         node: &NodeView,
     ) -> Member {
-        let seat = self.seat.clone().unwrap_or_else(|| Seat {
-            id: options.id,
-            first_address: options.address.clone(),
-            founders: options.founders.clone(),
-            contacts: BTreeMap::new(),
+        // Releases up to 0.2.0 have no record. With discovery the log has the address; with fixed ids it may name a gateway.
+        let record = record.or_else(|| {
+            let seat = self.seat.as_ref()?;
+            let mut record = Record::at_first_address(seat);
+            record.move_to(node.members.addresses(&seat.founders).get(&seat.id)?);
+            Some(record)
         });
+        let fixed = || Seat::with_fixed_id(options.id, &options.address, &options.founders);
+        let seat = self.seat.clone().unwrap_or_else(fixed);
         Member::new(Arc::new(self.settings(options)), Arc::new(seat), record, node)
     }
 

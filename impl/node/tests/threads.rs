@@ -293,8 +293,13 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
     let mut frames = Vec::new();
     wire::encode(&Frame::Hello(hello), &mut frames);
     wire::encode(&Frame::Raft(Message::AppendEntries(append)), &mut frames);
-    let mut stream = TcpStream::connect(node.address).unwrap();
-    stream.write_all(&frames).unwrap();
+    // Like a real leader, it dials until it gets an answer. At its first start, a server takes a moment to give one.
+    let _stream = raft_testing::wait_for("an answer to the handshake", || {
+        // A closed port means that it has stopped already.
+        let Ok(mut stream) = TcpStream::connect(node.address) else { return Some(None) };
+        stream.write_all(&frames).ok()?;
+        stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0).then_some(Some(stream))
+    });
 
     tokio::time::timeout(raft_testing::PATIENCE, node.handle.ended()).await.expect("it stops");
     assert!(matches!(node.join(), Err(NodeError::UnknownMembers)));

@@ -177,6 +177,7 @@ fn show(reports: &[Report], verdict: Verdict) -> String {
             );
         }
     }
+    text += &show_limits(reports);
     let properties = reports.iter().flat_map(|it| &it.properties).unique().count();
     let meaning = match verdict {
         Verdict::Holds => format!(
@@ -192,4 +193,26 @@ fn show(reports: &[Report], verdict: Verdict) -> String {
         Verdict::Incomplete => "the search stopped early, with no violation so far.".into(),
     };
     format!("{text}\n{}: {meaning}\n", verdict.name())
+}
+
+/// Says what a verdict does not cover.
+fn show_limits(reports: &[Report]) -> String {
+    let total: u64 = reports.iter().map(|it| it.distinct_states).sum();
+    let exempt = || reports.iter().flat_map(|it| &it.exempt).filter(|it| it.states > 0);
+    let mut text = String::new();
+    for properties in exempt().map(|it| it.properties).unique() {
+        let _ = writeln!(text, "Exempt from {}:", properties.join(", "));
+        let exempt = exempt().filter(|it| it.properties == properties);
+        for reason in exempt.clone().map(|it| it.reason).unique() {
+            let states: u64 =
+                exempt.clone().filter(|it| it.reason == reason).map(|it| it.states).sum();
+            let line = format!("{} of {} states: {reason}.", count(states), count(total));
+            let _ = writeln!(text, "{}", wrap(&line, "  "));
+        }
+    }
+    if text.is_empty() {
+        text += "No state is exempt from a property.\n";
+    }
+    let odds: f64 = reports.iter().map(|it| it.collision_odds).sum();
+    format!("\n{text}The odds that a hash collision has hidden a state are about {odds:.0e}.\n")
 }

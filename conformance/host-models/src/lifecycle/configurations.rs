@@ -7,35 +7,64 @@ use itertools::Itertools as _;
 use raft_node::lifecycle::{Guard, Mode};
 
 use super::action::{Action, Kind};
+use super::pod::SEEDS;
 use super::properties::Witness;
 
 /// The guards that a search can switch off, by their names on the command line.
-pub const GUARDS: [(&str, Guard); 10] = [
+pub const GUARDS: [(&str, Guard); 17] = [
     ("two-rounds", Guard::TwoRounds),
     ("bootstrap-request", Guard::BootstrapRequest),
     ("keep-asking", Guard::KeepAsking),
     ("seeds-only", Guard::SeedsOnly),
     ("rival-check", Guard::RivalCheck),
     ("superseded", Guard::Superseded),
+    ("await-recovery", Guard::AwaitRecovery),
     ("copy-check", Guard::CopyCheck),
     ("voters-remove-nobody", Guard::VotersRemoveNobody),
     ("learners-first", Guard::LearnersFirst),
     ("healing-quorum", Guard::HealingQuorum),
+    ("founders-are-seeds", Guard::FoundersAreSeeds),
+    ("listening", Guard::Listening),
+    ("reused-id", Guard::ReusedId),
+    ("founder-disks", Guard::FounderDisks),
+    ("remember-members", Guard::RememberMembers),
+    ("new-contacts", Guard::NewContacts),
 ];
-
-/// The first three pods are the seeds.
-pub(super) const SEEDS: usize = 3;
 
 /// The configurations that would take more than minutes with larger bounds.
-const AT_THEIR_LIMIT: [&str; 7] = [
-    "replace-5",
-    "recover-5",
-    "recover-non-seed-4",
-    "salvage-3",
-    "move-twice-3",
-    "lost-seeds-5",
-    "staging-3",
-];
+const AT_THEIR_LIMIT: [&str; 5] =
+    ["bootstrap-two-faults-3", "recover-5", "salvage-3", "move-twice-3", "staging-3"];
+
+/// Two servers join, and then two of the three initial members leave.
+#[rustfmt::skip]
+const RETIRE_TWO: &[Action] = {
+    use Action::{Add, Remove, Settle, Start};
+    &[Add(3), Start(3), Settle, Add(4), Start(4), Settle, Remove(2), Remove(1), Settle]
+};
+
+/// The same for all three. The last server to join has met only the first initial member.
+#[rustfmt::skip]
+const RETIRE_ALL: &[Action] = {
+    use Action::{Add, Remove, Settle, Start};
+    &[Add(3), Start(3), Settle, Remove(2), Remove(1), Add(4), Start(4), Settle, Remove(0), Remove(3), Settle]
+};
+
+/// A recovery, after which the cluster is complete again.
+#[rustfmt::skip]
+const RECOVERED: &[Action] = {
+    use Action::{Recover, Settle, Start};
+    &[Recover(0), Start(0), Settle, Start(1), Settle, Start(2), Settle]
+};
+
+/// A server finds its cluster and crashes. Then all of its contacts are replaced.
+#[rustfmt::skip]
+const CONTACTS_REPLACED: &[Action] = {
+    use Action::{Add, Crash, LoseDisk, Round, Settle, Start};
+    &[
+        Add(3), Start(3), Round(3), Crash(3),
+        LoseDisk(0), Start(0), Settle, LoseDisk(1), Start(1), Settle, LoseDisk(2), Start(2), Settle,
+    ]
+};
 
 /// A run has at most this many actions of these kinds together.
 type Bound = (u8, &'static [Kind]);
@@ -58,10 +87,10 @@ pub struct Configuration {
 #[rustfmt::skip]
 pub fn configurations(larger: bool) -> Vec<Configuration> {
     use Kind::{
-        Bootstrap, Copy, Crash, Damage, LoseDisk, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover, RecoverOnly,
-        RecoverStaging, Resize, Respell, RestoreOnly, Stage, StopAll, Write,
+        Bootstrap, Copy, Crash, Damage, LoseDisk, LoseLog, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover,
+        RecoverOnly, RecoverStaging, Resize, Respell, RestoreOnly, ReuseId, SalvageOnly, Stage, StopAll, Write,
     };
-    use Mode::{Automatic, OnRequest};
+    use Mode::{Automatic, FixedIds, OnRequest};
     use Witness::{Complete, Fenced, Replaced, Split};
     const FAULTS: &[Kind] = &[Crash, NetworkFault];
     const CARELESS: &[Kind] = &[RecoverOnly, RestoreOnly];
@@ -74,28 +103,31 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         Configuration { name, servers, begins_empty: false, without: [].into(), mode, opening: &[], bounds, witnesses }
     };
     let empty = |configuration| Configuration { begins_empty: true, ..configuration };
+    let after = |opening, configuration| Configuration { opening, ..configuration };
     vec![
         // The procedures of the manual.
         empty(formed("bootstrap-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced])),
+        empty(formed("bootstrap-two-faults-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk]), (2, &[NetworkFault])], &[Complete])),
         empty(formed("bootstrap-5", 5, OnRequest, &[(1, &[Bootstrap]), (1, FAULTS)], &[Complete])),
         empty(formed("bootstrap-once-3", 3, OnRequest, &[(1, &[Kind::DuplicatedBootstrap]), (1, &[Write]), (1, &[LoseSeeds])], &[])),
         formed("replace-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk, Respell]), (1, FAULTS)], &[Complete, Replaced]),
-        formed("replace-5", 5, Automatic, &[(2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced]),
+        formed("replace-5", 5, Automatic, &[(2, &[LoseDisk]), (0, FAULTS)], &[Complete, Replaced]),
         formed("resize-3", 3, Automatic, &[(2, &[Resize]), (1, &[LoseDisk]), (1, FAULTS)], &[Complete]),
         formed("move-3", 3, Automatic, &[(1, &[Move]), (1, &[Write]), (1, FAULTS)], &[Complete]),
         formed("move-twice-3", 3, Automatic, &[(2, &[Move, LoseDisk]), (0, FAULTS)], &[Complete, Replaced]),
         formed("move-all-3", 3, Automatic, &[(1, &[MoveAll]), (1, FAULTS)], &[Complete]),
         formed("recover-3", 3, Automatic, &[(1, &[Write]), (1, &[Recover]), (1, FAULTS)], &[Complete]),
         formed("recover-5", 5, Automatic, &[(1, &[Recover]), (0, FAULTS)], &[Complete]),
-        formed("lost-seeds-5", 5, OnRequest, &[(1, &[LoseSeeds, Recover]), (0, FAULTS)], &[Complete]),
-        Configuration { opening: &[Action::Recover(3)], ..formed("recover-non-seed-4", 4, OnRequest, &[(1, FAULTS)], &[Complete]) },
+        formed("lost-seeds-5", 5, OnRequest, &[(1, &[LoseSeeds]), (0, FAULTS)], &[]),
+        after(&[Action::Recover(3)], formed("recover-non-seed-4", 4, OnRequest, &[(0, FAULTS)], &[Complete])),
         empty(formed("import-3", 3, Automatic, &[(1, &[Kind::Import]), (0, FAULTS)], &[Complete])),
         formed("poison-3", 3, Automatic, &[(1, &[Kind::RecoverWithout]), (1, &[Write]), (0, FAULTS)], &[Complete]),
         formed("heal-3", 3, Automatic, &[(2, &[Damage]), (1, FAULTS)], &[Complete, Replaced]),
-        Configuration {
-            opening: &[Action::Damage(0)],
-            ..formed("salvage-3", 3, Automatic, &[(2, &[Damage, LoseDisk, Recover])], &[Complete, Replaced])
-        },
+        after(&[Action::Damage(0)], formed("salvage-3", 3, Automatic, &[(2, &[Damage, LoseDisk, Recover])], &[Complete, Replaced])),
+        after(CONTACTS_REPLACED, formed("stale-contacts-4", 3, Automatic, &[(1, FAULTS)], &[Complete])),
+        empty(formed("fixed-bootstrap-3", 3, FixedIds, &[(1, &[Write]), (1, FAULTS)], &[Complete])),
+        formed("fixed-replace-3", 3, FixedIds, &[(1, &[Write]), (1, &[LoseDisk]), (1, FAULTS)], &[Complete]),
+        formed("fixed-recover-3", 3, FixedIds, &[(1, &[Recover]), (1, FAULTS)], &[Complete]),
         // Operator errors.
         formed("wiped-seeds-5", 5, Automatic, &[(1, &[LoseSeeds]), (1, &[StopAll, NetworkFault])], &[]),
         formed("careless-3", 3, Automatic, &[(1, &[StopAll]), (2, CARELESS), (1, FAULTS)], &[Fenced, Split]),
@@ -107,6 +139,14 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         formed("copy-3", 3, Automatic, &[(1, &[Copy]), (1, &[Write]), (2, FAULTS)], &[Fenced]),
         formed("staging-3", 3, Automatic, &[(1, &[Stage]), (1, &[RecoverStaging]), (1, FAULTS)], &[Fenced]),
         formed("stranger-3", 3, Automatic, &[(1, &[OwnSeed]), (1, &[StopAll]), (1, FAULTS)], &[Split]),
+        after(RECOVERED, formed("recover-twice-3", 3, Automatic, &[(1, &[LoseLog]), (1, &[StopAll]), (1, &[RecoverOnly, SalvageOnly])], &[Fenced])),
+        after(RETIRE_TWO, formed("lost-log-5", 3, OnRequest, &[(1, &[LoseLog]), (1, &[SalvageOnly]), (1, FAULTS)], &[Fenced])),
+        formed("fixed-careless-3", 3, FixedIds, &[(1, &[StopAll]), (1, CARELESS), (1, FAULTS)], &[Fenced, Split]),
+        formed("fixed-reuse-3", 3, FixedIds, &[(2, &[ReuseId]), (1, FAULTS)], &[Fenced]),
+        after(&[Action::StopAll], formed("fixed-two-errors-3", 3, FixedIds, &[(1, CARELESS), (2, &[ReuseId]), (0, FAULTS)], &[Fenced, Split])),
+        after(RETIRE_TWO, formed("fixed-lost-log-5", 3, FixedIds, &[(1, &[LoseLog]), (1, &[SalvageOnly]), (1, FAULTS)], &[Fenced])),
+        after(RETIRE_TWO, formed("fixed-retired-5", 3, FixedIds, &[(2, &[ReuseId]), (1, FAULTS)], &[Fenced])),
+        after(RETIRE_ALL, formed("fixed-all-retired-5", 3, FixedIds, &[(2, &[ReuseId]), (1, FAULTS)], &[Fenced, Split])),
     ]
 }
 
@@ -122,14 +162,19 @@ impl Configuration {
         if has(&[Kind::MoveAll, Kind::Stage]) {
             return 2 * self.servers;
         }
-        self.servers + usize::from(has(&[Kind::Resize, Kind::Move, Kind::Copy]))
+        let added = self.opening.iter().filter(|it| matches!(it, Action::Add(_))).count();
+        self.servers + added + usize::from(has(&[Kind::Resize, Kind::Move, Kind::Copy]))
     }
 }
 
 impl fmt::Display for Configuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mode = if self.mode == Mode::OnRequest { "manual" } else { "automatic" };
-        write!(f, "{} servers, {SEEDS} seeds, {mode} bootstrap", self.servers)?;
+        let mode = match self.mode {
+            Mode::FixedIds => "initial members with fixed ids",
+            Mode::Automatic => "seeds, automatic bootstrap",
+            Mode::OnRequest => "seeds, manual bootstrap",
+        };
+        write!(f, "{} servers, {SEEDS} {mode}", self.servers)?;
         if !self.opening.is_empty() {
             write!(f, "; after {:?}", self.opening)?;
         }

@@ -8,6 +8,7 @@ use raft_node::lifecycle::{Answers, Participation, offline};
 use raft_node::protocol::inquiry::Answer;
 
 use super::action::Fault;
+use super::hindsight::Earshot;
 use super::pod::{Data, Disk, Input, Process, place_of};
 use super::raft::Route;
 use super::world::{Delayed, Fact, World};
@@ -43,7 +44,7 @@ impl World {
         self.note_who_is_seen(place, fault.map(|(_, to)| to));
         let has_to_wait =
             fault.is_none() && self.pods[place].data().is_none() && self.are_seeds_split(place);
-        self.continue_round(place);
+        self.continue_round(place, fault.map_or(Earshot::All, |it| Earshot::Asked(Some(it))));
         if has_to_wait && self.pods[place].data().is_some() {
             self.note(Fact::TookSides);
         }
@@ -52,11 +53,11 @@ impl World {
 
     fn heal(&mut self, place: usize) -> Option<()> {
         let pod = self.pods[place].clone();
-        let Disk::Damaged(data) = &pod.disk else { return None };
+        let Disk::Damaged(data, _) = &pod.disk else { return None };
         let founders = data.seat.founders.keys().copied().collect();
         offline::heal(&pod.settings, pod.healings, Some(&founders), |it| self.ask(place, it))
             .ok()?;
-        if self.leaders.is_empty() {
+        if !self.has_running_quorum() {
             self.note(Fact::HealedWithoutQuorum);
         }
         self.edit(place, |it| {
@@ -64,6 +65,17 @@ impl World {
             it.start();
         });
         Some(())
+    }
+
+    /// Returns whether some server can commit, or a majority of the latest configuration runs and has yet to elect one.
+    fn has_running_quorum(&self) -> bool {
+        let runs = |id| {
+            self.pods
+                .iter()
+                .any(|it| it.id() == Some(id) && it.participation() != Participation::None)
+        };
+        !self.leaders.is_empty()
+            || self.latest().is_some_and(|it| it.log.membership.has_majority(runs))
     }
 
     fn are_seeds_split(&self, place: usize) -> bool {
@@ -79,7 +91,7 @@ impl World {
             Delayed::Inquiry(place, address, answer) => {
                 let answer = answer.unwrap_or_else(|| self.inquire(place, place_of(&address)));
                 self.input(place, &Input::Receive(&address, answer));
-                self.continue_round(place);
+                self.continue_round(place, Earshot::Asked(None));
             }
             Delayed::Bootstrap(founders) => self.input(0, &Input::BootstrapRequest(founders)),
             Delayed::Change(cluster, change) => {
@@ -95,6 +107,11 @@ impl World {
     pub(super) fn ask(&self, from: usize, addresses: BTreeSet<String>) -> Answers {
         let answer = |at: &str| Answer::clone(&self.answer(from, place_of(at)));
         addresses.into_iter().map(|at| (at.clone(), answer(&at))).collect()
+    }
+
+    /// A belief in a leader that is gone can only get a restore or recovery refused. The operator then tries again.
+    pub(super) fn ask_patiently(&self, from: usize, addresses: BTreeSet<String>) -> Answers {
+        World { deceived: 0, ..self.clone() }.ask(from, addresses)
     }
 
     /// Returns the alarms that a pod has after every server has made a round.
@@ -127,7 +144,9 @@ impl World {
 
     /// A server listens before it creates a cluster. Without a fault, the inquiries of all members arrive meanwhile.
     fn listen(&mut self, place: usize) {
-        if self.pods[place].member().is_some_and(|it| !it.listens()) {
+        let pod = &self.pods[place];
+        let listens = || pod.member().is_none_or(|it| it.listens(&pod.node(false)));
+        if !cached(("listens", pod), listens) {
             return;
         }
         for from in self.places() {
@@ -140,11 +159,12 @@ impl World {
     }
 
     fn answer(&self, from: usize, to: usize) -> Shared<Answer> {
-        let (pod, has_leader) = (&self.pods[to], self.leader_of(to).is_some());
+        let (pod, has_leader) = (&self.pods[to], self.believes_in_leader(to));
         if !self.reaches(from, to) {
             return silence();
         }
-        cached(("answer", pod, has_leader), || Shared::new(pod.answer(has_leader)))
+        let asker = self.pods[from].member().and(self.pods[from].id());
+        cached(("answer", pod, has_leader, asker), || Shared::new(pod.answer(has_leader, asker)))
     }
 
     fn inquire(&mut self, from: usize, to: usize) -> Shared<Answer> {
@@ -171,7 +191,7 @@ impl World {
         }
     }
 
-    fn continue_round(&mut self, place: usize) {
+    fn continue_round(&mut self, place: usize, earshot: Earshot) {
         let before = self.pods[place].participation();
         self.ask_all(place);
         let is_complete = self.pods[place].unanswered().next().is_none();
@@ -179,71 +199,8 @@ impl World {
         let is_admitted =
             ![before, Participation::None].contains(&self.pods[place].participation());
         // A slow round decides on the answers that it has now.
-        let is_deciding = is_admitted || (!is_complete && before == Participation::None);
-        if is_deciding && self.knows(Fact::OperatorError) && self.is_blind(place) {
-            self.note(Fact::Undetectable);
-        }
-    }
-
-    /// Returns whether there is a conflict of which no protocol could tell the server at a pod.
-    fn is_blind(&self, place: usize) -> bool {
-        let Some(own) = self.pods[place].data().filter(|it| it.is_voter()) else { return false };
-        let seeds = || self.settings(place).seeds.iter().map(|it| place_of(it));
-        let is_hidden = |at: usize, other: &Data| {
-            if other.log.cluster == own.log.cluster {
-                // A copy looks like a move while its original is down.
-                return other.seat.id == own.seat.id && !self.pods[at].runs();
-            }
-            let is_related = other.seat.founders == own.seat.founders;
-            if other.log.membership.voters.len() == 1 && other.log.gaps > 0 {
-                // A restored or recovered server checks for itself when it starts. But it needs a seed to be found.
-                let no_seed_runs = !seeds().any(|it| self.pods[it].runs());
-                return self.pods[at].runs() && !is_related && no_seed_runs;
-            }
-            let of_cluster = |it: &usize| {
-                self.pods[*it].data().is_some_and(|it| it.log.cluster == other.log.cluster)
-            };
-            let mut servers = self.places().filter(of_cluster);
-            match own.log.gaps {
-                // The old members have to find the recovered server when they return.
-                gaps if is_related && gaps > other.log.gaps => false,
-                0 => !servers.any(|it| self.pods[it].runs()),
-                // A cluster without a quorum looks like the remains of a lost one.
-                _ => !servers.any(|it| self.leader_of(it).is_some()),
-            }
-        };
-        let others = self.places().filter(|it| *it != place && self.pods[*it].fence().is_none());
-        others
-            .filter_map(|at| Some((at, self.pods[at].data()?)))
-            .any(|(at, it)| it.is_voter() && is_hidden(at, it))
-    }
-
-    /// Records what a server that begins a round has a chance to see, whatever it does with that chance.
-    fn note_who_is_seen(&mut self, place: usize, faulty: Option<usize>) {
-        let pod = self.pods[place].clone();
-        let Some(data) = pod.data() else { return };
-        for other in self.places().filter(|it| *it != place) {
-            let Some(id) = self.pods[other].id() else { continue };
-            let answers =
-                self.pods[other].runs() && self.reaches(place, other) && faulty != Some(other);
-            if id == data.seat.id && answers && self.knows(Fact::Copy(place)) {
-                // After it was admitted unseen, it is too late.
-                if !self.knows(Fact::Undetectable)
-                    && (pod.participation() == Participation::None
-                        || !self.knows(Fact::NetworkFault))
-                {
-                    self.note(Fact::SeenBesideOriginal(place));
-                }
-            }
-            if self.knows(Fact::Moved) && !data.is_voter() {
-                let was_here =
-                    self.disks().any(|it| it.addresses().get(&id) == Some(&pod.settings.address));
-                let is_found =
-                    answers && pod.settings.seeds.contains(&self.settings(other).address);
-                if was_here && !is_found {
-                    self.note(Fact::Vacated(id));
-                }
-            }
+        if is_admitted || (!is_complete && before == Participation::None) {
+            self.note_blindness(place, earshot, before);
         }
     }
 }

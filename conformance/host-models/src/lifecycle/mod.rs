@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `model` | the stateright `Model`: the first state, the possible actions, the properties |
 //! | `properties` | what has to hold, and the vacuity checks |
+//! | `hindsight` | when no protocol could have noticed an operator error |
 //! | `configurations` | the bounds |
 //! | `steps`, `procedures`, `inquiries` | the transition function, the operator's steps, and the servers' own |
 //! | `raft` | the abstraction of Raft |
@@ -12,6 +13,7 @@
 
 mod action;
 mod configurations;
+mod hindsight;
 mod inquiries;
 mod model;
 mod outcome;
@@ -26,6 +28,6 @@ pub use action::{Action, Fault, Kind};
 pub use configurations::{Configuration, GUARDS, configurations};
 pub use model::searches;
 pub use outcome::Observation;
-pub use pod::place_of;
+pub use pod::{Loss, place_of};
 pub use procedures::Operation;
 pub use world::World;

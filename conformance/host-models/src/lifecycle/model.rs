@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use raft_node::lifecycle::{Guard, Settings};
+use itertools::Itertools as _;
+use raft_core::NodeId;
+use raft_node::lifecycle::{Guard, Mode, Settings};
 use stateright::{Model, Property};
 
 use super::action::Action;
-use super::configurations::{Configuration, SEEDS, configurations};
-use super::pod::{Data, Disk, Pod, Process, address_of};
+use super::configurations::{Configuration, configurations};
+use super::pod::{Data, Disk, Pod, Process, SEEDS, address_of};
 use super::properties::Witness;
-use super::world::{Fact, History, World};
-use crate::harness::{Explorable, Search};
+use super::world::{Cause, Fact, History, World};
+use crate::harness::{Exemption, Explorable, Search};
 use crate::shared::Shared;
 
 /// Returns a search for each configuration.
@@ -29,7 +31,8 @@ impl Model for Configuration {
     fn init_states(&self) -> Vec<World> {
         let pod = |place| {
             let (address, seeds) = (address_of(place), (0..SEEDS).map(address_of).collect());
-            Shared::new(Pod {
+            let mut pod = Pod {
+                assigned: None,
                 settings: Arc::new(Settings {
                     address,
                     seeds,
@@ -41,13 +44,19 @@ impl Model for Configuration {
                 healings: 0,
                 process: Process::Stopped,
                 drawn: 100 * (place as u64 + 1),
-            })
+            };
+            if self.mode == Mode::FixedIds {
+                let id = |place: usize| NodeId(place as u64 + 1);
+                pod.assign(id(place), &(0..SEEDS).map(|it| (id(it), address_of(it))).collect());
+            }
+            Shared::new(pod)
         };
         let empty = World {
             pods: (0..self.pods()).map(pod).collect(),
             isolated: None,
             delayed: None,
             leaders: Vec::new(),
+            deceived: 0,
             budget: self.bounds.iter().map(|(count, _)| *count).collect(),
             opened: 0,
             history: History::default(),
@@ -89,6 +98,7 @@ impl Model for Configuration {
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
             always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
             always("healing-needs-a-quorum", |_, it| !it.knows(Fact::HealedWithoutQuorum)),
+            always("recovery-needs-a-lost-quorum", |_, it| !it.knows(Fact::RecoveredBesideQuorum)),
             always("no-false-alarm", |_, it| it.raises_no_false_alarm()),
             always("only-lost-disks-are-replaced", |_, it| it.removes_only_lost_disks()),
             always("dead-members-do-not-accumulate", |_, it| it.has_few_dead_members()),
@@ -128,6 +138,47 @@ impl Explorable for Configuration {
             if is_liveness { world.fair_run() } else { (Vec::new(), world.clone()) };
         (further, end.deployed().map(|pod| end.describe(pod)).collect())
     }
+
+    fn exemptions(&self) -> Vec<Exemption<Self>> {
+        const SAFETY: &[&str] = &["one-cluster", "writes-survive"];
+        let exemption = |properties, reason, applies: fn(&Self, &World) -> bool| Exemption {
+            properties,
+            reason,
+            applies,
+        };
+        vec![
+            exemption(
+                SAFETY,
+                "after an operator error, a server was admitted while the other side was down or had no quorum",
+                |_, it| it.excuses().contains(&Cause::Down),
+            ),
+            exemption(
+                SAFETY,
+                "after an operator error, a server was admitted while a network fault hid the other side",
+                |_, it| it.excuses().contains(&Cause::CutOff),
+            ),
+            exemption(
+                SAFETY,
+                "after an operator error, a majority bootstrapped beside a cluster with other initial members",
+                |_, it| it.excuses().contains(&Cause::Stranger),
+            ),
+            exemption(
+                &["no-false-alarm", "cluster-completes"],
+                "an operator has erred, or a majority of the disks is lost",
+                |_, it| it.needs_operator(),
+            ),
+            exemption(
+                &["dead-members-do-not-accumulate"],
+                "the operator removes dead members, because ids are fixed or a server has moved",
+                |_, it| it.has_manual_removals(),
+            ),
+            exemption(
+                &["only-lost-disks-are-replaced"],
+                "an empty server has taken the address of a member that has moved and does not answer",
+                |_, it| it.history.facts.iter().any(|it| matches!(it, Fact::Vacated(_))),
+            ),
+        ]
+    }
 }
 
 /// Returns whether the pods of a bounded action exist, and are in a state in which it means something.
@@ -146,8 +197,13 @@ fn applies(world: &World, action: Action) -> bool {
         Action::Recover(pod)
         | Action::RecoverWithout(pod)
         | Action::RecoverOnly(pod)
+        | Action::LoseLog(pod)
         | Action::Respell(pod) => votes(pod),
-        Action::Salvage(pod) => matches!(&world.pods[pod].disk, Disk::Damaged(it) if it.is_voter()),
+        Action::Salvage(pod) | Action::SalvageOnly(pod) => {
+            matches!(&world.pods[pod].disk, Disk::Damaged(it, _) if it.is_voter())
+        }
+        Action::ReuseId(pod) => pod < SEEDS && !world.knows(Fact::ReusedId(pod)),
+        Action::LoseDisk(pod) => is_deployed(pod),
         Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
         Action::Restore(pod)
         | Action::Import(pod)

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use itertools::Itertools as _;
+use raft_core::NodeId;
 use raft_node::Alarm;
 
 use super::action::Action;
@@ -59,10 +60,12 @@ impl World {
             Observation::Serving { .. } => "takes writes",
         };
         let disk = self.pods[place].data().map_or("no data".to_owned(), |data| {
+            // Only the last bits of a drawn id differ.
+            let short = |id: &NodeId| NodeId(id.0 & 0xffff);
             let (id, writes, members) =
-                (data.seat.id, data.log.writes.count_ones(), &data.log.membership);
+                (short(&data.seat.id), data.log.writes.count_ones(), &data.log.membership);
             let [voters, learners] =
-                [&members.voters, &members.learners].map(|it| it.iter().join(" "));
+                [&members.voters, &members.learners].map(|it| it.iter().map(short).join(" "));
             format!(
                 "id {id}, voters [{voters}], learners [{learners}], {writes} of {} writes",
                 self.history.writes

@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
+use raft_node::Members;
 use raft_node::lifecycle::{
-    Fence, Member, Newcomer, NodeView, Participation, Record, Seat, Settings,
+    Fence, Member, Newcomer, NodeView, Participation, Record, Seat, Settings, drawn_id,
 };
-use raft_node::protocol::inquiry::{Addresses, Answer};
-use raft_node::{AddressBook, Members};
+use raft_node::protocol::inquiry::{Addresses, Answer, Disks};
 
 use crate::shared::Shared;
+
+/// The first three pods are the seeds. With fixed ids, they are the initial members.
+pub(super) const SEEDS: usize = 3;
 
 /// The distance between the indexes before and after a restore or recovery.
 const GAP: u64 = 2_000_000_000_000;
@@ -27,6 +30,8 @@ pub(super) fn address_of(place: usize) -> String {
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Pod {
     pub(super) settings: Arc<Settings>,
+    /// With fixed ids, what the configuration says.
+    pub(super) assigned: Option<Arc<Seat>>,
     /// Whether the operator wants a server to run here.
     pub(super) is_deployed: bool,
     pub(super) disk: Disk,
@@ -43,12 +48,25 @@ pub(super) enum Disk {
     Id(NodeId),
     Data(Data),
     /// The server cannot start with this data, but a salvage can read it.
-    Damaged(Data),
+    Damaged(Data, Loss),
+}
+
+/// What a salvage cannot read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Loss {
+    /// Only commands, if anything. Any recovery gives up the writes that its server lacks, so the model keeps them.
+    Commands,
+    /// The whole log, with all membership changes. A snapshot has none.
+    Log,
 }
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Data {
     pub(super) seat: Arc<Seat>,
+    /// The name of the disk.
+    pub(super) disk: u64,
+    /// The disks of the servers whose handshakes it has accepted. Drawn ids need none, so the model leaves those out.
+    pub(super) known_disks: Disks,
     /// Those of the seat. Only a server that is no member uses them, so the model then forgets them.
     pub(super) contacts: Addresses,
     pub(super) record: Option<Record>,
@@ -59,8 +77,11 @@ pub(super) struct Data {
 /// A Raft log whose entries are all committed.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Log {
-    /// Names the bootstrap, restore or recovery with which the log began. Only the properties read it.
+    /// Names the bootstrap, restore or recovery with which the log began. Only the properties read it. With fixed ids, it is
+    /// 0 until the first leader has appended its no-op entry.
     pub(super) cluster: u64,
+    /// The clusters from which it was recovered, the first one first.
+    pub(super) ancestors: Vec<u64>,
     pub(super) gaps: u64,
     pub(super) entries: u64,
     pub(super) membership: Arc<Membership>,
@@ -99,30 +120,42 @@ impl Log {
     pub(super) fn last_index(&self) -> Index {
         Index(self.gaps * GAP + self.entries)
     }
+
+    /// Returns the bootstrap or restore from which it descends.
+    pub(super) fn origin(&self) -> u64 {
+        self.ancestors.first().copied().unwrap_or(self.cluster)
+    }
+}
+
+/// Returns the configuration of an empty log.
+pub(super) fn initial_membership(seat: &Seat) -> Arc<Membership> {
+    let voters = seat.founders.keys().filter(|_| seat.founders.contains_key(&seat.id));
+    Arc::new(Membership::of_voters(voters.copied().collect()))
 }
 
 impl Data {
     /// Returns the data of a server that has just found its cluster.
-    pub(super) fn new(mut seat: Seat) -> Data {
-        let contacts = std::mem::take(&mut seat.contacts);
-        let founders: BTreeSet<NodeId> = seat.founders.keys().copied().collect();
-        let mut log = Log::default();
-        if founders.contains(&seat.id) {
-            log.cluster = founders.first().map_or(0, |id| id.0);
-            log.membership = Arc::new(Membership::of_voters(founders));
-        }
+    pub(super) fn discovered(seat: Seat) -> Data {
+        let first = seat.founders.keys().next().filter(|_| seat.founders.contains_key(&seat.id));
+        let (cluster, disk) = (first.map_or(0, |id| id.0), seat.id.0);
+        let data = Data::new(seat, disk);
+        Data { log: data.log.with(|it| it.cluster = cluster), ..data }
+    }
+
+    pub(super) fn new(mut seat: Seat, disk: u64) -> Data {
         Data {
+            contacts: std::mem::take(&mut seat.contacts),
+            log: Shared::new(Log { membership: initial_membership(&seat), ..Log::default() }),
             seat: Arc::new(seat),
-            contacts,
+            disk,
+            known_disks: Disks::new(),
             record: None,
-            log: Shared::new(log),
             is_restored: false,
         }
     }
 
     pub(super) fn members(&self) -> Members {
-        let membership = self.log.membership.clone();
-        Members { book: AddressBook::of(&membership), membership, are_changing: false }
+        Members::at_rest(self.log.membership.clone())
     }
 
     pub(super) fn addresses(&self) -> Addresses {
@@ -141,7 +174,8 @@ impl Pod {
 
     pub(super) fn id(&self) -> Option<NodeId> {
         match &self.disk {
-            Disk::Blank | Disk::Damaged(_) => None,
+            Disk::Blank => self.assigned.as_ref().filter(|_| self.is_deployed).map(|it| it.id),
+            Disk::Damaged(..) => None,
             Disk::Id(id) => Some(*id),
             Disk::Data(data) => Some(data.seat.id),
         }
@@ -149,6 +183,11 @@ impl Pod {
 
     pub(super) fn member(&self) -> Option<&Member> {
         if let Process::Member(member) = &self.process { Some(member) } else { None }
+    }
+
+    /// Returns the servers that it asks to add it.
+    pub(super) fn contacts(&self) -> Option<&Addresses> {
+        self.member()?.new_contacts().or(self.data().map(|it| &it.contacts))
     }
 
     pub(super) fn runs(&self) -> bool {
@@ -169,9 +208,9 @@ impl Pod {
             contacts: data.contacts.clone(),
             last: LogPosition { term: Term(1), index: data.log.last_index() },
             has_leader,
-            is_restored: data.is_restored,
-            disk: data.seat.id.0,
-            known_disks: [].into(),
+            backup: data.is_restored.then_some(Index(GAP)),
+            disk: data.disk,
+            known_disks: data.known_disks.clone(),
         })
     }
 
@@ -181,11 +220,11 @@ impl Pod {
         Some(Member::new(self.settings.clone(), seat, record, &self.node(false)))
     }
 
-    pub(super) fn answer(&self, has_leader: bool) -> Answer {
+    pub(super) fn answer(&self, has_leader: bool, asker: Option<NodeId>) -> Answer {
         match &self.process {
             Process::Stopped | Process::Healing => Answer::Silent(String::new()),
             Process::Newcomer(newcomer) => newcomer.answer(),
-            Process::Member(member) => member.answer(&self.node(has_leader)),
+            Process::Member(member) => member.answer(&self.node(has_leader), asker),
         }
     }
 
@@ -203,8 +242,16 @@ impl Pod {
         self.drawn
     }
 
+    pub(super) fn draw_id(&mut self) -> NodeId {
+        drawn_id(self.draw() << 12)
+    }
+
     /// Does what the host does: passes an input to the lifecycle, and stores what that decides.
     pub(super) fn handle(&mut self, input: &Input, has_leader: bool) {
+        if let (Input::Replicated(log), Disk::Data(data)) = (input, &mut self.disk) {
+            data.log = log.clone();
+            data.contacts.clear();
+        }
         let node = self.node(has_leader);
         match (&mut self.process, input) {
             (Process::Stopped, Input::Start) => self.start(),
@@ -220,7 +267,7 @@ impl Pod {
             (Process::Newcomer(it), Input::Confirm) => it.confirm(),
             (Process::Newcomer(it), Input::EndRound) => {
                 if let Ok(seat) = it.end_round(true) {
-                    self.disk = Disk::Data(Data::new(seat));
+                    self.disk = Disk::Data(Data::discovered(seat));
                     self.start();
                 }
             }
@@ -230,26 +277,35 @@ impl Pod {
             (Process::Member(it), Input::Receive(at, answer)) => {
                 it.receive(&node, at, Answer::clone(answer));
             }
-            (Process::Member(it), Input::ContactedBy(address)) => it.contacted_by(address),
-            (Process::Member(it), Input::StopWaiting) => it.stop_waiting(),
+            (Process::Member(it), Input::ContactedBy(address)) => it.contacted_by(&node, address),
+            (Process::Member(it), Input::Replicated(_)) => it.remember_members(&node),
+            (Process::Member(it), Input::StopWaiting) => it.stop_waiting(&node),
             (Process::Member(it), Input::EndRound) => it.end_round(&node),
             _ => {}
         }
         if let (Process::Member(member), Disk::Data(data)) = (&self.process, &mut self.disk) {
             data.record = Some(member.record().clone());
-            if let Input::Replicated(log) = input {
-                data.log = log.clone();
-                data.contacts.clear();
-            }
         }
     }
 
+    /// Gives it a configuration with fixed ids.
+    pub(super) fn assign(&mut self, id: NodeId, founders: &Addresses) {
+        let Settings { address, without, .. } = Settings::clone(&self.settings);
+        self.assigned = Some(Arc::new(Seat::with_fixed_id(id, &address, founders)));
+        self.settings = Arc::new(Settings::with_fixed_ids(&address, founders, without));
+    }
+
     pub(super) fn start(&mut self) {
+        if let (Disk::Blank, Some(seat)) = (&self.disk, self.assigned.clone()) {
+            self.disk = Disk::Data(Data::new(Seat::clone(&seat), self.draw()));
+        }
         self.process = match (self.open(), &self.disk) {
             (Some(member), _) => Process::Member(member),
-            (None, Disk::Damaged(_)) => Process::Healing,
+            // Self-healing needs a new id.
+            (None, Disk::Damaged(..)) if self.assigned.is_some() => Process::Stopped,
+            (None, Disk::Damaged(..)) => Process::Healing,
             (None, _) => {
-                let id = self.id().unwrap_or_else(|| NodeId(self.draw()));
+                let id = self.id().unwrap_or_else(|| self.draw_id());
                 let mode = self.settings.mode.after_healings(self.healings);
                 self.disk = Disk::Id(id);
                 Process::Newcomer(Newcomer::new(

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use raft_core::NodeId;
 use raft_node::MemberChange;
 use raft_node::lifecycle::{Mode, Seat, Settings, offline};
+use raft_node::protocol::inquiry::Addresses;
 
-use super::action::{Action, Fault};
-use super::pod::{Data, Disk, Input, address_of, place_of};
+use super::action::Action;
+use super::pod::{Data, Disk, Input, Loss, address_of, initial_membership, place_of};
+use super::raft::join_with_fixed_id;
 use super::world::{Delayed, Fact, World};
 
 /// The writes in the backup: the one that a cluster has when a run begins.
@@ -20,18 +23,23 @@ pub enum Operation {
     Start(usize),
     Stop(usize),
     Wipe(usize),
-    Damage(usize),
+    Damage(usize, Loss),
     SwapDisks(usize, usize),
     CopyDisk(usize, usize),
     Deploy(usize, Settings),
+    /// With fixed ids: writes an id and the initial members into a configuration.
+    Assign(usize, NodeId, Addresses),
     Delete(usize),
     Isolate(Option<usize>),
     // Calls of the library, which can be refused.
     Write(usize),
+    Snapshot(usize),
     Bootstrap(usize),
     /// At the first pod, for the server of the second.
     RemoveServer(usize, usize),
     RemoveDead(usize),
+    /// At the first pod, for the server of the second.
+    AddServer(usize, usize),
     ConfirmMove(usize),
     Recover(usize),
     Restore(usize),
@@ -49,7 +57,12 @@ impl World {
         let (all, count) = (self.deployed(), self.deployed().count());
         let stop_all = all.clone().map(Stop);
         let wipe = |pod| [Stop(pod), Wipe(pod)];
-        let wipe_all_but = |pod| self.deployed().filter(move |it| *it != pod).map(Wipe);
+        let replace = |pod| [Wipe(pod)].into_iter().chain(self.new_id(pod, None));
+        let wipe_all_but = |pod| self.deployed().filter(move |it| *it != pod).flat_map(replace);
+        let wipe_all_for = |founder| {
+            let renew = move |pod| self.new_id(pod, Some(founder));
+            self.deployed().flat_map(move |pod| wipe(pod).into_iter().chain(renew(pod)))
+        };
         let deploy = |pod| Deploy(pod, self.settings(pod).clone());
         let seeds = || self.settings(0).seeds.iter().map(|it| place_of(it));
         let deploy_elsewhere = |pod| {
@@ -64,7 +77,8 @@ impl World {
             Action::StopAll => stop_all.collect(),
             Action::Isolate(pod) => vec![Operation::Isolate(Some(pod))],
             Action::Heal => vec![Operation::Isolate(None)],
-            Action::LoseDisk(pod) => wipe(pod).into(),
+            Action::LoseDisk(pod) => [Stop(pod)].into_iter().chain(replace(pod)).collect(),
+            Action::ReuseId(pod) => reinstall(pod, self.settings(pod).clone()),
             Action::LoseSeeds => seeds().flat_map(wipe).collect(),
             Action::Start(pod) => vec![Operation::Start(pod)],
             Action::Bootstrap | Action::DuplicatedBootstrap => vec![Operation::Bootstrap(0)],
@@ -72,6 +86,7 @@ impl World {
             Action::Remove(pod) => {
                 vec![Operation::RemoveServer(leader, pod), Stop(pod), Wipe(pod), Delete(pod)]
             }
+            Action::AddServer(pod) => vec![Operation::AddServer(leader, pod)],
             Action::RemoveDead => vec![Operation::RemoveDead(leader)],
             Action::Move(from, to) => {
                 vec![Stop(from), SwapDisks(from, to), Delete(from), deploy(to)]
@@ -93,14 +108,23 @@ impl World {
                 stopped.chain([Operation::RecoverWithout(pod)]).chain(wipe_all_but(pod)).collect()
             }
             Action::Import(pod) => {
-                all.flat_map(wipe).chain([Operation::Import(pod, IMPORTED)]).collect()
+                wipe_all_for(pod).chain([Operation::Import(pod, IMPORTED)]).collect()
             }
-            Action::Damage(pod) => vec![Stop(pod), Operation::Damage(pod)],
-            Action::Restore(pod) => all.flat_map(wipe).chain([Operation::Restore(pod)]).collect(),
+            Action::Damage(pod) => vec![Stop(pod), Operation::Damage(pod, Loss::Commands)],
+            Action::LoseLog(pod) => {
+                vec![Operation::Snapshot(pod), Stop(pod), Operation::Damage(pod, Loss::Log)]
+            }
+            Action::SalvageOnly(pod) => vec![Stop(pod), Operation::Salvage(pod)],
+            Action::Restore(pod) => wipe_all_for(pod).chain([Operation::Restore(pod)]).collect(),
             Action::RecoverOnly(pod) | Action::RecoverStaging(pod) => {
                 vec![Stop(pod), Operation::Recover(pod)]
             }
-            Action::RestoreOnly(pod) => vec![Stop(pod), Wipe(pod), Operation::Restore(pod)],
+            Action::RestoreOnly(pod) => {
+                let alone =
+                    |it: &Seat| Operation::Assign(pod, it.id, [(it.id, address_of(pod))].into());
+                let assign = self.assigned(pod).map(alone);
+                wipe(pod).into_iter().chain(assign).chain([Operation::Restore(pod)]).collect()
+            }
             Action::Copy(from, to) => vec![CopyDisk(from, to), deploy(to)],
             Action::Stage => {
                 all.flat_map(|it| [CopyDisk(it, it + count), deploy_elsewhere(it)]).collect()
@@ -117,6 +141,16 @@ impl World {
         }
     }
 
+    /// Returns the operation that gives a pod an unused fixed id. The server at pod `founder` becomes the only initial member.
+    fn new_id(&self, pod: usize, founder: Option<usize>) -> Option<Operation> {
+        let next = |pod| self.assigned(pod).map(|it| NodeId(it.id.0 + 10));
+        let founders = match founder {
+            Some(founder) => [(next(founder)?, address_of(founder))].into(),
+            None => self.assigned(pod)?.founders.clone(),
+        };
+        Some(Operation::Assign(pod, next(pod)?, founders))
+    }
+
     /// Performs an operation. Returns none if it is refused.
     pub fn perform(&mut self, operation: &Operation) -> Option<()> {
         match *operation {
@@ -126,9 +160,13 @@ impl World {
                 self.input(pod, &Input::Stop);
             }
             Operation::Wipe(pod) => self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0)),
-            Operation::Damage(pod) => {
+            Operation::Assign(pod, id, ref founders) => {
+                self.edit(pod, |it| it.assign(id, founders))
+            }
+            Operation::Snapshot(pod) => drop(self.leader_of(pod)?),
+            Operation::Damage(pod, loss) => {
                 let data = self.pods[pod].data()?.clone();
-                self.edit(pod, |it| it.disk = Disk::Damaged(data));
+                self.edit(pod, |it| it.disk = Disk::Damaged(data, loss));
             }
             Operation::SwapDisks(one, other) => {
                 let [first, second] = [one, other].map(|it| self.pods[it].disk.clone());
@@ -148,7 +186,7 @@ impl World {
             Operation::Isolate(pod) => self.isolated = pod,
             Operation::Write(pod) => {
                 let own = self.leaders.iter().copied().find(|it| it.place == pod);
-                self.write(own.or(self.leader_of(pod))?);
+                self.write(own.or(self.leader_of(pod)).filter(|it| self.has_begun(*it))?);
             }
             Operation::Bootstrap(pod) => {
                 let founders =
@@ -158,6 +196,10 @@ impl World {
             Operation::RemoveServer(at, pod) => {
                 let server = self.pods[pod].id()?;
                 self.change_members(self.leader_of(at)?, &MemberChange::Remove { server })?;
+            }
+            Operation::AddServer(at, pod) => {
+                let addition = join_with_fixed_id(self.pods[pod].data()?)?;
+                self.change_members(self.leader_of(at)?, &addition)?;
             }
             Operation::RemoveDead(at) => {
                 let leader = self.leader_of(at)?;
@@ -176,8 +218,10 @@ impl World {
                 let data = Data { record, ..self.pods[pod].data()?.clone() };
                 self.edit(pod, |it| it.disk = Disk::Data(data));
             }
-            Operation::Recover(pod) => self.recover(pod)?,
-            Operation::Salvage(pod) => self.salvage(pod)?,
+            Operation::Recover(pod) => {
+                self.pods[pod].data().is_some().then(|| self.recover(pod))??
+            }
+            Operation::Salvage(pod) => self.recover(pod)?,
             Operation::Restore(pod) => self.restore(pod, BACKUP)?,
             Operation::Import(pod, writes) => self.restore(pod, writes)?,
             Operation::Poison(pod) => self.poison(self.leader_of(pod)?),
@@ -187,31 +231,45 @@ impl World {
         Some(())
     }
 
+    /// Also salvages a damaged disk.
     fn recover(&mut self, place: usize) -> Option<()> {
-        let (member, node) = (self.pods[place].open()?, self.pods[place].node(false));
-        let record = Some(offline::recover(&member, &node, |it| self.ask(place, it)).ok()?);
-        let data = self.pods[place].data()?.clone();
+        let (mut pod, loss) = match self.pods[place].disk.clone() {
+            Disk::Damaged(data, loss) => {
+                (self.pods[place].with(|it| it.disk = Disk::Data(data)), Some(loss))
+            }
+            _ => (self.pods[place].clone(), None),
+        };
+        let whole = pod.data()?.clone();
+        if loss == Some(Loss::Log) {
+            let log = whole.log.with(|it| it.membership = initial_membership(&whole.seat));
+            pod = pod.with(|it| it.disk = Disk::Data(Data { log, ..whole.clone() }));
+        }
+        let (member, node, data) = (pod.open()?, pod.node(false), pod.data()?.clone());
+        let record = offline::recover(&member, &node, |it| self.ask_patiently(place, it)).ok()?;
         if !self.knows(Fact::Staging(place)) {
             self.note(Fact::Recovered(data.log.cluster));
+            let is_beside_quorum = self.could_find_quorum(place, &whole);
+            self.history.facts.extend(is_beside_quorum.then_some(Fact::RecoveredBesideQuorum));
         }
         self.edit(place, |pod| {
             let log = data.log.with(|log| {
-                (log.cluster, log.gaps, log.entries) = (pod.draw(), log.gaps + 1, 0);
-                log.membership =
-                    offline::recovered_membership(data.seat.id, &log.membership, log.cluster)
-                        .into();
+                let remembered = loss.and(record.cluster.membership.as_deref());
+                let (known, name) = ([&*log.membership].into_iter().chain(remembered), pod.draw());
+                log.membership = offline::recovered_membership(data.seat.id, known, name).into();
+                log.ancestors.push(log.cluster);
+                (log.cluster, log.gaps, log.entries) = (name, log.gaps + 1, 0);
             });
-            pod.disk = Disk::Data(Data { record, log, ..data });
+            pod.disk = Disk::Data(Data { record: Some(record), log, ..data });
         });
         Some(())
     }
 
-    /// What a salvage drops does not matter here: any recovery gives up the writes that its server lacks.
-    fn salvage(&mut self, place: usize) -> Option<()> {
-        if let Disk::Damaged(data) = self.pods[place].disk.clone() {
-            self.edit(place, |it| it.disk = Disk::Data(data));
-        }
-        self.recover(place)
+    /// Returns whether a cluster commits, and has a server at a seed or at an address in the undamaged log.
+    fn could_find_quorum(&self, place: usize, data: &Data) -> bool {
+        let founders = data.seat.founders.values().filter(|_| self.has_fixed_ids()).cloned();
+        let seeds = self.settings(place).seeds.iter().cloned().chain(founders);
+        let mut known = seeds.chain(data.addresses().into_values()).map(|it| place_of(&it));
+        known.any(|it| self.reaches(place, it) && self.leader_of(it).is_some())
     }
 
     fn recover_without_poison(&mut self, place: usize) -> Option<()> {
@@ -223,13 +281,11 @@ impl World {
     }
 
     fn restore(&mut self, place: usize, writes: u8) -> Option<()> {
-        offline::restore(self.settings(place), |it| self.ask(place, it)).ok()?;
+        offline::restore(self.settings(place), |it| self.ask_patiently(place, it)).ok()?;
         self.edit(place, |pod| {
-            let data = Data::new(Seat::of_sole_founder(
-                raft_core::NodeId(pod.draw()),
-                &pod.settings.address,
-            ));
-            let log = data.log.with(|it| (it.gaps, it.writes) = (1, writes));
+            let id = pod.assigned.as_ref().map(|it| it.id).unwrap_or_else(|| pod.draw_id());
+            let data = Data::new(Seat::of_sole_founder(id, &pod.settings.address), pod.draw());
+            let log = data.log.with(|it| (it.cluster, it.gaps, it.writes) = (data.disk, 1, writes));
             pod.disk = Disk::Data(Data { log, is_restored: true, ..data });
         });
         Some(())
@@ -240,9 +296,6 @@ impl World {
         let on_some_disk = self.disks().fold(0, |all, it| all | it.log.writes);
         let (count, has_data) = (self.deployed().count(), self.latest().is_some());
         let facts = match action {
-            Action::FaultyRound(_, Fault::Lost, _) if self.knows(Fact::OperatorError) => {
-                vec![Fact::NetworkFault, Fact::MessageLost]
-            }
             Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
                 vec![Fact::NetworkFault]
             }
@@ -253,11 +306,15 @@ impl World {
             Action::Bootstrap if has_data => vec![Fact::OperatorError],
             Action::Move(..) | Action::Swap(..) => vec![Fact::Moved],
             Action::MoveAll => vec![Fact::Moved, Fact::UnconfirmedMove],
+            Action::ReuseId(pod) => vec![Fact::OperatorError, Fact::ReusedId(pod)],
             Action::Copy(_, to) => vec![Fact::OperatorError, Fact::Copy(to)],
             Action::Stage => {
                 (count / 2..count).map(Fact::Staging).chain([Fact::OperatorError]).collect()
             }
-            Action::RecoverOnly(_) | Action::RestoreOnly(_) | Action::OwnSeed(_) => {
+            Action::RecoverOnly(_)
+            | Action::RestoreOnly(_)
+            | Action::SalvageOnly(_)
+            | Action::OwnSeed(_) => {
                 vec![Fact::OperatorError]
             }
             _ => Vec::new(),
@@ -265,13 +322,14 @@ impl World {
         self.history.faults +=
             usize::from(matches!(action, Action::Crash(_)) || facts.contains(&Fact::NetworkFault));
         self.history.facts.extend(facts);
-        if self.isolated.is_some() && self.knows(Fact::OperatorError) {
-            self.note(Fact::MessageLost);
-        }
         match action {
             Action::Recover(_) | Action::Restore(_) | Action::Salvage(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
                 self.history.acknowledged &= on_some_disk;
+            }
+            // It has given up what its server lacks, whether or not that server is fenced later.
+            Action::RecoverOnly(pod) | Action::SalvageOnly(pod) => {
+                self.history.acknowledged &= self.pods[pod].data().map_or(0, |it| it.log.writes);
             }
             Action::Import(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
@@ -280,12 +338,18 @@ impl World {
             Action::ConfirmMove(_) => drop(self.history.facts.remove(&Fact::UnconfirmedMove)),
             _ => {}
         }
+        // The writes that one side of an excused split brain lacks stay lost when the split ends.
+        if self.excuses().next().is_some() {
+            let common = self.leaders.iter().fold(u8::MAX, |all, it| all & self.log(*it).writes);
+            self.history.acknowledged &= common;
+        }
+        self.end_excuses();
         // This includes initial members that lose their disks just before the first seed chooses them.
         let has_quorum = |it: &Data| it.log.membership.has_majority(|id| self.has_disk(id));
         let voter = self.disks().filter(|it| it.is_voter()).max_by_key(|it| it.log.last_index());
         if !voter.is_some_and(has_quorum) {
             let has_remains =
-                self.pods.iter().any(|it| it.healings > 0 || matches!(it.disk, Disk::Damaged(_)));
+                self.pods.iter().any(|it| it.healings > 0 || matches!(it.disk, Disk::Damaged(..)));
             self.history.facts.extend((has_data || has_remains).then_some(Fact::QuorumLost));
             // With manual bootstrap or beside damaged data, not even the loss of all disks lets an empty cluster serve.
             if self.settings(0).mode == Mode::Automatic && !has_remains {

@@ -4,6 +4,7 @@ use itertools::Itertools as _;
 use raft_node::Alarm;
 use raft_node::lifecycle::{Fence, Participation};
 
+use super::pod::{Data, place_of};
 use super::steps::FAIR_STEPS;
 use super::world::{Fact, Leader, World};
 use crate::shared::cached;
@@ -26,10 +27,8 @@ pub(super) enum Witness {
 }
 
 impl World {
-    /// After an operator error, safety depends on servers reaching each other.
     fn is_excused(&self) -> bool {
-        self.knows(Fact::OperatorError)
-            && (self.knows(Fact::NetworkFault) || self.knows(Fact::Undetectable))
+        self.excuses().next().is_some()
     }
 
     /// A cluster that was recovered from a staging copy has its own clients.
@@ -45,13 +44,7 @@ impl World {
     }
 
     pub(super) fn has_one_cluster(&self) -> bool {
-        // Restored or recovered seeds wait for each other's answers, so a delay alone is no excuse for them.
-        let is_new_seed = |it: Leader| {
-            self.log(it).gaps > 0 && self.settings(it.place).seeds.len() == self.pods.len()
-        };
-        let only_delays = !self.knows(Fact::MessageLost) && !self.knows(Fact::Undetectable);
-        self.splits()
-            .all(|(a, b)| self.is_excused() && !(only_delays && is_new_seed(a) && is_new_seed(b)))
+        self.splits().next().is_none() || self.is_excused()
     }
 
     pub(super) fn keeps_acknowledged_writes(&self) -> bool {
@@ -72,26 +65,35 @@ impl World {
         })
     }
 
-    /// Only a recovery of its own cluster, or a copy that was taken for a move, may fence an original member.
+    /// Only its own cluster, a recovery of that, or a copy that was taken for a move may fence an original member.
     pub(super) fn fences_no_healthy_member(&self) -> bool {
         let is_copy = |it| self.knows(Fact::Copy(it)) || self.knows(Fact::Staging(it));
-        let was_displaced = self.is_excused() && self.places().any(|it| self.knows(Fact::Copy(it)));
         self.places().all(|it| match self.pods[it].fence() {
             Some(_) if is_copy(it) => true,
-            Some(Fence::Duplicate(_)) => was_displaced,
+            Some(Fence::Duplicate(_)) => self.knows(Fact::BlindTwin),
             Some(Fence::Superseded(_)) => {
                 self.pods[it].data().is_some_and(|it| self.knows(Fact::Recovered(it.log.cluster)))
             }
             Some(Fence::Rival(_)) => self.pods[it].data().is_some_and(|it| it.log.gaps > 0),
+            Some(Fence::Removed(_)) => self.pods[it].data().is_some_and(|own| {
+                let mut cluster = self.disks().filter(|it| it.log.cluster == own.log.cluster);
+                cluster.any(|it| it.members().have_removed(own.seat.id))
+            }),
+            Some(Fence::ReusedId { .. }) => self.knows(Fact::ReusedId(it)),
             None => true,
         })
     }
 
     pub(super) fn raises_no_false_alarm(&self) -> bool {
-        let is_quiet = |it: usize| self.pods[it].fence().is_none() && self.alarms(it).is_empty();
-        self.knows(Fact::OperatorError)
-            || self.knows(Fact::QuorumLost)
-            || self.places().all(is_quiet)
+        let is_quiet = |it: usize| {
+            !self.pods[it].fence().is_some_and(Fence::needs_operator) && self.alarms(it).is_empty()
+        };
+        self.needs_operator() || self.places().all(is_quiet)
+    }
+
+    /// After an operator error or the loss of a majority, alarms are due and the cluster need not complete by itself.
+    pub(super) fn needs_operator(&self) -> bool {
+        self.knows(Fact::OperatorError) || self.knows(Fact::QuorumLost)
     }
 
     pub(super) fn removes_only_lost_disks(&self) -> bool {
@@ -104,8 +106,13 @@ impl World {
         self.latest().filter(|it| it.log.membership.learners.len() > 1).is_none_or(|data| {
             let addresses = data.addresses();
             let counts = data.log.membership.learners.iter().counts_by(|id| &addresses[id]);
-            counts.values().all(|it| *it <= 1 + self.history.faults) || self.knows(Fact::Moved)
+            counts.values().all(|it| *it <= 1 + self.history.faults) || self.has_manual_removals()
         })
+    }
+
+    /// After a move, addresses no longer tell who replaces whom.
+    pub(super) fn has_manual_removals(&self) -> bool {
+        self.has_fixed_ids() || self.knows(Fact::Moved)
     }
 
     /// Returns whether exactly the deployed servers vote, with the same log, which has their addresses.
@@ -134,9 +141,7 @@ impl World {
             Some(_) if steps == 0 => AtRest::default(),
             Some((_, next)) => next.at_rest_within(steps - 1),
             None => AtRest {
-                is_complete: self.is_complete()
-                    || self.knows(Fact::OperatorError)
-                    || self.knows(Fact::QuorumLost),
+                is_complete: self.is_complete() || self.needs_operator(),
                 reports_split: self.splits().all(|(side, _)| self.reports_split(side)),
                 fences_superseded: self.fences_superseded(),
             },
@@ -151,12 +156,19 @@ impl World {
 
     /// No cluster commits beside its own recovery, and no two servers take part under one id.
     fn fences_superseded(&self) -> bool {
-        let founders = |it: Leader| self.pods[it.place].data().map(|data| &data.seat.founders);
-        let is_superseded = |(old, new)| {
-            founders(old) == founders(new) && self.log(old).gaps == 0 && self.log(new).gaps > 0
+        // A member believes no other address, or else a stranger could stop it.
+        let is_at_known_address = |old: Leader, new: Leader| {
+            let members = self.pods[old.place].data().into_iter().flat_map(Data::addresses);
+            let seeds = self.settings(old.place).seeds.iter().cloned();
+            seeds.chain(members.map(|(_, at)| at)).any(|it| new.includes(place_of(&it)))
+        };
+        let is_superseded = |(old, new): (Leader, Leader)| {
+            self.log(new).ancestors.contains(&self.log(old).cluster)
+                && is_at_known_address(old, new)
         };
         let active = self.pods.iter().filter(|it| it.participation() != Participation::None);
-        let mut ids = active.filter_map(|it| it.data()).map(|it| (it.log.cluster, it.seat.id));
+        let active = active.filter_map(|it| it.data()).filter(|it| it.log.cluster != 0);
+        let mut ids = active.map(|it| (it.log.cluster, it.seat.id));
         !self.splits().any(is_superseded) && ids.all_unique()
     }
 

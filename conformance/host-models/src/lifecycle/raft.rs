@@ -10,12 +10,12 @@
 use std::sync::Arc;
 
 use raft_core::NodeId;
-use raft_node::MemberChange;
-use raft_node::lifecycle::{JoinStep, Participation, handshake};
+use raft_node::lifecycle::{JoinStep, Participation, Seat, handshake};
 use raft_node::protocol::wire::{Hello, Purpose};
 use raft_node::storage::log_store::Identity;
+use raft_node::{Address, MemberChange};
 
-use super::pod::{Data, Input, Log, Pod, place_of};
+use super::pod::{Data, Disk, Input, Log, Pod, place_of};
 use super::world::{Fact, Leader, World};
 use crate::shared::{Shared, cached};
 
@@ -28,51 +28,94 @@ pub(super) enum Route {
     Fallback,
 }
 
-/// Returns whether `to` accepts the handshake and the messages of `from`.
+/// Returns whether `to` accepts the handshake of `from`.
 fn accepts(from: &Data, to: &Data) -> bool {
     let identity = |data: &Data| Identity {
         cluster: String::new(),
         node: data.seat.id,
         founders: data.seat.founders.keys().copied().collect(),
         backup: None,
-        disk: data.seat.id.0,
+        disk: data.disk,
     };
     let Identity { cluster, node, founders, backup, disk } = identity(from);
     let (address, purpose) = (String::new(), Purpose::Messages);
     let hello =
         Hello { cluster, from: node, to: to.seat.id, address, founders, backup, disk, purpose };
-    // The node ignores messages from the other side of an index gap.
+    to.known_disks.get(&node).is_none_or(|known| *known == disk)
+        && handshake::verdict(&identity(to), &to.members(), &hello).is_ok()
+}
+
+/// Returns whether two servers heed each other's messages. A node ignores those from the other side of an index gap.
+fn are_peers(one: &Data, other: &Data) -> bool {
     let is_near =
-        from.log.gaps == to.log.gaps || [from, to].iter().any(|it| it.log.last_index().0 == 0);
-    is_near && handshake::verdict(&identity(to), &to.members(), &hello).is_ok()
+        one.log.gaps == other.log.gaps || [one, other].iter().any(|it| it.log.last_index().0 == 0);
+    is_near && accepts(one, other) && accepts(other, one)
 }
 
 fn dials(from: &Pod, to: &Pod) -> Option<Route> {
     let (data, id) = (from.data()?, to.id()?);
     let is_there =
         |at: Option<&String>| at.is_some_and(|it| place_of(it) == place_of(&to.settings.address));
-    if is_there(data.addresses().get(&id).or(data.contacts.get(&id))) {
+    if is_there(data.addresses().get(&id).or(from.contacts()?.get(&id))) {
         return Some(Route::Usual);
     }
     is_there(from.member()?.found_elsewhere(id)).then_some(Route::Fallback)
+}
+
+/// Returns the next change that `join` asks for. It leaves the removal of a dead member to the operator.
+pub(super) fn join_with_fixed_id(data: &Data) -> Option<MemberChange> {
+    let Seat { id: server, first_address, founders, .. } = Seat::clone(&data.seat);
+    if founders.contains_key(&server) || data.is_voter() {
+        None
+    } else if data.log.membership.learners.contains(&server) {
+        Some(MemberChange::Promote { server, replaces: None })
+    } else {
+        let address = Address { peer: first_address, client: String::new() };
+        Some(MemberChange::Add { server, address })
+    }
 }
 
 impl World {
     /// Returns how `from` reaches `to`, if the two can exchange Raft messages.
     pub(super) fn route(&self, from: usize, to: usize) -> Option<Route> {
         let (one, other) = (&self.pods[from], &self.pods[to]);
-        let take_part = [one, other].iter().all(|it| it.participation() != Participation::None);
-        (from != to && take_part && self.reaches(from, to)).then_some(())?;
+        self.can_connect(from, to).then_some(())?;
         cached(("route", one, other), || {
-            (accepts(one.data()?, other.data()?) && accepts(other.data()?, one.data()?))
-                .then_some(())?;
+            are_peers(one.data()?, other.data()?).then_some(())?;
             dials(one, other).or(dials(other, one).map(|_| Route::Fallback))
         })
     }
 
+    fn can_connect(&self, from: usize, to: usize) -> bool {
+        let takes_part = |it: usize| self.pods[it].participation() != Participation::None;
+        from != to && takes_part(from) && takes_part(to) && self.reaches(from, to)
+    }
+
+    /// Makes all handshakes that are possible. Their receivers store the senders' disks.
+    fn shake_hands(&mut self) {
+        for (from, to) in itertools::iproduct!(self.places(), self.places()) {
+            let (one, other) = (&self.pods[from], &self.pods[to]);
+            let (Some(sender), Some(receiver)) = (one.data(), other.data()) else { continue };
+            if !receiver.known_disks.contains_key(&sender.seat.id)
+                && self.can_connect(from, to)
+                && (self.route(from, to).is_some()
+                    || cached(("greets", one, other), || {
+                        dials(one, other).is_some() && accepts(sender, receiver)
+                    }))
+            {
+                let mut data = receiver.clone();
+                data.known_disks.insert(sender.seat.id, sender.disk);
+                self.edit(to, |it| it.disk = Disk::Data(data));
+            }
+        }
+    }
+
     /// Recomputes who can commit. Of servers with the same group and log, one stands for all.
     pub(super) fn elect(&mut self) {
-        self.leaders.clear();
+        if self.has_fixed_ids() {
+            self.shake_hands();
+        }
+        let believers = self.leaders.drain(..).fold(self.deceived, |all, it| all | it.group);
         for place in self.places() {
             let Some(new) = self.campaign(place) else { continue };
             if !self
@@ -83,6 +126,14 @@ impl World {
                 self.leaders.push(new);
             }
         }
+        // Only a voter tells others of its leader.
+        let is_deceived = |it: &usize| {
+            believers >> it & 1 == 1
+                && self.leader_of(*it).is_none()
+                && self.pods[*it].participation() != Participation::None
+                && self.pods[*it].data().is_some_and(Data::is_voter)
+        };
+        self.deceived = self.places().filter(is_deceived).fold(0, |all, it| all | 1 << it);
     }
 
     fn campaign(&self, place: usize) -> Option<Leader> {
@@ -116,6 +167,20 @@ impl World {
         self.places().filter(|it| leader.includes(*it)).for_each(|it| self.input(it, &input));
     }
 
+    /// Replicates a leader's log. With fixed ids, it matters that the first leader appends a no-op entry: from then on its
+    /// followers are no longer empty.
+    pub(super) fn lead(&mut self, leader: Leader) {
+        let mut log = self.log(leader).clone();
+        if let Some(data) = self.pods[leader.place].data().filter(|_| !self.has_begun(leader)) {
+            log = log.with(|it| (it.cluster, it.entries) = (data.disk, 1));
+        }
+        self.replicate(leader, log);
+    }
+
+    pub(super) fn has_begun(&self, leader: Leader) -> bool {
+        self.log(leader).cluster != 0
+    }
+
     /// Returns the position of a leader's next entry. Like a new term, it is above all others in the cluster.
     fn next_entry(&self, leader: Leader) -> u64 {
         let logs = self.disks().filter(|it| it.log.cluster == self.log(leader).cluster);
@@ -125,7 +190,10 @@ impl World {
     pub(super) fn write(&mut self, leader: Leader) {
         let bit = 1 << self.history.writes;
         self.history.writes += 1;
-        self.history.acknowledged |= bit;
+        // One side of an excused split brain has to lose its writes.
+        if self.excuses().next().is_none() {
+            self.history.acknowledged |= bit;
+        }
         let log = self
             .log(leader)
             .with(|it| (it.entries, it.writes) = (self.next_entry(leader), it.writes | bit));
@@ -141,6 +209,7 @@ impl World {
 
     /// Commits a change, unless it is done already or the leader would refuse it.
     pub(super) fn change_members(&mut self, leader: Leader, change: &MemberChange) -> Option<()> {
+        self.has_begun(leader).then_some(())?;
         let (old, entry) = (self.log(leader), self.next_entry(leader));
         let new = cached(("change", old, entry, change), || {
             let membership = Arc::new(change.applied_to(&old.membership).ok()??);
@@ -160,12 +229,18 @@ impl World {
     pub(super) fn request(&self, place: usize) -> Option<(Leader, MemberChange)> {
         let pod = &self.pods[place];
         let (member, data) = (pod.member()?, pod.data()?);
-        let JoinStep::Request(change) = cached(("join", pod), || member.join_step(&data.members()))
-        else {
-            return None;
+        let step = || match pod.assigned {
+            Some(_) => {
+                join_with_fixed_id(data).filter(|_| pod.participation() != Participation::None)
+            }
+            None => match member.join_step(&data.members()) {
+                JoinStep::Request(change) => Some(change),
+                JoinStep::Wait | JoinStep::Done => None,
+            },
         };
+        let change = cached(("join", pod), step)?;
         let through_contact =
-            || data.contacts.keys().find_map(|id| self.leader_of(self.peer(place, *id)?));
+            || pod.contacts()?.keys().find_map(|id| self.leader_of(self.peer(place, *id)?));
         Some((self.leader_of(place).or_else(through_contact)?, change))
     }
 

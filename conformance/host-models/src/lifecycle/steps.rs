@@ -3,6 +3,7 @@
 use raft_node::lifecycle::offline;
 
 use super::action::Action;
+use super::pod::{Disk, SEEDS};
 use super::world::{Delayed, Fact, World};
 
 /// The number of steps after which a fair run counts as a livelock.
@@ -31,11 +32,13 @@ impl World {
             Action::Deliver => next.deliver()?,
             Action::Replicate(pod) => {
                 let leader = *self.leaders.iter().find(|it| it.place == pod)?;
-                next.replicate(leader, self.log(leader).clone());
+                next.lead(leader);
             }
+            Action::Timeout => next.deceived = 0,
+            Action::Settle => next = self.settled(),
             _ => self.procedure(action).iter().try_for_each(|it| next.perform(it))?,
         }
-        (next != *self).then(|| {
+        (next != *self || action == Action::Settle).then(|| {
             next.elect();
             next.note_action(action);
             next
@@ -47,9 +50,16 @@ impl World {
         let running = self.places().filter(|it| self.pods[*it].runs());
         let deliver = self.delayed.iter().map(|_| Action::Deliver);
         deliver
+            .chain((self.deceived != 0).then_some(Action::Timeout))
             .chain(self.leaders.iter().map(|it| Action::Replicate(it.place)))
             .chain(running.clone().map(Action::Round))
             .chain(running.map(Action::Request))
+    }
+
+    fn settled(&self) -> World {
+        let step = |world: &World| world.own_steps().find_map(|it| world.after(it));
+        let worlds = std::iter::successors(step(self), step);
+        worlds.take(FAIR_STEPS).last().unwrap_or_else(|| self.clone())
     }
 
     /// Returns what the manual expects of an operator who wants the cluster to work.
@@ -57,7 +67,9 @@ impl World {
         let confirm = self.deployed().take(1).filter(|_| self.knows(Fact::UnconfirmedMove));
         let stopped = self.deployed().filter(|it| !self.pods[*it].runs());
         let heal = self.isolated.iter().map(|_| Action::Heal);
-        heal.chain(confirm.map(Action::ConfirmMove)).chain(stopped.map(Action::Start))
+        let remove =
+            (self.has_fixed_ids() && !self.leaders.is_empty()).then_some(Action::RemoveDead);
+        heal.chain(confirm.map(Action::ConfirmMove)).chain(stopped.map(Action::Start)).chain(remove)
     }
 
     /// Returns the actions of the fair run from this state, and the state in which it ends.
@@ -69,7 +81,8 @@ impl World {
 
     /// Returns the next step of one fair run without further faults, or none if the run has come to rest.
     pub(super) fn fair_step(&self) -> Option<(Action, World)> {
-        let bootstrap = self.latest().is_none().then_some(Action::Bootstrap);
+        let bootstrap =
+            (self.latest().is_none() && !self.has_fixed_ids()).then_some(Action::Bootstrap);
         // If a disk is lost while another moves, addresses no longer tell who replaces whom.
         let is_replaced = |it: &usize| {
             self.pods[*it].id().is_some_and(|id| self.knows(Fact::RemovedAutomatically(id)))
@@ -77,10 +90,21 @@ impl World {
         let tidy =
             self.places().filter(is_replaced).map(Action::LoseDisk).chain([Action::RemoveDead]);
         let tidy = tidy.filter(|_| self.knows(Fact::Moved));
+        // A damaged server replaces itself only with discovery, and only through another seed.
+        let has_other_seed = |it| self.deployed().any(|seed| seed != it && seed < SEEDS);
+        let needs_new_disk = |it: &usize| {
+            matches!(self.pods[*it].disk, Disk::Damaged(..))
+                && (self.has_fixed_ids() || !has_other_seed(*it))
+        };
+        let replace = self.places().filter(needs_new_disk).map(Action::LoseDisk);
+        // With fixed ids, a new member finds its cluster only through the addresses of the initial members.
+        let add = self.deployed().filter(|it| self.has_fixed_ids() && !has_other_seed(*it));
         self.repairs()
             .chain(self.own_steps())
             .chain(bootstrap)
             .chain(tidy)
+            .chain(replace)
+            .chain(add.map(Action::AddServer))
             .find_map(|it| Some((it, self.after(it)?)))
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::lifecycle::Settings;
+use raft_node::lifecycle::{Seat, Settings};
 use raft_node::protocol::inquiry::Answer;
 
 use super::pod::{Data, Input, Pod};
@@ -19,6 +19,8 @@ pub struct World {
     pub(super) delayed: Option<Delayed>,
     /// The servers that can commit. They follow from the fields above.
     pub(super) leaders: Vec<Leader>,
+    /// A bit for each pod that still believes in a leader that is gone.
+    pub(super) deceived: u16,
     /// How many more actions each bound of the configuration allows.
     pub(super) budget: Vec<u8>,
     /// The number of actions of the configuration's opening that are done.
@@ -62,15 +64,25 @@ pub(super) enum Fact {
     OperatorError,
     /// A server of this cluster was recovered, other than in staging.
     Recovered(u64),
+    /// That has happened although a quorum answered at an address that the server had known.
+    RecoveredBesideQuorum,
     NetworkFault,
-    /// That was more than a delay.
-    MessageLost,
     /// An empty server has joined one of two clusters that both answered at its seeds.
     TookSides,
     /// A server has moved its damaged data aside while its cluster could not commit.
     HealedWithoutQuorum,
-    /// A server was admitted while no server that contradicts it could have been asked.
-    Undetectable,
+    /// After an operator error, the server at this pod was admitted while it could hear no server that contradicts it.
+    Blind(usize, Cause),
+    /// That has happened to a copy or its original.
+    BlindTwin,
+    /// After an operator error, the restored or recovered server of this cluster was admitted.
+    Established(u64),
+    /// The server of a restored or recovered cluster has been fenced by the rival cluster at a pod.
+    SawRival {
+        own: u64,
+        place: usize,
+        rival: u64,
+    },
     /// A majority of the disks is lost, and nothing was recovered since.
     QuorumLost,
     Moved,
@@ -81,10 +93,23 @@ pub(super) enum Fact {
     /// That copy has run beside its original.
     SeenBesideOriginal(usize),
     Staging(usize),
+    /// This pod has got an empty disk, and has kept its fixed id.
+    ReusedId(usize),
     /// An empty server has taken the address of this member, which had moved and could not be found.
     Vacated(NodeId),
     /// A server has had this member removed.
     RemovedAutomatically(NodeId),
+}
+
+/// Why a server could not learn of a conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Cause {
+    /// The other side was down, or had no quorum and looked like the remains of a lost cluster.
+    Down,
+    /// A network fault has hidden it.
+    CutOff,
+    /// It has other initial members, and is no different from a stranger at a wrong address.
+    Stranger,
 }
 
 impl Leader {
@@ -100,6 +125,15 @@ impl World {
 
     pub fn settings(&self, place: usize) -> &Settings {
         &self.pods[place].settings
+    }
+
+    /// Returns the id and the initial members in the configuration of a pod with fixed ids.
+    pub fn assigned(&self, place: usize) -> Option<&Seat> {
+        self.pods[place].assigned.as_deref()
+    }
+
+    pub(super) fn has_fixed_ids(&self) -> bool {
+        self.assigned(0).is_some()
     }
 
     pub(super) fn knows(&self, fact: Fact) -> bool {
@@ -135,9 +169,13 @@ impl World {
         self.leaders.iter().copied().find(|it| it.includes(place))
     }
 
+    pub(super) fn believes_in_leader(&self, place: usize) -> bool {
+        self.leader_of(place).is_some() || self.deceived >> place & 1 == 1
+    }
+
     /// Returns a pod as it would be after an input.
     pub(super) fn pod_after(&self, place: usize, input: &Input) -> Shared<Pod> {
-        let (pod, has_leader) = (&self.pods[place], self.leader_of(place).is_some());
+        let (pod, has_leader) = (&self.pods[place], self.believes_in_leader(place));
         cached(("handle", pod, input, has_leader), || pod.with(|it| it.handle(input, has_leader)))
     }
 

@@ -13,7 +13,7 @@ use stateright::{Model, Property};
 use super::image::{HEALTHY, Image, is_of_log};
 use super::server::{Promise, SNAPSHOT, Server, identity, start};
 use super::step::{Call, Step};
-use crate::harness::{Explorable, Search};
+use crate::harness::{Exemption, Explorable, Search};
 use crate::shared::{Shared, fingerprint};
 
 /// Returns a search for each configuration. The `larger` ones allow one more call.
@@ -43,6 +43,8 @@ pub fn searches(larger: bool) -> Vec<Search> {
     };
     configurations.map(search).into()
 }
+
+const HAS_ALL: &str = "a-start-has-all-or-refuses";
 
 struct Storage {
     /// The calls with which every run begins, without faults.
@@ -122,6 +124,12 @@ impl Storage {
         let (key, mut latest) = (fingerprint(state), self.latest.locked());
         latest.take_if(|(of, _)| *of != key);
         latest.get_or_insert_with(|| (key, Arc::new(self.try_start(state)))).1.clone()
+    }
+
+    /// Returns whether damage may look like a write that the power loss has torn.
+    fn is_in_window(&self, state: &State) -> bool {
+        let Promise { is_damaged, window, .. } = &self.trial(state).promise;
+        state.left.power_losses < self.bounds.power_losses && *is_damaged && !window.is_empty()
     }
 
     fn try_start(&self, state: &State) -> Trial {
@@ -231,13 +239,11 @@ impl Model for Storage {
                 let trial = model.trial(state);
                 trial.unexpected().is_none_or(|it| !trial.promise.discarded.contains(it))
             }),
-            always("a-start-has-all-or-refuses", |model, state| {
-                let (trial, had_power_loss) =
-                    (model.trial(state), state.left.power_losses < model.bounds.power_losses);
-                let Promise { is_damaged, window, .. } = &trial.promise;
-                trial
-                    .unexpected()
-                    .is_none_or(|it| had_power_loss && *is_damaged && window.contains(it))
+            always(HAS_ALL, |model, state| {
+                let trial = model.trial(state);
+                let is_excused =
+                    |it| model.is_in_window(state) && trial.promise.window.contains(it);
+                trial.unexpected().is_none_or(is_excused)
             }),
             always("only-damage-prevents-a-start", |model, state| {
                 let trial = model.trial(state);
@@ -287,6 +293,12 @@ impl Explorable for Storage {
             format!("a start finds: {}", trial.found.as_ref().map_or_else(Clone::clone, show)),
         ];
         (Vec::new(), result.into())
+    }
+
+    fn exemptions(&self) -> Vec<Exemption<Self>> {
+        let reason = "after a power loss and damage, a start may lack the transactions since the last \
+            fsync of `acknowledged`";
+        vec![Exemption { properties: &[HAS_ALL], reason, applies: Storage::is_in_window }]
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raft_core::NodeId;
+use raft_core::{Bytes, NodeId};
 use raft_node::protocol::forwarded::Forwarded;
 use raft_node::{Address, Call, MemberChange};
 
@@ -52,6 +52,11 @@ impl Request {
             }
         }
     }
+}
+
+/// Returns the number of the call whose command is in an entry.
+pub(super) fn call_of(entry: &Bytes) -> Option<u8> {
+    entry.as_slice().last().copied()
 }
 
 /// What a restart keeps, beside the log and the snapshot.

@@ -9,9 +9,10 @@ use stateright::{Model, Property};
 use super::action::{Action, Kept, Kind, Request, Step, VOTERS};
 use super::raft::membership_after;
 use super::world::World;
-use crate::harness::Explorable;
+use crate::harness::{Exemption, Explorable};
 
 const LIVENESS: &str = "calls-complete";
+const NO_EFFECT: &str = "refused-has-no-effect";
 
 /// A vacuity check.
 pub(super) type Witness = (&'static str, fn(&Configuration, &State) -> bool);
@@ -41,12 +42,6 @@ pub(super) struct State {
 /// An action, and the bound that it counts against.
 #[derive(Clone, PartialEq)]
 pub(super) struct Choice(Action, Option<usize>);
-
-impl Configuration {
-    fn allows(&self, kind: Kind) -> bool {
-        self.bounds.iter().any(|(_, kinds)| kinds.contains(&kind))
-    }
-}
 
 impl Model for Configuration {
     type State = State;
@@ -92,9 +87,7 @@ impl Model for Configuration {
             always("acknowledged-was-applied", |_, it| {
                 it.world.acknowledges_only_what_was_applied()
             }),
-            always("refused-has-no-effect", |model, it| {
-                it.world.refusals_have_no_effect(model.allows(Kind::Duplicate))
-            }),
+            always(NO_EFFECT, |_, it| it.world.refusals_have_no_effect()),
             always("reads-are-linearizable", |_, it| it.world.covers_what_preceded(Request::Read)),
             always("snapshots-are-stored", |_, it| {
                 it.world.covers_what_preceded(Request::Snapshot)
@@ -129,6 +122,17 @@ impl Explorable for Configuration {
         let voters = membership_after(end.committed_entries()).voters.iter().join(", ");
         let result = calls.chain(applied).chain([format!("the voters are {voters}")]).collect();
         (further.into_iter().map(|it| Choice(it, None)).collect(), result)
+    }
+
+    fn exemptions(&self) -> Vec<Exemption<Self>> {
+        vec![Exemption {
+            properties: &[NO_EFFECT],
+            reason: "the network has duplicated a command, and the client's next one is committed \
+                between the two copies",
+            applies: |_, State { world, .. }| {
+                world.records().any(|(call, _)| world.has_overtaken_duplicate(call))
+            },
+        }]
     }
 }
 

@@ -4,7 +4,7 @@ use itertools::Itertools as _;
 use raft_core::{Index, Payload};
 use raft_node::{CallError, MemberChangeError, Reply};
 
-use super::action::{Action, NEWCOMER, Request, Step};
+use super::action::{Action, NEWCOMER, Request, Step, call_of};
 use super::machine::{INTACT, follows_from};
 use super::raft::{Replica, TIMEOUT, applied, membership_after};
 use super::server::Server;
@@ -14,6 +14,11 @@ use crate::shared::cached;
 /// The ticks of one server, and the steps of all, after which a fair run counts as stuck.
 const FAIR_TICKS: u64 = 12;
 const FAIR_STEPS: usize = 300;
+
+/// Returns whether `one` is a later command of the same client.
+fn overtakes(one: Request, other: Request) -> bool {
+    matches!((one, other), (Request::Keyed(a, later), Request::Keyed(b, own)) if a == b && own < later)
+}
 
 impl World {
     pub(super) fn records(&self) -> impl Iterator<Item = (u8, &Record)> {
@@ -92,14 +97,27 @@ impl World {
         })
     }
 
-    /// A router counts its own attempts, and cannot know of a copy that the network `duplicates`. If the original is
-    /// applied and the copy is overtaken, it may report `Overtaken`.
-    pub(super) fn refusals_have_no_effect(&self, duplicates: bool) -> bool {
+    pub(super) fn refusals_have_no_effect(&self) -> bool {
         self.records().all(|(call, record)| match record.result {
             None | Some(Ok(_) | Err(CallError::Unknown | CallError::AnswerLost)) => true,
-            Some(Err(CallError::Overtaken)) if duplicates => true,
-            Some(Err(_)) => !self.took_effect(call),
+            Some(Err(_)) => !self.took_effect(call) || self.has_overtaken_duplicate(call),
         })
+    }
+
+    /// A router counts its own attempts, and cannot know of a copy that the network makes. If a command is committed before
+    /// the client's next one and its copy after it, the call may report `Overtaken`.
+    pub(super) fn has_overtaken_duplicate(&self, call: u8) -> bool {
+        let record = &self.calls[usize::from(call)];
+        let committed = self.committed_entries().iter().filter_map(|it| match &it.payload {
+            Payload::Command(entry) => call_of(entry),
+            _ => None,
+        });
+        record.was_duplicated
+            && record.result == Some(Err(CallError::Overtaken))
+            && committed
+                .skip_while(|it| *it != call)
+                .skip_while(|it| !overtakes(self.request(*it), record.request))
+                .contains(&call)
     }
 
     /// Returns whether the index in each reply to such a request is recent enough, and the server had reached it.
@@ -111,12 +129,7 @@ impl World {
     }
 
     fn is_overtaken(&self, request: Request) -> bool {
-        self.journal().iter().any(|(_, by)| match (request, self.request(*by)) {
-            (Request::Keyed(client, own), Request::Keyed(other, later)) => {
-                client == other && own < later
-            }
-            _ => false,
-        })
+        self.journal().iter().any(|(_, by)| overtakes(self.request(*by), request))
     }
 
     /// Without this, a router that always reports an unknown outcome would satisfy the other properties.

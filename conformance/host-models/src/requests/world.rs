@@ -5,7 +5,7 @@ use raft_core::{Entry, Index, NodeId};
 use raft_node::router::Consensus as _;
 use raft_node::{CallError, Reply, StateMachine as _};
 
-use super::action::{Action, Kept, Kind, Message, NEWCOMER, Request, Step, VOTERS, Via};
+use super::action::{Action, Kept, Kind, Message, NEWCOMER, Request, Step, VOTERS, Via, call_of};
 use super::machine::Machine;
 use super::raft::{Replica, applied};
 use super::server::{Input, Server};
@@ -24,6 +24,8 @@ pub(super) struct Record {
     pub(super) reached: Index,
     /// Whether the newcomer was a voter in the log of the server at the reply.
     pub(super) saw_promotion: bool,
+    /// Whether it has an idempotency key, and the network has duplicated a message with its command.
+    pub(super) was_duplicated: bool,
 }
 
 #[derive(Clone, PartialEq, Hash)]
@@ -158,6 +160,9 @@ impl World {
                     next.late.push(message.clone());
                     next.late.sort_by_key(fingerprint);
                 }
+                if matches!(action, Action::Duplicate(_)) {
+                    next.note_duplicates(message);
+                }
                 if !matches!(action, Action::Delay(_)) {
                     next.input(message.to, Input::Message(message));
                 }
@@ -168,6 +173,15 @@ impl World {
             }
         }
         (next != *self).then_some(next)
+    }
+
+    fn note_duplicates(&mut self, message: &Message) {
+        for number in message.body.commands().filter_map(call_of) {
+            self.calls = self.calls.with(|calls| {
+                let call = &mut calls[usize::from(number)];
+                call.was_duplicated = matches!(call.request, Request::Keyed(..));
+            });
+        }
     }
 
     fn step(&mut self, server: NodeId, step: Step) {
@@ -186,6 +200,7 @@ impl World {
                     required,
                     reached: Index::ZERO,
                     saw_promotion: false,
+                    was_duplicated: false,
                 };
                 self.calls = self.calls.with(|calls| calls.push(record));
             }

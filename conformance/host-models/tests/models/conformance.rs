@@ -69,8 +69,10 @@ impl Replay {
         for pod in 0..servers {
             self.real.perform(&Operation::Start(pod)).await;
         }
-        // An automatic bootstrap may come first.
-        self.real.perform(&Operation::Bootstrap(0)).await;
+        if self.worlds[0].assigned(0).is_none() {
+            // An automatic bootstrap may come first.
+            self.real.perform(&Operation::Bootstrap(0)).await;
+        }
         let (began, mut looks) = (Instant::now(), tokio::time::interval(BETWEEN_LOOKS));
         while self.real.perform(&Operation::Write(0)).await.is_none() && began.elapsed() < PATIENCE
         {
@@ -85,7 +87,10 @@ impl Replay {
                 self.real.set_faults(faults);
             }
             // The others take an election timeout to notice that a server has stopped.
-            if matches!(operation, Operation::Recover(_) | Operation::Restore(_)) {
+            if matches!(
+                operation,
+                Operation::Recover(_) | Operation::Restore(_) | Operation::Salvage(_)
+            ) {
                 self.come_to_rest(&[]).await?;
             }
             let result = self.real.perform(&operation).await;

@@ -1,13 +1,15 @@
 //! Real servers with real files, on a network in memory that can fail. They perform the operations of the model.
 
+use std::collections::BTreeSet;
 use std::io::{Cursor, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use checked_raft::node::lifecycle::{Mode, Settings};
+use checked_raft::node::protocol::inquiry::Addresses;
 use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
-use raft_host_models::lifecycle::{Action, Fault, Observation, Operation, World, place_of};
+use raft_host_models::lifecycle::{Action, Fault, Loss, Observation, Operation, World, place_of};
 use raft_testing::{PATIENCE, copy_directory};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;
@@ -91,6 +93,10 @@ struct Process {
 
 pub(crate) struct Deployment {
     settings: Vec<Settings>,
+    /// With fixed ids, the id and the initial members.
+    assigned: Vec<Option<(NodeId, Addresses)>>,
+    /// The pods whose data cannot start.
+    damaged: BTreeSet<usize>,
     processes: Vec<Option<Process>>,
     transports: Arc<Mutex<Vec<Transport>>>,
     weather: watch::Sender<Weather>,
@@ -119,6 +125,11 @@ impl Deployment {
         }
         Deployment {
             settings: world.places().map(|it| world.settings(it).clone()).collect(),
+            assigned: world
+                .places()
+                .map(|it| world.assigned(it).map(|it| (it.id, it.founders.clone())))
+                .collect(),
+            damaged: BTreeSet::new(),
             processes: world.places().map(|_| None).collect(),
             transports,
             weather,
@@ -137,8 +148,15 @@ impl Deployment {
 
     fn config(&self, pod: usize) -> Config {
         let Settings { address, seeds, mode, .. } = &self.settings[pod];
+        let transport = self.transports.lock().unwrap()[pod].clone();
+        if let Some((id, founders)) = self.assigned[pod].clone() {
+            let founders = founders.into_iter().map(|(id, at)| (id.0, at));
+            return Config::new("test", id.0, self.disk(pod), founders)
+                .address(address)
+                .transport(&transport);
+        }
         let config = Config::discover("test", address, self.disk(pod), seeds)
-            .transport(&self.transports.lock().unwrap()[pod])
+            .transport(&transport)
             .self_healing()
             .discovery_timeout(Duration::MAX);
         if *mode == Mode::OnRequest { config.manual_bootstrap() } else { config }
@@ -148,6 +166,12 @@ impl Deployment {
         self.processes[pod].as_ref()?.server.get()
     }
 
+    /// Returns the id of the server that runs at a pod, or that its configuration would start.
+    fn id(&self, pod: usize) -> Option<u64> {
+        let assigned = self.assigned[pod].as_ref().filter(|_| !self.damaged.contains(&pod));
+        self.server(pod).map(Server::id).or(assigned.map(|(id, _)| id.0))
+    }
+
     /// Makes new connections suffer these faults.
     pub(crate) fn set_faults(&self, faults: &[Action]) {
         self.weather.send_modify(|it| it.faults = faults.to_vec());
@@ -155,6 +179,16 @@ impl Deployment {
 
     /// Returns none if the operation is refused.
     pub(crate) async fn perform(&mut self, operation: &Operation) -> Option<()> {
+        self.execute(operation).await?;
+        match *operation {
+            Operation::Damage(pod, _) => self.damaged.insert(pod),
+            Operation::Wipe(pod) | Operation::Salvage(pod) => self.damaged.remove(&pod),
+            _ => false,
+        };
+        Some(())
+    }
+
+    async fn execute(&mut self, operation: &Operation) -> Option<()> {
         match *operation {
             Operation::Start(pod) => self.start(pod),
             Operation::Stop(pod) => self.stop(pod).await,
@@ -166,7 +200,17 @@ impl Deployment {
             }
             Operation::CopyDisk(from, to) => copy_directory(&self.disk(from), &self.disk(to)),
             Operation::Deploy(pod, ref settings) => self.settings[pod] = settings.clone(),
-            Operation::Damage(pod) => {
+            Operation::Assign(pod, id, ref founders) => {
+                self.assigned[pod] = Some((id, founders.clone()))
+            }
+            Operation::Snapshot(pod) => {
+                self.server(pod)?.query(()).await.ok()?;
+                self.server(pod)?.snapshot().await.ok()?;
+            }
+            Operation::Damage(pod, Loss::Log) => {
+                std::fs::remove_file(self.disk(pod).join("raft/log-a")).ok()?;
+            }
+            Operation::Damage(pod, Loss::Commands) => {
                 // The first record has no entry, so a salvage keeps all.
                 let log = self.disk(pod).join("raft/log-a");
                 let mut bytes = std::fs::read(&log).ok().filter(|it| it[0] != 0)?;
@@ -189,11 +233,14 @@ impl Deployment {
             Operation::RemoveServer(at, pod) => {
                 self.server(at)?.remove_server(self.server(pod)?.id()).await.ok()?;
             }
+            Operation::AddServer(at, pod) => {
+                let (id, address) = (self.server(pod)?.id(), &self.settings[pod].address);
+                self.server(at)?.add_server(id, address, PATIENCE).await.ok()?;
+            }
             Operation::RemoveDead(at) => {
-                let runs = |id| {
-                    (0..self.processes.len()).any(|it| self.server(it).map(Server::id) == Some(id))
-                };
-                let dead = self.server(at)?.members().into_keys().find(|id| !runs(*id))?;
+                let has_disk =
+                    |id: &u64| (0..self.processes.len()).any(|it| self.id(it) == Some(*id));
+                let dead = self.server(at)?.members().into_keys().find(|id| !has_disk(id))?;
                 self.server(at)?.remove_server(dead).await.ok()?;
             }
             Operation::ConfirmMove(pod) => Server::confirm_move(self.config(pod)).await.ok()?,

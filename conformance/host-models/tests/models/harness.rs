@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raft_host_models::harness::{Control, Explorable, Report, Search};
+use raft_host_models::harness::{Control, Exemption, Explorable, Report, Search};
 use raft_view::verdict::Verdict;
 use stateright::{Model, Property};
 
@@ -40,6 +40,14 @@ impl Explorable for Counter {
     fn explain(&self, _: &str, _: &u8) -> (Vec<u8>, Vec<String>) {
         Default::default()
     }
+
+    fn exemptions(&self) -> Vec<Exemption<Self>> {
+        vec![Exemption {
+            properties: &["below"],
+            reason: "odd",
+            applies: |_, count| count % 2 == 1,
+        }]
+    }
 }
 
 fn explore(limit: u8, witness: u8, stop: bool) -> Report {
@@ -69,4 +77,15 @@ fn a_witness_that_is_never_reached_makes_a_model_vacuous() {
 #[test]
 fn a_search_that_is_stopped_is_incomplete() {
     assert_eq!(explore(11, 0, true).verdict, Verdict::Incomplete);
+}
+
+#[test]
+fn each_exempt_state_is_counted_once() {
+    assert_eq!(explore(11, 0, false).exempt[0].states, 5);
+}
+
+#[test]
+fn the_odds_of_a_collision_are_the_birthday_bound() {
+    let pairs = explore(11, 0, false).collision_odds * 2_f64.powi(64);
+    assert!((55.0..=61.0).contains(&pairs), "11 states are 55 pairs, not {pairs}");
 }

@@ -14,6 +14,7 @@ mod import;
 mod pipes;
 mod poison;
 pub(crate) mod process;
+mod retired_servers;
 mod slow_servers;
 mod split_brain;
 mod sqlite;

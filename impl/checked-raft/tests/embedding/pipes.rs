@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use checked_raft::{Config, Peer, Role, Service, Transport};
+use checked_raft::{Alarm, Config, Peer, Role, Service, Transport};
 use raft_testing::PATIENCE;
 use tempfile::TempDir;
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
@@ -111,6 +111,12 @@ pub(super) async fn await_obstacle(config: Config, words: &str) {
         }
     })
     .await;
+}
+
+pub(super) async fn has_alarm(server: &Service<Sum>, is_wanted: fn(&Alarm) -> bool) {
+    while !server.alarms().await.iter().any(|(_, it)| is_wanted(it)) {
+        server.node().next_tick().await.unwrap();
+    }
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {

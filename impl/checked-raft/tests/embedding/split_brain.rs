@@ -6,14 +6,8 @@ use checked_raft::node::MemberChangeError;
 use checked_raft::{Alarm, CallError, Config, Service, ServiceError};
 use raft_testing::{PATIENCE, copy_directory};
 
-use super::pipes::{ABC, Pipes, await_obstacle, joined, soon};
+use super::pipes::{ABC, Pipes, await_obstacle, has_alarm, joined, soon};
 use crate::support::{Site, Sum};
-
-async fn has_alarm(server: &Service<Sum>, is_wanted: fn(&Alarm) -> bool) {
-    while !server.alarms().await.iter().any(|(_, it)| is_wanted(it)) {
-        server.node().next_tick().await.unwrap();
-    }
-}
 
 async fn three(config: impl Fn(u64) -> Config) -> [Service<Sum>; 3] {
     let [a, b, c] = [1, 2, 3].map(|id| joined(config(id)));
@@ -71,6 +65,18 @@ async fn a_member_rejoins_after_all_others_were_replaced_while_it_was_down() {
         *server = pipes.start(own, &ABC).await;
     }
     assert_eq!(pipes.start("e", &ABC).await.submit(1).await, Ok(1));
+}
+
+#[tokio::test]
+async fn a_new_server_joins_through_its_seeds_after_all_of_its_contacts_were_replaced() {
+    let pipes = Pipes::new();
+    let mut servers = pipes.start_all().await;
+    Service::<Sum>::open(pipes.config("d", &ABC)).await.unwrap().shutdown().await.unwrap();
+    for (server, own) in servers.iter_mut().zip(ABC) {
+        pipes.wipe(own, server).await;
+        *server = pipes.start(own, &ABC).await;
+    }
+    assert_eq!(pipes.start("d", &ABC).await.members().len(), 4);
 }
 
 #[tokio::test]

@@ -139,7 +139,9 @@ impl Fleet {
         let to: usize = address.parse().unwrap();
         let connects = self.run.cluster.network.connects(self.pods[from].id, self.pods[to].id);
         match (&self.pods[to].member, self.view(to)) {
-            (Some(member), Some(node)) if connects => member.answer(&node),
+            (Some(member), Some(node)) if connects => {
+                member.answer(&node, Some(self.pods[from].id))
+            }
             _ => Answer::Silent(String::new()),
         }
     }

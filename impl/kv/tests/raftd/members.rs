@@ -44,6 +44,10 @@ fn configure_five(cluster: &Cluster) {
     }
 }
 
+fn is_fenced(cluster: &Cluster, id: u64) -> bool {
+    stdout(&cluster.raftctl(&["status"])).contains(&format!("n{id} is fenced"))
+}
+
 #[test]
 fn servers_with_another_list_of_members_do_not_take_over() {
     let mut cluster = Cluster::started("");
@@ -66,13 +70,12 @@ fn servers_with_another_list_of_members_do_not_take_over() {
         assert!(path == again && then == now, "{path} was changed");
     }
 
-    // With new data, server 3 starts as a member of the cluster of five, and the first cluster refuses it.
+    // With new data, server 3 would complete a majority of the five. The first cluster knows its id, so it is fenced.
     std::fs::remove_dir_all(cluster.path("node-3")).unwrap();
     (3..=5).for_each(|id| init(&cluster.config(id)));
     let _others = Processes(vec![start(&cluster, 4), start(&cluster, 5)]);
     cluster.start(3);
-    let second = wait_for("a leader among 3, 4 and 5", || cluster.status(3)?.leader);
-    assert!(second >= 3);
+    wait_for("server 3 to be fenced", || is_fenced(&cluster, 3).then_some(()));
     let refused = "raft_rejected_frames_total{reason=\"other_founders\"}";
     wait_for("the first cluster to count them", || {
         let port = cluster.client_ports[0];
@@ -83,7 +86,8 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     let why = wait_for("server 1 to say so", || {
         cluster.status(1)?.members.into_iter().find(|member| member.id == 3)?.refused
     });
-    assert_eq!(why, "the initial members differ: n3 has 1 2 3 4 5, n1 has 1 2 3");
+    assert!(why.contains("n3 previously connected with a different data directory"), "{why}");
+    assert_eq!(cluster.status(3).unwrap().leader, None);
     assert!(wait_for("a leader", || cluster.status(1)?.leader) < 3);
 }
 
@@ -103,7 +107,9 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
         let output = cluster.raftctl(&["status"]);
         let said = stdout(&output);
         // A leader that was just elected has not heard from its follower yet.
-        let is_settled = said.contains("3 of 3 agree") && said.contains("2 of 3 voters healthy");
+        let is_settled = ["2 of 3 agree", "2 of 3 voters healthy", "n3 is fenced", "rejects n3"]
+            .iter()
+            .all(|it| said.contains(it));
         (output.status.code() == Some(1) && is_settled).then_some(said)
     });
     assert!(said.contains("REDUNDANCY LOST: 2 of 3 voters healthy; n3 is refused."), "{said}");
@@ -120,6 +126,5 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
     let three = sees(leader, 3);
     assert_eq!(three.replication, Some(Replication::Refused));
     assert!(three.refused.is_some() && three.refuses.is_none(), "{three:?}");
-    let leader = sees(3, leader);
-    assert!(leader.refused.is_none() && leader.refuses == three.refused, "{leader:?}");
+    assert!(sees(3, leader).refused.is_none());
 }

@@ -65,7 +65,7 @@ pub(crate) fn recover(
 ) -> Result<Recovery, NodeError> {
     startup::check_identity(directory, identity)?;
     let (store, state) = open_log(directory, identity, seed, Sizes::default())?;
-    let (recovery, write) = prepare(directory, &state, config, seed, mode)?;
+    let (recovery, write) = prepare(directory, &state, None, config, seed, mode)?;
     decide(&**directory, store, write).map(|()| recovery)
 }
 
@@ -84,16 +84,19 @@ pub(super) fn decide(
 }
 
 /// Does all that precedes the deciding transaction, and returns its write. There is none for [`Mode::Look`].
+/// `remembered` is a configuration that a damaged log may have lost.
 pub(super) fn prepare(
     directory: &Arc<dyn Directory>,
     state: &PersistentState,
+    remembered: Option<&Membership>,
     config: &Config,
     seed: u64,
     mode: Mode,
 ) -> Result<(Recovery, Option<Write>), NodeError> {
     let last = state.log.last();
     let members = config.membership_at(&state.log, last.index);
-    let membership = recovered_membership(config.id, &members, seed | 1 << 63);
+    let known = [&*members].into_iter().chain(remembered);
+    let membership = recovered_membership(config.id, known, seed | 1 << 63);
     let (term, alone) = (state.current_term.next(), Arc::new(membership.clone()));
     let io = |error| NodeError::File { path: directory.path(""), error };
     let append_after = |mut entries: Vec<Entry>| {

@@ -194,9 +194,10 @@ fn salvage(
     let remains = Remains::read(&directory, &startup)?;
     let stopped =
         operations::Stopped::with_log(options, network, &remains.identity, &remains.state.log)?;
+    let remembered = stopped.remembered_membership();
     stopped.recover(|| {
         keep_state(home, state).map_err(NodeError::file(home.join(state)))?;
-        remains.recover(&directory, &startup, mode)
+        remains.recover(&directory, &startup, remembered.as_deref(), mode)
     })
 }
 

@@ -50,8 +50,14 @@ pub fn recover_without(
     }
     operations::Stopped::with_log(options, network, store.identity(), &state.log)?.recover(|| {
         let mode = Mode::GapAtStart(first_index, entries);
-        let (recovery, write) =
-            force_new_cluster::prepare(&directory, &state, &startup.config, startup.seed, mode)?;
+        let (recovery, write) = force_new_cluster::prepare(
+            &directory,
+            &state,
+            None,
+            &startup.config,
+            startup.seed,
+            mode,
+        )?;
         force_new_cluster::decide(&*directory, store, write)?;
         tracing::warn!(%index, "recovery dropped a command from the log, as requested");
         Ok(recovery)

@@ -9,7 +9,9 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
-use raft_core::{Index, LogPosition, LogWrite, PersistentState, Snapshot, TermAt, Write};
+use raft_core::{
+    Index, LogPosition, LogWrite, Membership, PersistentState, Snapshot, TermAt, Write,
+};
 
 use super::force_new_cluster::{self, Mode};
 use crate::error::NodeError;
@@ -122,6 +124,7 @@ impl Remains {
         mut self,
         directory: &Arc<dyn Directory>,
         startup: &Startup,
+        remembered: Option<&Membership>,
         mode: Mode,
     ) -> Result<Salvage, NodeError> {
         let home = directory.path("");
@@ -131,6 +134,7 @@ impl Remains {
         let (_, write) = force_new_cluster::prepare(
             directory,
             &self.state,
+            remembered,
             &startup.config,
             startup.seed,
             mode,

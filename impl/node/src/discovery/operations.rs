@@ -1,10 +1,11 @@
 //! Executes the [offline operations](crate::lifecycle::offline). Each blocks while it asks the other servers.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core::{Log, NodeId};
+use raft_core::{Log, Membership, NodeId};
 use tokio::runtime::Runtime;
 
 use super::error::LifecycleError;
@@ -14,10 +15,10 @@ use crate::error::NodeError;
 use crate::health::{Alarm, StoredAlarms, stored_alarms};
 use crate::lifecycle::offline::{self, Refusal};
 use crate::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
-use crate::membership::{AddressBook, Members};
+use crate::membership::Members;
 use crate::net::{Connector, Inquirer};
 use crate::options::{Network, Options};
-use crate::protocol::inquiry::{Inquiry, Sender};
+use crate::protocol::inquiry::{Answer, Inquiry, Sender};
 use crate::runtime::record_file;
 use crate::runtime::running_node::{checked_startup, config, existing_directory, read_small_files};
 use crate::storage::SNAPSHOT_DIRECTORY;
@@ -129,11 +130,14 @@ impl<'s> Stopped<'s> {
     ) -> Result<Self, NodeError> {
         let files = SmallFiles::new(existing_directory(options)?);
         let membership = config(options).membership_at(log, log.last_index());
-        let members =
-            Members { book: AddressBook::of(&membership), membership, are_changing: false };
-        let node = NodeView::at_rest(identity, members, log.last());
+        let node = NodeView::at_rest(identity, Members::at_rest(membership), log.last());
         let member = network.member(options, record_file::read(&files)?, &node);
         Ok(Stopped { options, network, files, member, node })
+    }
+
+    /// Returns the latest configuration with which the server has run, whatever is left of its log.
+    pub(crate) fn remembered_membership(&self) -> Option<Arc<Membership>> {
+        self.member.record().cluster.membership.clone()
     }
 
     pub(crate) fn recover<T>(
@@ -241,6 +245,8 @@ struct Client<'c> {
     runtime: Runtime,
     connector: Connector,
     cluster: &'c str,
+    /// The members that earlier answers have named, by their addresses. With fixed ids, TLS needs to know whom it dials.
+    named: RefCell<BTreeMap<String, NodeId>>,
 }
 
 /// Does the work on another thread, because this one may belong to an asynchronous runtime.
@@ -250,7 +256,8 @@ fn with_client<T: Send>(
     work: impl FnOnce(&Client) -> Result<T, LifecycleError> + Send,
 ) -> Result<T, LifecycleError> {
     let (connector, cluster) = (network.connector(options), &options.cluster);
-    large_stack::run(|| work(&Client { runtime: runtime()?, connector, cluster }))
+    let named = RefCell::default();
+    large_stack::run(|| work(&Client { runtime: runtime()?, connector, cluster, named }))
         .map_err(NodeError::file("thread"))?
 }
 
@@ -273,8 +280,12 @@ impl Client<'_> {
         self.runtime.block_on(async {
             let (mut inquirer, mut answers) =
                 (Inquirer::new(&self.connector, inquiry), Answers::new());
-            inquirer.ask(addresses, expected);
+            inquirer.ask(addresses, |at| expected(at).or(self.named.borrow().get(at).copied()));
             while let Some((address, answer)) = inquirer.next().await {
+                if let Answer::Member(report) = &answer {
+                    let members = report.members.iter().map(|(id, at)| (at.clone(), *id));
+                    self.named.borrow_mut().extend(members);
+                }
                 answers.insert(address, answer);
             }
             answers

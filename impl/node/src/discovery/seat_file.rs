@@ -7,7 +7,7 @@ use raft_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::NodeError;
-use crate::lifecycle::Seat;
+use crate::lifecycle::{Seat, drawn_id, is_drawn};
 use crate::startup;
 use crate::storage::directory::{Directory, File};
 use crate::storage::log_store::Identity;
@@ -33,11 +33,6 @@ pub enum Stored {
     Id(NodeId),
     /// The seat of a server that has one.
     Seat(Seat),
-}
-
-/// Returns an id for a random number: above those that people choose, and below 2^53, which JSON keeps exact.
-fn drawn_id(random: u64) -> NodeId {
-    NodeId(random >> 12 | 1 << 52)
 }
 
 /// Returns a seat with a new id, for the only founder of a restored cluster.
@@ -116,7 +111,7 @@ fn without_seat(directory: &dyn Directory) -> NodeError {
         return NodeError::UnfinishedData { path: directory.path("") };
     }
     let identity = startup::stored_identity(directory).ok().flatten();
-    if identity.is_some_and(|it| it.node == drawn_id(it.node.0 << 12)) {
+    if identity.is_some_and(|it| is_drawn(it.node)) {
         let why = "the file is missing. To replace this server, start it with an empty directory";
         return NodeError::File {
             path: directory.path(FILE),

@@ -152,13 +152,16 @@ impl NodeHandle {
         join: impl Future<Output = Result<(), CallError>>,
     ) -> Result<(), CallError> {
         let was_member = self.is_member(own);
-        let is_removed = || {
-            self.members().have_removed(own) || matches!(self.fence(), Some(Fence::Superseded(_)))
-        };
+        let is_removed =
+            || self.members().have_removed(own) || self.fence().is_some_and(|it| it.is_removal());
         let joined = if is_removed() { Ok(()) } else { join.await };
         let refusal = self.routing.ticked.borrow().clone();
         match (joined, refusal) {
             _ if is_removed() => Err(CallError::Members(MemberChangeError::WasRemoved(own))),
+            // Its handshakes would be refused, if it made any.
+            (Err(_), _) if let Some(fence @ Fence::ReusedId { .. }) = self.fence() => {
+                Err(CallError::Refused(fence.to_string()))
+            }
             (Err(_), _) if let Some(reason) = self.member().and_then(|it| it.obstacle()) => {
                 Err(CallError::Fenced(reason))
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use raft_core::NodeId;
 
 use super::record::{Record, Seat};
-use super::round::{Answers, reports};
+use super::round::{Answers, contacts, reports};
 use super::settings::{Guard, Settings};
 use crate::membership::{Address, MemberChange, Members};
 use crate::protocol::inquiry::{Addresses, Profile, Status};
@@ -26,6 +26,8 @@ pub enum JoinStep {
 pub(super) struct Survey {
     /// The members that answer at another address than the log says.
     pub(super) moved: Addresses,
+    /// The members that take the place of a joining server's contacts.
+    pub(super) new_contacts: Option<Addresses>,
     /// Other spellings of this server's address: it has answered there itself.
     aliases: BTreeSet<String>,
     /// The other members that are recorded at this server's address, and still answer somewhere.
@@ -65,6 +67,24 @@ impl Survey {
         }
         survey
     }
+}
+
+/// Returns other members to ask, if none of the `stored` contacts of server `own` knows a leader. They may all have been
+/// replaced since.
+pub(super) fn new_contacts(
+    own: &Profile,
+    stored: &Addresses,
+    answers: &Answers,
+) -> Option<Addresses> {
+    let working = reports(answers)
+        .filter(|(_, it)| it.profile.has_leader() && own.shares_cluster(&it.profile));
+    let (_, first) = working.clone().next()?;
+    let is_stored = |it: &Profile| it.id.is_none_or(|id| stored.contains_key(&id));
+    // Like a newcomer, it takes no side in a split brain.
+    let falls_back = working
+        .clone()
+        .all(|(_, it)| !is_stored(&it.profile) && it.profile.shares_cluster(&first.profile));
+    falls_back.then(|| contacts(&own.address, working))
 }
 
 pub(super) struct Joining<'m> {

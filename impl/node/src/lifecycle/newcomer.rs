@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::NodeId;
 
 use super::record::Seat;
-use super::round::{Answers, Round, reports};
+use super::round::{Answers, Round, contacts, reports};
 use super::settings::{Guard, Mode, Settings};
 use crate::protocol::inquiry::{Addresses, Answer, EmptyServer, Report, Status};
 use crate::protocol::wire::MAX_VOTERS;
@@ -190,13 +190,7 @@ impl Newcomer {
         if let Some((other, _)) = others.next() {
             return Err(Obstacle::TwoClusters(one.clone(), other.clone()));
         }
-        let mut contacts: Addresses =
-            working.clone().flat_map(|(_, it)| it.members.clone()).collect();
-        // A server that has just moved is not where the logs say.
-        let present = working.filter(|(at, it)| **at == it.profile.address);
-        contacts.extend(present.filter_map(|(at, it)| Some((it.profile.id?, at.clone()))));
-        contacts.retain(|_, at| *at != self.settings.address);
-        Ok(self.seat(first.founders.clone(), contacts))
+        Ok(self.seat(first.founders.clone(), contacts(&self.settings.address, working)))
     }
 
     fn seat(&self, founders: Addresses, contacts: Addresses) -> Seat {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::protocol::inquiry::{Answer, Report, Status};
+use crate::protocol::inquiry::{Addresses, Answer, Profile, Report, Status};
 use crate::protocol::wire::MAX_VOTERS;
 
 /// The number of addresses from which a round follows no more referrals.
@@ -14,7 +14,7 @@ pub type Answers = BTreeMap<String, Answer>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Round {
     pub(super) unanswered: BTreeSet<String>,
-    answers: Answers,
+    pub(super) answers: Answers,
 }
 
 impl Round {
@@ -52,9 +52,50 @@ pub(super) fn reports(answers: &Answers) -> impl Iterator<Item = (&String, &Repo
     })
 }
 
+/// Returns the servers that a new member at address `own` can ask to add it, according to the answers of some members.
+pub(super) fn contacts<'a>(
+    own: &str,
+    members: impl Iterator<Item = (&'a String, &'a Report)> + Clone,
+) -> Addresses {
+    let mut contacts: Addresses = members.clone().flat_map(|(_, it)| it.members.clone()).collect();
+    // A server that has just moved is not where the logs say.
+    let present = members.filter(|(at, it)| **at == it.profile.address);
+    contacts.extend(present.filter_map(|(at, it)| Some((it.profile.id?, at.clone()))));
+    contacts.retain(|_, at| at != own);
+    contacts
+}
+
 /// Returns the answers of servers whose cluster has a leader, or can elect one because a majority of its voters answers.
 pub(super) fn with_quorum(answers: &Answers) -> impl Iterator<Item = (&String, &Report)> {
     active(answers).filter(|(_, it)| it.profile.has_leader() || has_answering_majority(answers, it))
+}
+
+/// Returns the address of a cluster beside which the restored or recovered server `own` must not lead.
+pub(super) fn rival<'a>(own: &Profile, answers: &'a Answers) -> Option<&'a String> {
+    // The members of a cluster do not ask a server that they have removed, so its recovery would never fence them.
+    let removers = active(answers)
+        .filter(|(_, it)| it.has_removed_asker && own.is_recovered_from(&it.profile));
+    let rivals = with_quorum(answers).filter(|(_, it)| own.conflicts_with(&it.profile));
+    // The fence ends when the server that it names is wiped, so it should name one that is not.
+    let rival = rivals.chain(removers).min_by_key(|(_, it)| is_bystander(&it.profile));
+    // A bootstrap needs only a majority, whatever runs at the other addresses.
+    rival.filter(|_| !own.has_empty_log()).map(|(at, _)| at)
+}
+
+/// Returns whether an answer comes from an empty directory that cannot bootstrap a cluster unnoticed.
+pub(super) fn is_wiped(answer: &Answer) -> bool {
+    match answer {
+        Answer::Silent(_) => false,
+        Answer::Empty(_) => true,
+        Answer::Member(it) => is_bystander(&it.profile),
+    }
+}
+
+/// Returns whether a server has an empty log and no vote. Release 0.2.0 names neither its id nor the end of its log.
+fn is_bystander(server: &Profile) -> bool {
+    server.id.is_some()
+        && server.has_empty_log()
+        && (server.recoveries.is_none() || server.status == Status::Fenced)
 }
 
 /// Returns whether a majority of the voters in a report have answered, and take part in that cluster.

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use crate::protocol::inquiry::Addresses;
+
 /// The configuration of one server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// Where the other servers reach it.
     pub address: String,
-    /// The addresses at which it looks for its cluster. Empty with fixed ids.
+    /// The addresses at which it looks for its cluster. With fixed ids, those of the initial members.
     pub seeds: BTreeSet<String>,
     /// How its cluster is created.
     pub mode: Mode,
@@ -49,6 +51,8 @@ pub enum Guard {
     RivalCheck,
     /// A member of a cluster that was recovered elsewhere is fenced.
     Superseded,
+    /// A member that restarts does not vote while a recovered server is looking for rivals.
+    AwaitRecovery,
     /// A directory at a new address looks for its original.
     CopyCheck,
     /// A voter removes nobody.
@@ -57,14 +61,35 @@ pub enum Guard {
     LearnersFirst,
     /// Damaged data is moved aside only beside a live quorum.
     HealingQuorum,
+    /// With fixed ids, the addresses of the initial members are the seeds, also after those members have left.
+    FoundersAreSeeds,
+    /// A server listens for the inquiries of a running cluster before it creates another.
+    Listening,
+    /// An empty initial member asks the others before it votes, and is fenced if they know its id.
+    ReusedId,
+    /// Members pass on the disks of the initial members, which identify the cluster.
+    FounderDisks,
+    /// The record has a copy of the membership, which survives damage to the log.
+    RememberMembers,
+    /// A joining server whose contacts have no leader turns to the members that it finds at its seeds.
+    NewContacts,
 }
 
 impl Settings {
+    /// Returns the settings of a server whose configuration lists the initial members.
+    pub fn with_fixed_ids(address: &str, founders: &Addresses, without: BTreeSet<Guard>) -> Self {
+        let seeds = founders.values().filter(|_| !without.contains(&Guard::FoundersAreSeeds));
+        let seeds = seeds.cloned().collect();
+        Settings { address: address.to_owned(), seeds, mode: Mode::FixedIds, without }
+    }
+
     pub(super) fn has(&self, guard: Guard) -> bool {
         !self.without.contains(&guard)
     }
 
-    pub(super) fn uses_discovery(&self) -> bool {
-        self.mode != Mode::FixedIds
+    /// Returns whether an operator has written the server's id beside its address. That confirms a move, and each
+    /// configuration may name another address for the same server, for example a gateway.
+    pub(super) fn assigns_address(&self) -> bool {
+        self.mode == Mode::FixedIds
     }
 }

@@ -27,6 +27,12 @@ impl Members {
         Members { membership, book, are_changing: node.is_changing_members() }
     }
 
+    /// Returns the members of a stored configuration.
+    #[doc(hidden)]
+    pub fn at_rest(membership: Arc<Membership>) -> Members {
+        Members { book: AddressBook::of(&membership), membership, are_changing: false }
+    }
+
     /// Returns whether a node knows the same members.
     pub(crate) fn are_those_of(&self, node: &Node) -> bool {
         // A configuration that is complete stays complete. So this looks through the log only meanwhile.

@@ -1,6 +1,6 @@
 //! Sends the inquiries of one round, and collects their answers as they arrive.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft_core::NodeId;
@@ -19,14 +19,18 @@ pub(crate) const LISTENING: Duration = Duration::from_secs(1);
 pub(crate) struct Inquirer {
     connector: Connector,
     inquiry: Inquiry,
-    asked: BTreeSet<String>,
+    /// Each address with the server that is expected there.
+    asked: BTreeMap<String, Option<NodeId>>,
     in_flight: JoinSet<(String, Answer)>,
+    /// The addresses at which nobody has answered, and the reminders to them.
+    silent: BTreeSet<String>,
+    reminders: JoinSet<()>,
 }
 
 impl Inquirer {
     pub(crate) fn new(connector: &Connector, inquiry: Inquiry) -> Inquirer {
-        let (asked, in_flight) = Default::default();
-        Inquirer { connector: connector.clone(), inquiry, asked, in_flight }
+        let (asked, in_flight, silent, reminders) = Default::default();
+        Inquirer { connector: connector.clone(), inquiry, asked, in_flight, silent, reminders }
     }
 
     /// Asks the addresses that this round has not asked yet. `expected` names the server at each, if that is known.
@@ -35,15 +39,32 @@ impl Inquirer {
         addresses: &BTreeSet<String>,
         expected: impl Fn(&str) -> Option<NodeId>,
     ) {
-        for address in addresses.iter().filter(|it| self.asked.insert((*it).clone())) {
+        for address in addresses {
+            if !self.asked.contains_key(address) {
+                let (connector, inquiry) = (self.connector.clone(), self.inquiry.clone());
+                let expected = expected(address);
+                self.asked.insert(address.clone(), expected);
+                self.in_flight.spawn(inquire(connector, address.clone(), expected, inquiry));
+            }
+        }
+    }
+
+    /// Sends the inquiry again to the silent addresses, without waiting for answers. A server that starts there has to hear
+    /// of this one while it listens, also if a hanging dial elsewhere keeps the round open.
+    pub(crate) fn remind_silent(&mut self) {
+        for address in self.silent.clone() {
             let (connector, inquiry) = (self.connector.clone(), self.inquiry.clone());
-            self.in_flight.spawn(inquire(connector, address.clone(), expected(address), inquiry));
+            let expected = self.asked[&address];
+            self.reminders
+                .spawn(async move { drop(connector.inquire(&address, expected, &inquiry).await) });
         }
     }
 
     /// Returns the next answer with its address, or none if all have arrived.
     pub(crate) async fn next(&mut self) -> Option<(String, Answer)> {
-        self.in_flight.join_next().await?.ok()
+        let (address, answer) = self.in_flight.join_next().await?.ok()?;
+        self.silent.extend(matches!(answer, Answer::Silent(_)).then(|| address.clone()));
+        Some((address, answer))
     }
 }
 

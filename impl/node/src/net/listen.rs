@@ -22,8 +22,8 @@ use super::{
     By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle, blocking,
 };
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
-use crate::lifecycle::Participation;
 use crate::lifecycle::handshake::{Mismatch, verdict};
+use crate::lifecycle::{Participation, is_drawn};
 use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
 use crate::protocol::flow_control::{PING, Reassembly};
@@ -116,18 +116,12 @@ impl Listener {
         let Incoming { opening: Opening::Hello(hello), mut connection, credentials, ip, .. } =
             incoming
         else {
-            if let Sender::Member(profile) = incoming.sender(&self.identity.cluster) {
-                self.lifecycle.saw(&profile);
-            }
-            let node = self.lifecycle.node();
-            let mut answer = self.lifecycle.member.borrow().answer(&node);
-            if let Answer::Member(report) = &mut answer {
-                report.basis = self.refusals.basis();
-            }
-            return incoming.answer(&self.identity.cluster, &answer).await;
+            return self.answer_inquiry(incoming).await;
         };
-        if self.lifecycle.member.borrow().participation() == Participation::None {
-            // It gets no answer: for a member, this server is down.
+        // For a member, this server is down. The founders of a restored cluster still need the handshakes of its successor.
+        if self.lifecycle.member.borrow().participation() == Participation::None
+            && hello.cluster == self.identity.cluster
+        {
             return Ok(());
         }
         // The first greeting of a server is written to the disk.
@@ -145,19 +139,49 @@ impl Listener {
         Ok(())
     }
 
-    /// Checks that the sender of a greeting is the server that it claims to be.
-    fn authenticate(&self, hello: &Hello, credentials: &Credentials) -> Result<(), GreetingError> {
-        let from = hello.from;
-        let is_at = |address: &String| {
+    async fn answer_inquiry(&self, incoming: Incoming) -> Result<(), NetError> {
+        let (node, mut asker) = (self.lifecycle.node(), None);
+        if let Sender::Member(profile) = incoming.sender(&self.identity.cluster) {
+            self.lifecycle.saw(&profile);
+            asker = profile.id;
+            // A wiped initial member is fenced before its first handshake. The status shows it as refused all the same.
+            if let Some(from) = asker.filter(|_| node.is_wiped_member(&profile))
+                && self.authenticate(from, &profile.address, &incoming.credentials).is_ok()
+            {
+                let origin =
+                    Origin { address: profile.address, ip: incoming.ip, disk: profile.disk };
+                self.note_refusal(from, origin, &GreetingError::OtherDisk(from));
+            }
+        }
+        let mut answer = self.lifecycle.member.borrow().answer(&node, asker);
+        if let Answer::Member(report) = &mut answer {
+            report.basis = self.refusals.basis();
+        }
+        incoming.answer(&self.identity.cluster, &answer).await
+    }
+
+    fn note_refusal(&self, from: NodeId, origin: Origin, objection: &GreetingError) {
+        self.refusals.note(from, By::Us, Instant::now(), &objection.to_string());
+        self.refusals.note_origin(from, origin);
+    }
+
+    /// Checks that the other end of a connection is the server that it claims to be, at the address that it claims.
+    fn authenticate(
+        &self,
+        from: NodeId,
+        claimed: &str,
+        credentials: &Credentials,
+    ) -> Result<(), GreetingError> {
+        let is_at = |address: &str| {
             let known = self.members.borrow().addresses(&self.founders).remove(&from);
-            *address == hello.address && known.is_none_or(|known| known == *address)
+            address == claimed && known.is_none_or(|known| known == address)
         };
         match credentials {
             Credentials::Tls(certificate, naming) => {
                 let names = |name: &str| certificate.as_ref().is_some_and(|it| it.names(name));
                 let is_named = match naming {
                     Naming::Id => names(&certificate_name(from)),
-                    Naming::Host => names(host(&hello.address)) && is_at(&hello.address),
+                    Naming::Host => names(host(claimed)) && is_at(claimed),
                 };
                 is_named.then_some(()).ok_or(GreetingError::Certificate(from))
             }
@@ -176,7 +200,7 @@ impl Listener {
         hello: &Hello,
         credentials: &Credentials,
     ) -> Result<(), GreetingError> {
-        self.authenticate(hello, credentials)?;
+        self.authenticate(hello.from, &hello.address, credentials)?;
         let (here, from) = (self.identity.node, hello.from);
         let belongs = verdict(&self.identity, &self.members.borrow(), hello).map_err(Into::into);
         let examined = belongs.and_then(|()| match self.known_peers.store(hello) {
@@ -185,8 +209,7 @@ impl Listener {
             Err(error) => Err(GreetingError::NotStored { here, from, why: error.to_string() }),
         });
         // With discovery, members keep dialling the server that was at this address until it is replaced.
-        let is_for_predecessor =
-            hello.to != here && self.lifecycle.member.borrow().uses_discovery();
+        let is_for_predecessor = hello.to != here && is_drawn(here);
         if let Err(objection) = &examined
             && !is_for_predecessor
             && self.members.borrow().membership.members().contains(&hello.from)
@@ -196,10 +219,8 @@ impl Listener {
             if hello.cluster.starts_with(GAP_AGREEMENT) {
                 return examined;
             }
-            let why = objection.to_string();
-            self.refusals.note(hello.from, By::Us, Instant::now(), &why);
-            self.refusals
-                .note_origin(from, Origin { address: hello.address.clone(), ip, disk: hello.disk });
+            let origin = Origin { address: hello.address.clone(), ip, disk: hello.disk };
+            self.note_refusal(from, origin, objection);
         }
         examined
     }

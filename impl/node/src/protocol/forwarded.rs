@@ -80,6 +80,15 @@ impl Forwarded {
         self.parts.iter().map(|(_, part)| part.bytes()).sum()
     }
 
+    /// Returns the entries that it asks a leader to append.
+    #[doc(hidden)]
+    pub fn commands(&self) -> impl Iterator<Item = &Bytes> {
+        self.parts.iter().filter_map(|(_, part)| match part {
+            Part::Ask(Ask::Command(entry)) => Some(entry),
+            _ => None,
+        })
+    }
+
     /// Appends it to `out`, as a frame.
     pub fn encode(&self, out: &mut Vec<u8>) {
         wire::encode_body(&(TAG, self), out);

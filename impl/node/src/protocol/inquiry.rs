@@ -1,11 +1,11 @@
 //! The question by which a server learns who runs at an address, and the answer.
 //!
 //! An inquiry takes the place of the handshake, and the connection ends after the answer. Releases before 0.2.0 end it at
-//! once. Both frames begin with what 0.2.0 sends, and that release ignores the rest.
+//! once. Both frames begin with what 0.2.0 sends, continue with what 0.3.0 sends, and each release ignores the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core::{LogPosition, NodeId};
+use raft_core::{Index, LogPosition, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, MAX_ADDRESS};
@@ -20,6 +20,9 @@ pub(crate) const MAX_ANSWER: usize = 32 << 10;
 
 /// Servers, each with the address at which the others reach it.
 pub type Addresses = BTreeMap<NodeId, String>;
+
+/// Servers, each with the random name of its disk.
+pub type Disks = BTreeMap<NodeId, u64>;
 
 /// Asks a server of the cluster of this name for its [`Answer`].
 #[derive(Clone, Debug)]
@@ -77,9 +80,15 @@ pub struct Report {
     pub(crate) learners: BTreeSet<NodeId>,
     /// The listener adds it, if the server compares initial states.
     pub(crate) basis: Option<Basis>,
+    /// Whether its cluster has removed the sender of the inquiry for good. It travels at the end of the frame.
+    #[serde(skip)]
+    pub(crate) has_removed_asker: bool,
 }
 
 /// The identity of a server with data, and that of its cluster.
+///
+/// Three things identify a cluster: the ids of its initial members, their disks, and its recoveries. Fixed ids repeat from
+/// one cluster to the next, but the names of disks are random.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Profile {
     /// Unknown if it runs release 0.2.0.
@@ -92,6 +101,9 @@ pub struct Profile {
     pub(crate) recoveries: Option<BTreeSet<u64>>,
     pub(crate) last: LogPosition,
     pub(crate) status: Status,
+    /// The disks with which the initial members began, as far as it knows them. They travel at the end of the frame.
+    #[serde(skip)]
+    pub(crate) founder_disks: Disks,
 }
 
 /// What a server with data is doing. Variants keep their order.
@@ -100,7 +112,7 @@ pub(crate) enum Status {
     Fenced,
     /// It is at a new address, and takes no part in Raft yet.
     Moving,
-    /// It was restored or recovered, and will lead unless it finds a rival.
+    /// It is about to create a cluster, unless it finds a rival.
     Claiming,
     /// It knows no leader, or does not vote.
     Leaderless,
@@ -112,12 +124,46 @@ impl Profile {
         self.status == Status::WithLeader
     }
 
+    pub(crate) fn has_empty_log(&self) -> bool {
+        self.last.index == Index::ZERO
+    }
+
+    /// Returns whether the server is an established part of its cluster, so that it can speak for it.
+    pub(crate) fn is_admitted(&self) -> bool {
+        matches!(self.status, Status::Leaderless | Status::WithLeader)
+    }
+
     /// Returns false if the two servers are known to be in different clusters.
     pub(crate) fn shares_cluster(&self, other: &Profile) -> bool {
         let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
         // A restore with fixed ids can keep the initial members, but it leaves a gap.
         let is_continuous = !index_gap::separates(self.last.index, other.last.index);
-        self.founders == other.founders && both.is_none_or(|(a, b)| a == b && is_continuous)
+        // A wiped server is no cluster until it has a log. What the two know of a third server does not count: one of them
+        // may have met that server only after it was wiped.
+        let began_apart = !self.has_empty_log()
+            && !other.has_empty_log()
+            && (self.knows_other_disk_of(other) || other.knows_other_disk_of(self));
+        self.founders == other.founders
+            && !began_apart
+            && both.is_none_or(|(a, b)| a == b && is_continuous)
+    }
+
+    /// Returns whether the other server has the id of an initial member that began with another disk.
+    pub(crate) fn knows_other_disk_of(&self, other: &Profile) -> bool {
+        other.id.and_then(|id| self.founder_disks.get(&id)).is_some_and(|it| *it != other.disk)
+    }
+
+    /// Returns whether the disks of their initial members prove that the two servers descend from one bootstrap.
+    pub(crate) fn shares_founder_disks(&self, other: &Profile) -> bool {
+        let compare = |(id, disk)| Some(other.founder_disks.get(id)? == disk);
+        let mut are_equal = self.founder_disks.iter().filter_map(compare).peekable();
+        are_equal.peek().is_some() && are_equal.all(|it| it)
+    }
+
+    /// Adds the disks from the end of a frame.
+    fn with_disks(self, mut founder_disks: Disks) -> Profile {
+        founder_disks.retain(|id, _| self.founders.contains(id));
+        Profile { founder_disks, ..self }
     }
 
     /// Returns whether the two servers run on copies of one directory.
@@ -129,17 +175,21 @@ impl Profile {
 
     /// Returns whether the two servers could acknowledge writes that the other never sees.
     pub(crate) fn conflicts_with(&self, other: &Profile) -> bool {
+        // An empty initial member knows of no recovery, but it is no second cluster either.
+        let is_empty = self.has_empty_log() || other.has_empty_log();
+        if is_empty && self.founders == other.founders {
+            return self.is_twin_of(other);
+        }
         !self.shares_cluster(other) || self.is_twin_of(other)
     }
 
-    /// Returns whether this server takes part in a cluster that was recovered from that of the other.
-    pub(crate) fn supersedes(&self, other: &Profile) -> bool {
+    /// Returns whether this server's cluster was recovered from that of the other.
+    pub(crate) fn is_recovered_from(&self, other: &Profile) -> bool {
         let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
         // A restore with fixed ids, or a recovery by release 0.2.0, forgets the recoveries before it.
         let is_older = self.last.index < other.last.index
             && index_gap::separates(self.last.index, other.last.index);
-        matches!(self.status, Status::Leaderless | Status::WithLeader)
-            && !is_older
+        !is_older
             && self.founders == other.founders
             && both.is_some_and(|(own, theirs)| own != theirs && own.is_superset(theirs))
     }
@@ -167,16 +217,24 @@ impl Inquiry {
 
     /// Appends the inquiry to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, &self.cluster, &self.sender), out);
+        let disks = match &self.sender {
+            Sender::Member(profile) => &profile.founder_disks,
+            _ => &Disks::new(),
+        };
+        wire::encode_body(&(TAG, &self.cluster, &self.sender, disks), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<Inquiry> {
         let (cluster, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
-        match postcard::from_bytes(rest).unwrap_or_default() {
-            Sender::Member(profile) if !is_address(&profile.address) => None,
-            sender => Some(Inquiry { cluster, sender }),
-        }
+        let sender = match postcard::take_from_bytes(rest).unwrap_or_default() {
+            (Sender::Member(profile), _) if !is_address(&profile.address) => return None,
+            (Sender::Member(profile), rest) => {
+                Sender::Member(profile.with_disks(postcard::from_bytes(rest).unwrap_or_default()))
+            }
+            (sender, _) => sender,
+        };
+        Some(Inquiry { cluster, sender })
     }
 }
 
@@ -199,18 +257,24 @@ impl Answer {
                 Summary::InCluster { founders, members }
             }
         };
-        wire::encode_body(&(TAG, summary, self), out);
+        let end = match self {
+            Answer::Member(it) => (&it.profile.founder_disks, it.has_removed_asker),
+            _ => (&Disks::new(), false),
+        };
+        wire::encode_body(&(TAG, summary, self, end), out);
     }
 
     /// Reads the body of a frame from the address that was `asked`. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8], asked: &str) -> Option<Answer> {
         let (summary, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
-        match (summary, postcard::from_bytes(rest)) {
-            (Summary::InCluster { founders, .. }, Ok(Answer::Member(report))) => {
-                is_address(&report.profile.address)
-                    .then_some(Answer::Member(Report { founders, ..report }))
+        match (summary, postcard::take_from_bytes(rest)) {
+            (Summary::InCluster { founders, .. }, Ok((Answer::Member(report), rest))) => {
+                let (disks, has_removed_asker) = postcard::from_bytes(rest).unwrap_or_default();
+                let profile = report.profile.with_disks(disks);
+                let report = Report { profile, founders, has_removed_asker, ..report };
+                is_address(&report.profile.address).then_some(Answer::Member(report))
             }
-            (Summary::Empty { .. }, Ok(answer @ Answer::Empty(_))) => Some(answer),
+            (Summary::Empty { .. }, Ok((answer @ Answer::Empty(_), _))) => Some(answer),
             (Summary::Empty { id, address, seeds }, _) => {
                 let (awaits_request, callers) = Default::default();
                 Some(Answer::Empty(EmptyServer { id, address, seeds, awaits_request, callers }))
@@ -228,6 +292,7 @@ impl Answer {
                     } else {
                         Status::WithLeader
                     },
+                    founder_disks: Disks::new(),
                 };
                 Some(Answer::Member(Report {
                     profile,
@@ -235,6 +300,7 @@ impl Answer {
                     members,
                     learners: [].into(),
                     basis: None,
+                    has_removed_asker: false,
                 }))
             }
         }
@@ -244,4 +310,50 @@ impl Answer {
 /// Returns whether text from another server can be stored and printed as an address.
 pub(crate) fn is_address(text: &str) -> bool {
     text.len() <= MAX_ADDRESS && !text.contains(char::is_control)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::wire::HEADER;
+
+    fn report(founder_disks: Disks) -> Report {
+        let founders: Addresses = [(NodeId(1), "one".to_owned())].into();
+        let profile = Profile {
+            id: Some(NodeId(1)),
+            disk: 7,
+            address: "one".to_owned(),
+            founders: founders.keys().copied().collect(),
+            recoveries: None,
+            last: LogPosition::default(),
+            status: Status::Leaderless,
+            founder_disks,
+        };
+        let (members, learners, basis, has_removed_asker) = Default::default();
+        Report { profile, founders, members, learners, basis, has_removed_asker }
+    }
+
+    fn body(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+        let mut frame = Vec::new();
+        encode(&mut frame);
+        frame.split_off(HEADER)
+    }
+
+    #[test]
+    fn both_frames_carry_the_disks_of_the_initial_members() {
+        let report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
+        let (profile, answer) = (report.profile.clone(), Answer::Member(report));
+        assert_eq!(Answer::decode(&body(|out| answer.encode(out)), "one"), Some(answer));
+        let inquiry = Inquiry { cluster: String::new(), sender: Sender::Member(profile.clone()) };
+        let received = Inquiry::decode(&body(|out| inquiry.encode(out))).unwrap();
+        assert!(matches!(received.sender, Sender::Member(it) if it == profile));
+    }
+
+    #[test]
+    fn an_answer_of_release_0_3_0_names_no_disk_and_no_removal() {
+        let answer = Answer::Member(report(Disks::new()));
+        let mut bytes = body(|out| answer.encode(out));
+        assert_eq!(bytes.split_off(bytes.len() - 2), [0, 0], "no disks, and false");
+        assert_eq!(Answer::decode(&bytes, "one"), Some(answer));
+    }
 }

@@ -19,6 +19,11 @@ impl Contacts {
         Contacts { servers, asked: 0 }
     }
 
+    /// Returns whether they are other servers than before.
+    pub(super) fn replace(&mut self, servers: BTreeSet<NodeId>) -> bool {
+        std::mem::replace(&mut self.servers, servers) != self.servers
+    }
+
     /// Returns the server for the next attempt of a call, and the term that it leads. For a contact, that is term 0.
     pub(super) fn addressee(
         &mut self,

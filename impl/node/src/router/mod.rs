@@ -115,6 +115,11 @@ impl<T> Router<T> {
     pub fn new(own: NodeId, contacts: BTreeSet<NodeId>, session: u64) -> Router<T> {
         Router::for_any_replica(own, contacts, session)
     }
+
+    /// Asks other servers from now on. Returns whether they differ from the former contacts.
+    pub(crate) fn replace_contacts(&mut self, contacts: BTreeSet<NodeId>) -> bool {
+        self.contacts.replace(contacts)
+    }
 }
 
 impl<T, R: Consensus> Router<T, R> {

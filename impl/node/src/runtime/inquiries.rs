@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tracing::{error, info, warn};
 
 use super::record_file;
-use crate::lifecycle::{Member, Record};
+use crate::lifecycle::{Fence, Member, Record};
 use crate::net::{Connector, Inquirer, LISTENING, REPEAT, SharedLifecycle};
 use crate::protocol::inquiry::{Answer, Inquiry, Sender};
 use crate::storage::small_files::SmallFiles;
@@ -38,9 +38,8 @@ impl Inquiries {
             error!(reason, "this server is fenced");
         }
         loop {
-            if member.listens() {
+            if member.listens(&self.shared.node()) {
                 sleep(LISTENING).await;
-                self.shared.recently_seen().iter().for_each(|it| member.contacted_by(&it.address));
             }
             let next_round = Instant::now() + REPEAT;
             self.round(&mut member, next_round).await;
@@ -48,20 +47,26 @@ impl Inquiries {
         }
     }
 
-    async fn round(&mut self, member: &mut Member, due: Instant) {
+    async fn round(&mut self, member: &mut Member, mut due: Instant) {
         let (shared, node) = (self.shared.clone(), self.shared.node());
+        let seen = shared.recently_seen();
+        seen.iter().for_each(|it| member.contacted_by(&node, &it.address));
         member.begin_round(&node, |id| shared.monitor.lock().is_in_contact(id));
         let (cluster, sender) =
             (shared.identity.cluster.clone(), Sender::Member(member.profile(&node)));
         let mut inquirer = Inquirer::new(&self.connector, Inquiry { cluster, sender });
         loop {
-            inquirer.ask(member.unanswered(), |address| member.expected_at(&node, address));
-            let next = if let Ok(next) = timeout_at(due, inquirer.next()).await {
-                next
-            } else {
-                member.stop_waiting();
+            // The configuration may still name the predecessor of a server that has just introduced itself.
+            let introduced = |address: &str| seen.iter().find(|it| it.address == address)?.id;
+            inquirer
+                .ask(member.unanswered(), |it| introduced(it).or(member.expected_at(&node, it)));
+            let Ok(next) = timeout_at(due, inquirer.next()).await else {
+                inquirer.remind_silent();
+                member.stop_waiting(&shared.node());
+                member.remember_members(&shared.node());
                 self.publish(member).await;
-                inquirer.next().await
+                due = Instant::now() + REPEAT;
+                continue;
             };
             let Some((address, answer)) = next else { break };
             match &answer {
@@ -76,8 +81,7 @@ impl Inquiries {
         self.publish(member).await;
     }
 
-    /// Stores a changed record before it takes effect. A fence does not wait for the disk, and neither does the first
-    /// record, which a restart would derive again.
+    /// Stores a changed record. Only a new address and the end of a fence have to wait for the disk before they take effect.
     async fn publish(&mut self, member: &Member) {
         let earlier = self.shared.member.borrow().clone();
         match member.obstacle() {
@@ -85,7 +89,11 @@ impl Inquiries {
             Some(reason) => error!(reason, "this server is fenced"),
             None => info!("this server is no longer fenced"),
         }
-        if member.record().fence.is_some() || member.record() == earlier.record() {
+        let (old, new) = (earlier.record(), member.record());
+        if let (None, Some(removal @ Fence::Removed(_))) = (&old.fence, &new.fence) {
+            warn!("{removal}");
+        }
+        if new.fence.is_some() || (old.fence.is_none() && old.address == new.address) {
             self.shared.member.send_replace(member.clone());
         }
         if self.stored.as_ref() != Some(member.record()) {
@@ -97,7 +105,7 @@ impl Inquiries {
                 Ok(Err(error)) if earlier.record() != member.record() => {
                     warn!(
                         %error,
-                        "cannot store this server's address or fence; retrying. Until that \
+                        "cannot store this server's address, fence or members; retrying. Until that \
                          succeeds, a restart may lose the change; check the disk for errors and \
                          free space"
                     );

@@ -11,13 +11,44 @@ pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
     let if_damaged = "the file is corrupt. It records this server's address, and whether it is fenced. If the \
          directory is not a copy and its cluster was not recovered elsewhere, remove the file and \
          `expect-lifecycle`";
-    let decode =
-        |bytes: Option<Vec<u8>>| bytes.map(|it| checksummed::decode(&it, if_damaged)).transpose();
-    files.read(FILE).and_then(decode).map_err(NodeError::file(files.directory.path(FILE)))
+    let decode = |bytes: Vec<u8>| match checksummed::decode(&bytes, if_damaged) {
+        Ok((record, cluster)) => Ok(Record { cluster, ..record }),
+        // Release 0.3.0 writes only the first part.
+        Err(_) => checksummed::decode(&bytes, if_damaged),
+    };
+    let record = files.read(FILE).and_then(|bytes| bytes.map(decode).transpose());
+    record.map_err(NodeError::file(files.directory.path(FILE)))
 }
 
 pub(crate) fn write(files: &SmallFiles, record: &Record) -> Result<(), NodeError> {
-    checksummed::encode(record)
+    checksummed::encode(&(record, &record.cluster))
         .and_then(|bytes| files.write(FILE, bytes))
         .map_err(NodeError::file(files.directory.path(FILE)))
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::NodeId;
+
+    use super::*;
+    use crate::lifecycle::KnownCluster;
+    use crate::storage::directory::OsDirectory;
+
+    #[test]
+    fn a_rollback_to_release_0_3_0_loses_only_what_that_release_does_not_know() {
+        let home = tempfile::tempdir().unwrap();
+        let files = SmallFiles::new(OsDirectory::at(home.path()).unwrap());
+        let earlier = Record { address: "here".to_owned(), ..Record::default() };
+        let cluster =
+            KnownCluster { membership: None, founder_disks: Some([(NodeId(1), 7)].into()) };
+        let record = Record { cluster, ..earlier.clone() };
+        write(&files, &record).unwrap();
+        assert_eq!(read(&files).unwrap(), Some(record));
+
+        // That release reads and writes a `Record` alone.
+        let rolled_back: Record =
+            checksummed::decode(&files.read(FILE).unwrap().unwrap(), "").unwrap();
+        files.write(FILE, checksummed::encode(&rolled_back).unwrap()).unwrap();
+        assert_eq!(read(&files).unwrap(), Some(earlier));
+    }
 }

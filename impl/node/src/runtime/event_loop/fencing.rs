@@ -24,6 +24,9 @@ impl EventLoop {
         } else if earlier == Participation::None {
             self.connect_members();
         }
+        if let Some(contacts) = member.new_contacts() {
+            self.switch_contacts(contacts);
+        }
     }
 
     /// Returns whether a message may reach the replica or the router.

@@ -76,8 +76,9 @@ impl EventLoop {
         self.follow_moves(monitor);
         self.store_new_address(now, monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
-        let is_superseded = matches!(self.fence, Some(Fence::Superseded(_)));
-        monitor.removed = (refusals.is_removed() || is_superseded).then_some(identity.node);
+        let is_removed =
+            refusals.is_removed() || self.fence.as_ref().is_some_and(Fence::is_removal);
+        monitor.removed = is_removed.then_some(identity.node);
         monitor.own.copied_from = monitor.stored_alarms.copied_from;
         let health = self.replica.health(now);
         log_slowness(&monitor.own.health.replace(health).unwrap_or_default().speed, &health.speed);
@@ -118,8 +119,8 @@ impl EventLoop {
         let restore = self.replica.restore_progress();
         let mut new =
             Overview { is_removed, restore, differs: self.replica.differs(), ..Overview::of(node) };
-        if self.fence.is_some() {
-            (new.role, new.leader, new.is_fenced) = (Role::Follower, None, true);
+        if let Some(fence) = &self.fence {
+            (new.role, new.leader, new.is_fenced) = (Role::Follower, None, fence.needs_operator());
         }
         new.all_upgraded = monitor.all_upgraded;
         self.overview.send_if_modified(|shown| {

@@ -9,6 +9,7 @@ use crate::error::NodeError;
 use crate::lifecycle::Participation;
 use crate::membership::{AddressBook, Members};
 use crate::net::{Dialler, Link, SnapshotLink};
+use crate::protocol::inquiry::Addresses;
 use crate::protocol::peer_message::PeerMessage;
 use crate::protocol::wire::Purpose;
 use crate::replica::effect::MemberChangeId;
@@ -33,12 +34,23 @@ impl EventLoop {
         }
     }
 
+    /// Makes a joining server ask other members to add it. The refusals at the former addresses then no longer count.
+    pub(super) fn switch_contacts(&mut self, contacts: &Addresses) {
+        if self.router.replace_contacts(contacts.keys().copied().collect()) {
+            self.peers.retain(|id, _| contacts.contains_key(id));
+            for id in contacts.keys() {
+                self.peer(*id);
+            }
+        }
+    }
+
     /// Returns the connections to a server, which are opened if there are none yet. Returns none if this
     /// server knows no address of the other one, or takes no part in Raft.
     pub(super) fn peer(&mut self, id: NodeId) -> Option<&Peer> {
         if !self.peers.contains_key(&id) && self.participation != Participation::None {
             let joined = self.members.borrow().address(id).map(|address| address.peer.clone());
             let address = joined
+                .or_else(|| self.decisions.borrow().new_contacts()?.get(&id).cloned())
                 .or_else(|| self.contacts.as_ref()?.get(&id).cloned())
                 .or_else(|| self.founders.get(&id).cloned())
                 .or_else(|| self.known_peers.address(id))?;

@@ -51,7 +51,10 @@ impl EventLoop {
     pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
         // The caller may have seen the fence already, in an alarm or as the result of `join`.
         self.follow_lifecycle();
-        if let Some(fence) = &self.fence {
+        // A removed server that does not lead cannot serve a call anyway, and its errors are those of the router.
+        if let Some(fence) = &self.fence
+            && (fence.needs_operator() || self.replica.leads())
+        {
             let _ = caller.send(Err(CallError::Fenced(fence.to_string())));
             return;
         }
