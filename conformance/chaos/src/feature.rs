@@ -55,8 +55,6 @@ pub enum Kind {
     Procedure,
     /// An operator error that the manual says is refused or harmless.
     OperatorError,
-    /// An operator error that is known to cause a split brain. It runs only on request.
-    Unguarded,
 }
 
 /// A set of features.
@@ -141,10 +139,8 @@ features! {
         StartCopy: "a copy of a directory was fenced",
         StartSuperseded: "the old members of a recovered cluster were fenced",
         ReuseId: "a wiped server ran with its old id, without harm",
-    }
-    Unguarded {
         SalvageBesideQuorum: "a salvage was refused while the cluster ran",
-        ReinitFounders: "replaced initial members ran empty, without harm",
+        ReinitFounders: "replaced initial members ran empty, and formed no cluster",
     }
 }
 

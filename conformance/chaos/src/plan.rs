@@ -84,8 +84,7 @@ mod tests {
     #[test]
     fn every_two_features_meet_in_some_run() {
         let plans = (0..50).flat_map(|seed| everything(seed).split()).collect_vec();
-        let mut all = everything(0).features;
-        all.retain(|it| it.kind() != Kind::Unguarded);
+        let all = everything(0).features;
         for (one, other) in itertools::iproduct!(&all, &all) {
             let meet = |it: &Plan| it.features.contains(one) && it.features.contains(other);
             assert!(plans.iter().any(meet), "{one} and {other}");

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_chaos::{Feature, Features, Kind, Plan, Target};
+use raft_chaos::{Feature, Features, Plan, Target};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{did_you_mean, duration, similar};
 use raft_cli::output::Output;
@@ -76,9 +76,8 @@ fn named<T: Copy + Display>(name: &str, all: &[T]) -> Result<T, String> {
 
 impl Args {
     fn plans(&self, seed: u64) -> Result<Vec<Plan>, Failure> {
-        let usual =
-            || Feature::ALL.iter().copied().filter(|it| it.kind() != Kind::Unguarded).collect();
-        let mut features = Features::from_iter(self.only.clone().unwrap_or_else(usual));
+        let mut features: Features =
+            self.only.as_deref().unwrap_or(Feature::ALL).iter().copied().collect();
         features.retain(|it| !self.without.contains(it));
         let mut targets =
             if self.target.is_empty() { Target::ALL.into() } else { self.target.clone() };

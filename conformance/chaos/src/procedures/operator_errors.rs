@@ -9,7 +9,7 @@ use super::disasters::{common_index, recover_from};
 use super::membership::{replace_disk_of, replace_voter};
 use crate::cluster::{Cluster, must};
 use crate::environment::files::{self, Damage};
-use crate::feature::Target;
+use crate::feature::{Feature, Target};
 use crate::protocol::{Request, Settings, Task};
 use crate::server::{Role, Server};
 use crate::violation::{Checked, require};
@@ -118,6 +118,11 @@ pub(super) fn reuse_id(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
     reinitialize(&mut cluster.servers[at])?;
     cluster.start(at)?;
+    if cluster.founders.contains_key(&cluster.servers[at].settings.id) {
+        cluster.wait_until("an empty initial member to be fenced", |it| {
+            it.servers[at].status().is_some_and(|it| it.raises(AlarmKind::Fenced))
+        })?;
+    }
     cluster.await_writes(60)?;
     let applied = cluster.status(at)?.applied;
     require!(
@@ -128,18 +133,23 @@ pub(super) fn reuse_id(cluster: &mut Cluster) -> Checked<bool> {
     replace_disk_of(cluster, at).map(|()| true)
 }
 
-/// Replaces two initial members, and starts their machines again with empty disks.
+/// Replaces a majority of the initial members, or those that are left, and starts their machines again with empty disks.
 pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
     let mut retired = Vec::new();
-    while retired.len() < 2 {
-        let founder =
-            cluster.servers.iter().position(|it| cluster.founders.contains_key(&it.settings.id));
-        let Some(founder) = founder else { return Ok(false) };
+    while 2 * retired.len() <= cluster.founders.len()
+        && let Some(founder) =
+            cluster.servers.iter().position(|it| cluster.founders.contains_key(&it.settings.id))
+    {
         retired.push(replace_voter(cluster, founder)?);
         cluster.settle()?;
     }
+    if retired.is_empty() {
+        return Ok(false);
+    }
     retired.iter_mut().try_for_each(reinitialize)?;
-    run_outsiders(cluster, retired, false)
+    // After a move, the running servers of raftd still have the former address in their configuration.
+    let are_fenced = cluster.target.is_service() || !cluster.has(Feature::MoveServer);
+    run_outsiders(cluster, retired, are_fenced)
 }
 
 fn reinitialize(server: &mut Server) -> Checked {

@@ -8,12 +8,11 @@ use raft_view::exit_code::Exit;
 
 use super::runner::Run;
 
-const KINDS: [(Kind, &str); 5] = [
+const KINDS: [(Kind, &str); 4] = [
     (Kind::Setting, "Settings and clients"),
     (Kind::Fault, "Faults"),
     (Kind::Procedure, "Procedures"),
     (Kind::OperatorError, "Operator errors"),
-    (Kind::Unguarded, "Operator errors that cause a split brain with fixed ids (only with --only)"),
 ];
 
 pub(super) fn list() -> String {
