@@ -64,11 +64,9 @@ pub(super) fn move_server(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
     cluster.stop(at)?;
     relocate(cluster, at)?;
-    let Settings { id, host, .. } = cluster.servers[at].settings;
     if !cluster.target.is_service() {
-        let other = cluster.any_voter_except(&[at]);
-        cluster.insist(other, &Request::AddLearner { id, host })?;
-    } else if cluster.founders.contains_key(&id) {
+        record_address(cluster, at)?;
+    } else if cluster.founders.contains_key(&cluster.servers[at].settings.id) {
         // The others read an initial member's address from their configuration.
         cluster.disable_all();
     }
@@ -92,7 +90,19 @@ pub(super) fn move_all(cluster: &mut Cluster) -> Checked<bool> {
     }
     cluster.enable_all();
     cluster.schedule_faults()?;
-    await_confirmation(cluster)
+    await_confirmation(cluster)?;
+    // The last step of raftd's procedure. Its status already shows the new addresses, but its log does not have them.
+    if !cluster.target.is_service() {
+        (0..cluster.servers.len()).try_for_each(|at| record_address(cluster, at))?;
+    }
+    Ok(true)
+}
+
+fn record_address(cluster: &mut Cluster, at: usize) -> Checked {
+    let Settings { id, host, .. } = cluster.servers[at].settings;
+    let other = cluster.any_voter_except(&[at]);
+    cluster.insist(other, &Request::AddLearner { id, host })?;
+    Ok(())
 }
 
 fn relocate(cluster: &mut Cluster, at: usize) -> Checked {
