@@ -203,9 +203,9 @@ fn applies(world: &World, action: Action) -> bool {
             matches!(&world.pods[pod].disk, Disk::Damaged(it, _) if it.is_voter())
         }
         Action::ReuseId(pod) => pod < SEEDS && !world.knows(Fact::ReusedId(pod)),
-        Action::LoseDisk(pod) => is_deployed(pod),
         Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
-        Action::Restore(pod)
+        Action::LoseDisk(pod)
+        | Action::Restore(pod)
         | Action::Import(pod)
         | Action::RestoreOnly(pod)
         | Action::OwnSeed(pod) => is_deployed(pod),

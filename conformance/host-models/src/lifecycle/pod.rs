@@ -97,7 +97,7 @@ pub(super) enum Process {
     /// It has found damage, and waits for a quorum. It does not listen.
     Healing,
     Newcomer(Newcomer),
-    Member(Member),
+    Member(Box<Member>),
 }
 
 /// What the host of a server passes to its lifecycle.
@@ -300,7 +300,7 @@ impl Pod {
             self.disk = Disk::Data(Data::new(Seat::clone(&seat), self.draw()));
         }
         self.process = match (self.open(), &self.disk) {
-            (Some(member), _) => Process::Member(member),
+            (Some(member), _) => Process::Member(Box::new(member)),
             // Self-healing needs a new id.
             (None, Disk::Damaged(..)) if self.assigned.is_some() => Process::Stopped,
             (None, Disk::Damaged(..)) => Process::Healing,

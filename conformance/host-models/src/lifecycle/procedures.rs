@@ -161,7 +161,7 @@ impl World {
             }
             Operation::Wipe(pod) => self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0)),
             Operation::Assign(pod, id, ref founders) => {
-                self.edit(pod, |it| it.assign(id, founders))
+                self.edit(pod, |it| it.assign(id, founders));
             }
             Operation::Snapshot(pod) => drop(self.leader_of(pod)?),
             Operation::Damage(pod, loss) => {
@@ -219,7 +219,9 @@ impl World {
                 self.edit(pod, |it| it.disk = Disk::Data(data));
             }
             Operation::Recover(pod) => {
-                self.pods[pod].data().is_some().then(|| self.recover(pod))??
+                // Only a salvage reads a damaged disk.
+                self.pods[pod].data()?;
+                self.recover(pod)?;
             }
             Operation::Salvage(pod) => self.recover(pod)?,
             Operation::Restore(pod) => self.restore(pod, BACKUP)?,
@@ -283,7 +285,7 @@ impl World {
     fn restore(&mut self, place: usize, writes: u8) -> Option<()> {
         offline::restore(self.settings(place), |it| self.ask_patiently(place, it)).ok()?;
         self.edit(place, |pod| {
-            let id = pod.assigned.as_ref().map(|it| it.id).unwrap_or_else(|| pod.draw_id());
+            let id = pod.assigned.clone().map_or_else(|| pod.draw_id(), |it| it.id);
             let data = Data::new(Seat::of_sole_founder(id, &pod.settings.address), pod.draw());
             let log = data.log.with(|it| (it.cluster, it.gaps, it.writes) = (data.disk, 1, writes));
             pod.disk = Disk::Data(Data { log, is_restored: true, ..data });

@@ -190,6 +190,12 @@ impl Deployment {
 
     async fn execute(&mut self, operation: &Operation) -> Option<()> {
         match *operation {
+            // With fixed ids, a damaged server does not replace itself.
+            Operation::Start(pod)
+                if self.assigned[pod].is_some() && self.damaged.contains(&pod) =>
+            {
+                Server::open(self.config(pod)).await.unwrap_err();
+            }
             Operation::Start(pod) => self.start(pod),
             Operation::Stop(pod) => self.stop(pod).await,
             Operation::Wipe(pod) => std::fs::remove_dir_all(self.disk(pod)).unwrap(),
@@ -201,7 +207,7 @@ impl Deployment {
             Operation::CopyDisk(from, to) => copy_directory(&self.disk(from), &self.disk(to)),
             Operation::Deploy(pod, ref settings) => self.settings[pod] = settings.clone(),
             Operation::Assign(pod, id, ref founders) => {
-                self.assigned[pod] = Some((id, founders.clone()))
+                self.assigned[pod] = Some((id, founders.clone()));
             }
             Operation::Snapshot(pod) => {
                 self.server(pod)?.query(()).await.ok()?;

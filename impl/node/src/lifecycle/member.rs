@@ -280,7 +280,7 @@ impl Member {
         let mut addresses = self.addresses_to_ask(node);
         if self.participation() == Participation::Full
             && node.members.membership.is_voter(self.seat.id)
-            && !self.lacks_founder_disks()
+            && (self.record.cluster.founder_disks.is_some() || !self.needs_founder_disks())
         {
             let members = self.members(node);
             addresses.retain(|it| !members.iter().any(|(id, at)| at == it && connected(*id)));
@@ -309,19 +309,21 @@ impl Member {
 
     /// Adopts what another member knows. So the identity of a cluster outlives the members that have met its founders.
     fn learn_founder_disks(&mut self, node: &NodeView, other: &Profile) {
-        if self.lacks_founder_disks()
+        if self.needs_founder_disks()
             && node.has_met(other)
             && other.has_leader()
             && self.profile(node).shares_cluster(other)
         {
-            self.record.cluster.founder_disks = Some(other.founder_disks.clone());
+            // The first member that it has asked may have known none, for example under release 0.3.0.
+            let known = self.record.cluster.founder_disks.get_or_insert_default();
+            for (id, disk) in &other.founder_disks {
+                known.entry(*id).or_insert(*disk);
+            }
         }
     }
 
-    fn lacks_founder_disks(&self) -> bool {
-        self.record.cluster.founder_disks.is_none()
-            && !self.has_drawn_founders()
-            && self.settings.has(Guard::FounderDisks)
+    fn needs_founder_disks(&self) -> bool {
+        !self.has_drawn_founders() && self.settings.has(Guard::FounderDisks)
     }
 
     /// Returns whether the ids of the initial members identify the cluster by themselves.

@@ -50,7 +50,9 @@ impl Inquiries {
     async fn round(&mut self, member: &mut Member, mut due: Instant) {
         let (shared, node) = (self.shared.clone(), self.shared.node());
         let seen = shared.recently_seen();
-        seen.iter().for_each(|it| member.contacted_by(&node, &it.address));
+        for other in &seen {
+            member.contacted_by(&node, &other.address);
+        }
         member.begin_round(&node, |id| shared.monitor.lock().is_in_contact(id));
         let (cluster, sender) =
             (shared.identity.cluster.clone(), Sender::Member(member.profile(&node)));
