@@ -64,7 +64,11 @@ impl World {
                 && let Some(other) = self.pods[place_of(at)].data()
             {
                 let (own, place, rival) = (own.log.cluster, place_of(at), other.log.cluster);
-                self.history.facts.insert(Fact::SawRival { own, place, rival });
+                // It has not seen a cluster that comes to this address while it is fenced.
+                let is_earlier = |it: &Fact| matches!(*it, Fact::SawRival { own: a, place: b, .. } if (a, b) == (own, place));
+                if !self.history.facts.iter().any(is_earlier) {
+                    self.history.facts.insert(Fact::SawRival { own, place, rival });
+                }
             }
         }
         let ended: Vec<_> = self
