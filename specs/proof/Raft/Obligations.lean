@@ -150,10 +150,12 @@ def Step.Keeps (s : Step) : Obligation → Prop
     s.Leads → s.before.commit < s.after.commit → s.OwnEntry s.after.commit
   | .followerLearnsCommit =>
     -- The commit index rises only within the log: over what is applied, or an offer has committed.
+    -- A log that ends in the leader's term is a prefix of the leader's, even beyond the offer.
     ¬s.Leads → s.after.commit = s.before.commit
       ∨ s.before.commit < s.after.commit ∧ s.after.commit ≤ s.after.log.length
         ∧ (s.after.committed <+: s.before.machine
-          ∨ ∃ o ∈ s.offer, s.after.committed <+: o.log.take o.commit)
+          ∨ ∃ o ∈ s.offer, s.after.committed <+: o.log.take o.commit
+            ∨ s.after.commit ≤ o.commit ∧ lastTerm s.after.log = s.after.term)
   | .changeAfterCommit =>
     -- At most one new configuration. It keeps the former's majorities, or else it meets them, and an
     -- entry of this term is committed with no configuration after it: earlier, or by the former one.

@@ -200,8 +200,12 @@ impl ServerStep<'_> {
         need(before < after, Clause::CommitFalls)?;
         need(after <= last(self.after.log()).index, Clause::CommitBeyondLog)?;
         let committed = self.after.committed();
-        let is_told =
-            self.offer().is_some_and(|it| up_to(&it.log, it.commit).starts_with(committed));
+        // A log that ends in the leader's term is a prefix of the leader's, even beyond the offer.
+        let is_leaders_log = last(self.after.log()).term == self.after.view.term;
+        let is_told = self.offer().is_some_and(|offer| {
+            up_to(&offer.log, offer.commit).starts_with(committed)
+                || (after <= offer.commit && is_leaders_log)
+        });
         need(is_told || self.before.machine.starts_with(committed), Clause::CommitsUncheckedEntries)
     }
 

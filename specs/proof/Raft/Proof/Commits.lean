@@ -94,13 +94,6 @@ theorem Chosen.mono (h : Chosen r i y) (le : i ≤ j) (hx : x <+: y) : Chosen r 
   · exact .inl (List.prefix_nil.1 hx)
   · exact .inr ⟨k, by omega, a, s, l, acts, raised, commit, hx.trans hy⟩
 
-/-- The committed entries of a server, its state machine and its snapshots are chosen. -/
-structure Settled (r : Lawful) (i : Nat) (n : ServerId) : Prop where
-  commit : (r.state i n).commit ≤ (r.state i n).log.length
-  committed : Chosen r i (r.state i n).committed
-  machine : Chosen r i (r.state i n).machine
-  snapshots : ∀ d ∈ disk r i n, d.snapshot ≤ d.log.length ∧ Chosen r i (d.log.take d.snapshot)
-
 /-- No step takes a committed entry out of the log. -/
 theorem Does.keeps_committed (h : Does r i n s) (le : s.before.commit ≤ s.before.log.length)
     (same : s.after.commit = s.before.commit) :
@@ -114,57 +107,101 @@ theorem Does.keeps_committed (h : Does r i n s) (le : s.before.commit ≤ s.befo
   have length : s.before.committed.length = s.after.commit := by simp [State.committed]; omega
   exact ⟨length ▸ kept.length_le, by rw [List.prefix_iff_eq_take.1 kept, length]; rfl⟩
 
-theorem Does.chosen (h : Does r i n s) (ih : ∀ k ≤ i, ∀ n, Settled r k n) :
-    s.after.commit ≤ s.after.log.length ∧ Chosen r (i + 1) s.after.committed := by
-  obtain ⟨commit, committed, machine, -⟩ := ih i (Nat.le_refl i) n
-  rw [h.before] at commit committed machine
+theorem Does.commit_within (h : Does r i n s) (le : s.before.commit ≤ s.before.log.length) :
+    s.after.commit ≤ s.after.log.length := by
   rcases Nat.eq_or_lt_of_le h.commit_le with same | lt
-  · obtain ⟨le, eq⟩ := h.keeps_committed commit same.symm
-    exact ⟨le, committed.mono (by omega) (eq ▸ List.prefix_rfl)⟩
+  · exact (h.keeps_committed le same.symm).1
   by_cases leads : s.Leads
   · obtain ⟨a, acts, -⟩ := h.acts leads
-    obtain ⟨le, l, -, commit, -⟩ := acts.raises lt
-    exact ⟨le, .inr ⟨i, by omega, a, s, l, acts, lt, commit, List.prefix_rfl⟩⟩
-  obtain ⟨-, le, applied | ⟨o, offer, told⟩⟩ :=
+    exact (acts.raises lt).1
+  · exact ((h.keeps .followerLearnsCommit leads).resolve_left (by omega)).2.1
+
+/-- The commit index and the snapshots of a server are within their logs. -/
+theorem commit_within (r : Lawful) (i : Nat) (n : ServerId) :
+    (r.state i n).commit ≤ (r.state i n).log.length
+      ∧ ∀ d ∈ disk r i n, d.snapshot ≤ d.log.length := by
+  induction i with
+  | zero => simp [state_zero, disk_zero]
+  | succ i ih =>
+  have step {s} (does : Does r i n s) := does.commit_within (does.before ▸ ih.1)
+  refine ⟨?_, fun d mem => ?_⟩
+  · cases change r i n with
+    | quiet state => exact state ▸ ih.1
+    | step s does => exact does.after ▸ step does
+    | crash left _ mem state => rw [state]; exact ih.2 left mem
+  · rcases mem_disk_succ mem with mem | ⟨s, does, rfl⟩
+    · exact ih.2 d mem
+    · exact Nat.le_trans (does.keeps .snapshotIsCommitted) (step does)
+
+/-- Election safety, for the reigns that start before time `i`. -/
+def UniqueUntil (r : Lawful) (i : Nat) : Prop :=
+  ∀ a b, Won r a → Won r b → a.start < i → b.start < i → a.term = b.term → a = b
+
+theorem UniqueUntil.mono (h : UniqueUntil r j) (le : i ≤ j) : UniqueUntil r i :=
+  fun a b ha hb _ _ => h a b ha hb (by omega) (by omega)
+
+/-- The committed entries of a server, its state machine and its snapshots are chosen. -/
+structure Settled (r : Lawful) (i : Nat) (n : ServerId) : Prop where
+  committed : Chosen r i (r.state i n).committed
+  machine : Chosen r i (r.state i n).machine
+  snapshots : ∀ d ∈ disk r i n, Chosen r i (d.log.take d.snapshot)
+
+/-- A follower may commit beyond an offer only because its term has one leader: the leader that
+sent the offer also created the follower's last entry. -/
+theorem Does.chosen (h : Does r i n s) (unique : UniqueUntil r (i + 1))
+    (ih : ∀ k ≤ i, ∀ n, Settled r k n) : Chosen r (i + 1) s.after.committed := by
+  obtain ⟨committed, machine, -⟩ := ih i (Nat.le_refl i) n
+  rw [h.before] at committed machine
+  rcases Nat.eq_or_lt_of_le h.commit_le with same | lt
+  · obtain ⟨-, eq⟩ := h.keeps_committed (h.before ▸ (Proof.commit_within r i n).1) same.symm
+    exact committed.mono (by omega) (eq ▸ List.prefix_rfl)
+  by_cases leads : s.Leads
+  · obtain ⟨a, acts, -⟩ := h.acts leads
+    obtain ⟨-, l, -, commit, -⟩ := acts.raises lt
+    exact .inr ⟨i, by omega, a, s, l, acts, lt, commit, List.prefix_rfl⟩
+  obtain ⟨-, -, applied | ⟨o, offer, why⟩⟩ :=
     (h.keeps .followerLearnsCommit leads).resolve_left (by omega)
-  · exact ⟨le, machine.mono (by omega) applied⟩
+  · exact machine.mono (by omega) applied
   obtain ⟨l, sent⟩ := h.offer offer
-  obtain ⟨k, lt, a, s', acts, -, log, commit, -⟩ := sent.offer
-  refine ⟨le, (ih (k + 1) lt a.leader).committed.mono (by omega) (told.trans ?_)⟩
-  rw [acts.does.after, State.committed, List.prefix_take_iff]
-  exact ⟨(List.take_prefix ..).trans log, by simp; omega⟩
+  obtain ⟨k, lt, a, s', acts, term, log, commit, -⟩ := sent.offer
+  refine (ih (k + 1) lt a.leader).committed.mono (by omega) ?_
+  rw [acts.does.after]
+  rcases why with told | ⟨le, own⟩
+  · exact told.trans (List.prefix_take_iff.2 ⟨(List.take_prefix ..).trans log, by simp; omega⟩)
+  obtain ⟨b, led, same, -⟩ := h.created _ List.prefix_rfl (acts.won.ne_nil (own.trans term.symm))
+  cases unique b a led.won acts.won led.start (by have := acts.start; omega) (by omega)
+  have within := acts.does.after ▸ (Proof.commit_within r (k + 1) a.leader).1
+  refine Comparable.prefix ?_ (by simp [State.committed]; omega)
+  exact (led.comparable (acts.led List.prefix_rfl)).mono (List.take_prefix ..) (List.take_prefix ..)
 
 /-- The invariant of the commit index, the state machine and the snapshots. -/
-theorem settled (r : Lawful) (i : Nat) (n : ServerId) : Settled r i n := by
+theorem UniqueUntil.settled (unique : UniqueUntil r i) (n : ServerId) : Settled r i n := by
   induction i using Nat.strongRecOn generalizing n with | _ i ih
   cases i with
   | zero => constructor <;> simp [state_zero, disk_zero, Chosen, State.committed]
   | succ i =>
+  have ih (k) (le : k ≤ i) := ih k (by omega) (unique.mono (by omega))
   have later {x} (h : Chosen r i x) := h.mono (Nat.le_succ i) List.prefix_rfl
-  have step {s} (does : Does r i n s) := does.chosen fun k le => ih k (by omega)
-  obtain ⟨commit, committed, machine, old⟩ := ih i (by omega) n
-  have snapshots (d) (mem : d ∈ disk r (i + 1) n) :
-      d.snapshot ≤ d.log.length ∧ Chosen r (i + 1) (d.log.take d.snapshot) := by
+  have step {s} (does : Does r i n s) := does.chosen unique ih
+  obtain ⟨committed, machine, old⟩ := ih i (by omega) n
+  have snapshots (d) (mem : d ∈ disk r (i + 1) n) : Chosen r (i + 1) (d.log.take d.snapshot) := by
     rcases mem_disk_succ mem with mem | ⟨s, does, rfl⟩
-    · exact (old d mem).imp_right later
+    · exact later (old d mem)
     have le : s.after.snapshot ≤ s.after.commit := does.keeps .snapshotIsCommitted
-    exact (step does).imp (Nat.le_trans le) (·.mono (by omega) (List.take_prefix_take_left le))
+    exact (step does).mono (by omega) (List.take_prefix_take_left le)
   cases change r i n with
-  | quiet state =>
-    exact ⟨state ▸ commit, state ▸ later committed, state ▸ later machine, snapshots⟩
+  | quiet state => exact ⟨state ▸ later committed, state ▸ later machine, snapshots⟩
   | step s does =>
-    refine ⟨?_, ?_, ?_, snapshots⟩ <;> rw [does.after]
-    · exact (step does).1
-    · exact (step does).2
+    refine ⟨?_, ?_, snapshots⟩ <;> rw [does.after]
+    · exact step does
     rcases does.keeps .appliesWhatIsCommitted with same | ⟨-, within⟩
     · exact same ▸ does.before ▸ later machine
-    · exact (step does).2.mono (by omega) within
+    · exact (step does).mono (by omega) within
   | crash left _ mem state _ survived =>
-    refine ⟨?_, ?_, ?_, snapshots⟩ <;> rw [state]
-    · exact (old left mem).1
-    · exact later (old left mem).2
+    refine ⟨?_, ?_, snapshots⟩ <;> rw [state]
+    · exact later (old left mem)
     rcases survived with rfl | within
-    · exact later (old left mem).2
+    · exact later (old left mem)
     · exact machine.mono (by omega) within
 
 /-- A leader's commit index is within the log that it was elected with, or its own commit. -/
@@ -173,11 +210,11 @@ theorem Acts.committed (h : Acts r k a s) :
       ∨ ∃ l, l <+: s.before.log ∧ CommitBy r k a s.before.committed l := by
   induction k using Nat.strongRecOn generalizing s with | _ k ih
   rcases h.previous with ⟨-, base⟩ | ⟨j, lt, s', acts, eq⟩
-  · exact .inl (base ▸ h.does.before ▸ (settled r k a.leader).commit)
+  · exact .inl (base ▸ h.does.before ▸ (commit_within r k a.leader).1)
   rw [← eq]
   rcases Nat.eq_or_lt_of_le acts.does.commit_le with same | lt
   case inr => exact .inr ((acts.raises lt).2.imp fun _ => .imp_right (·.mono (by omega)))
-  rw [(acts.does.keeps_committed (acts.does.before ▸ (settled r j _).commit) same.symm).2, ← same]
+  rw [(acts.does.keeps_committed (acts.does.before ▸ (commit_within r j _).1) same.symm).2, ← same]
   exact (ih j lt acts).imp_right fun ⟨l, le, commit⟩ =>
     ⟨l, le.trans (acts.does.appends acts.leads), commit.mono (by omega)⟩
 

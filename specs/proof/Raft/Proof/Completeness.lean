@@ -3,8 +3,9 @@ import Raft.Proof.Commits
 /-! # One leader for a term, and leader completeness
 
 The heart of the proof: any two reigns `Agree`. With changes of the configuration each half needs
-the other, so both are proved at once, by induction on the sum of the times at which the two reigns
-start. The commits in question may happen at any time, even after the later election. -/
+the other, so both are proved at once, by induction on the times at which the two reigns start: on the
+later one, then on their sum. The commits in question may happen at any time, even after the later
+election. -/
 
 namespace Raft.Proof
 
@@ -43,7 +44,7 @@ theorem AgreesUntil.chosen (chosen : Chosen r i y) : Comparable x y := by
 
 /-- A server that is counted for a commit before time `i`, or has left its term by then, did hold it.
 Even an acknowledgement of entries that it only knew as committed is true: they cannot conflict. -/
-theorem AgreesUntil.held (counts : Counts r j n b.term x)
+theorem AgreesUntil.held (unique : UniqueUntil r i) (counts : Counts r j n b.term x)
     (past : j < i ∨ ∃ t, Reached r i n t ∧ b.term < t) :
     ∃ d, Durable r j n d ∧ d.term = b.term ∧ x <+: d.log := by
   rcases counts with held | ⟨index, round, sent, long⟩
@@ -58,7 +59,8 @@ theorem AgreesUntil.held (counts : Counts r j n b.term x)
   rcases why with offered | committed | own
   · obtain ⟨c, h, term⟩ := offer.led
     exact led ((h.prefix offered).mono (by omega)) term
-  · exact agrees.chosen commit <| (does.after ▸ (settled r (k + 1) n).committed).mono (by omega)
+  · have settled := (unique.mono (Nat.le_of_lt early)).settled n
+    exact agrees.chosen commit <| (does.after ▸ settled.committed).mono (by omega)
       (List.take_prefix_take_left committed)
   · obtain ⟨c, h, term, -⟩ := does.created _ (List.take_prefix ..) (commit.won.ne_nil own)
     exact led h (term.trans own)
@@ -85,9 +87,9 @@ end
 
 /-- Section 5.4.3: a server that is counted for a commit votes only for candidates that have it. -/
 theorem voter_has (won : Won r a) (agrees : AgreesUntil r b a.start) (commit : Commit r b x l)
-    (lt : b.term < a.term) (counts : Counts r j n b.term x)
+    (unique : UniqueUntil r a.start) (lt : b.term < a.term) (counts : Counts r j n b.term x)
     (elects : Elects r a.start n a.leader a.term a.base) : x <+: a.base := by
-  obtain ⟨d, durable, term, held⟩ := agrees.held commit counts (.inr ⟨_, elects.reached, lt⟩)
+  obtain ⟨d, durable, term, held⟩ := agrees.held commit unique counts (.inr ⟨_, elects.reached, lt⟩)
   obtain ⟨d', k, durable', term', -, follows, fresh⟩ := elects.voter
   have first := (durable.total durable').resolve_right fun h => by have := h.term; omega
   have kept := agrees.kept commit (first.trans follows) term held
@@ -95,13 +97,20 @@ theorem voter_has (won : Won r a) (agrees : AgreesUntil r b a.start) (commit : C
   have := (created_state r k n).sorted _ _ kept List.prefix_rfl
   exact agrees.upToDate commit won.created (by unfold UpToDate at fresh ⊢; omega)
 
-/-- The induction hypothesis: reigns that start earlier, in sum, agree. -/
-def AgreeBelow (r : Lawful) (sum : Nat) : Prop :=
-  ∀ a b, Won r a → Won r b → a.start + b.start < sum → Agree r a b
+/-- The induction hypothesis: two reigns agree if the later one starts before `latest`, or starts
+then and the two start earlier in sum. -/
+def AgreeBelow (r : Lawful) (latest sum : Nat) : Prop :=
+  ∀ a b, Won r a → Won r b →
+    max a.start b.start < latest ∨ max a.start b.start = latest ∧ a.start + b.start < sum →
+    Agree r a b
+
+/-- All pairs of reigns that come before `a` and `b` in the induction agree. -/
+abbrev AgreeBefore (r : Lawful) (a b : Reign) : Prop :=
+  AgreeBelow r (max a.start b.start) (a.start + b.start)
 
 /-- Take the commit with the shortest log that the winner lacks. Then the two logs know of each
 other's changes, so one of the electors was counted for the commit. -/
-theorem complete_step (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a)
+theorem complete_step (ih : AgreeBefore r a b) (ha : Won r a)
     (lt : b.term < a.term) (commit : Commit r b x l) : x <+: a.base := by
   induction length : l.length using Nat.strongRecOn generalizing x l with | _ _ shorter
   refine Classical.byContradiction fun lacks => lacks ?_
@@ -124,22 +133,23 @@ theorem complete_step (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a)
     · have := commit'.own ▸ led.created.lastTerm_le (commit'.within.trans hz)
       exact (ih a c ha commit'.won (by omega)).complete (by omega) commit'
   have overlap := quorums_meet ha.created.writtenBy led.writtenBy ours theirs
-    fun c d hc hd _ _ => (ih c d hc hd (by grind only)).unique
+    fun c d hc hd _ author => (ih c d hc hd (by rcases author with rfl | _ <;> omega)).unique
   obtain ⟨p, electors, elects⟩ := ha.quorum
   obtain ⟨_, q, holders, counts⟩ := commit.quorum
   obtain ⟨n, hp, hq⟩ := overlap p q electors holders
-  exact voter_has ha agrees commit lt (counts n hq) (elects n hp)
+  have unique : UniqueUntil r a.start := fun c d hc hd _ _ => (ih c d hc hd (by omega)).unique
+  exact voter_has ha agrees commit unique lt (counts n hq) (elects n hp)
 
 /-- Two winners of a term have each other's commits, so they have an elector in common. -/
-theorem unique_step (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a) (hb : Won r b)
+theorem unique_step (ih : AgreeBefore r a b) (ha : Won r a) (hb : Won r b)
     (same : a.term = b.term) : a = b := by
-  have has {a b} (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a) (hb : Won r b)
+  have has {a b} (ih : AgreeBefore r a b) (ha : Won r a) (hb : Won r b)
       (same : a.term = b.term) : HasCommits r (·.start < a.start) a.base b.base := by
     intro c y z early commit hz _
     have := commit.own ▸ ha.lastTerm_lt (commit.within.trans hz)
     exact (ih b c hb commit.won (by omega)).complete (by omega) commit
   have overlap := quorums_meet ha.created.writtenBy hb.created.writtenBy (has ih ha hb same)
-    (has (Nat.add_comm .. ▸ ih) hb ha same.symm)
+    (has (fun c d hc hd _ => ih c d hc hd (by omega)) hb ha same.symm)
     fun c d hc hd _ _ => (ih c d hc hd (by omega)).unique
   obtain ⟨p, electors, elects⟩ := ha.quorum
   obtain ⟨q, electors', elects'⟩ := hb.quorum
@@ -148,9 +158,17 @@ theorem unique_step (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a) (hb :
 
 /-- Election safety and leader completeness, for reigns. -/
 theorem agree (ha : Won r a) (hb : Won r b) : Agree r a b := by
-  induction sum : a.start + b.start using Nat.strongRecOn generalizing a b with | _ _ ih
-  have ih : AgreeBelow r (a.start + b.start) := fun c d hc hd lt => ih _ (sum ▸ lt) hc hd rfl
+  induction latest : max a.start b.start using Nat.strongRecOn generalizing a b with | _ _ earlier
+  induction sum : a.start + b.start using Nat.strongRecOn generalizing a b with | _ _ smaller
+  have ih : AgreeBefore r a b := fun c d hc hd before => before.elim
+    (fun lt => earlier _ (latest ▸ lt) hc hd rfl)
+    fun ⟨same, lt⟩ => smaller _ (sum ▸ lt) hc hd (same.trans latest) rfl
   exact ⟨unique_step ih ha hb, fun lt _ _ => complete_step ih ha lt⟩
+
+theorem uniqueUntil (r : Lawful) (i : Nat) : UniqueUntil r i :=
+  fun _ _ ha hb _ _ => (agree ha hb).unique
+
+theorem settled (r : Lawful) (i : Nat) (n : ServerId) : Settled r i n := (uniqueUntil r i).settled n
 
 /-- Chosen logs never conflict. -/
 theorem Chosen.comparable {j} (hx : Chosen r i x) (hy : Chosen r j y) : Comparable x y := by

@@ -21,7 +21,8 @@ theorem CommitBy.held (h : CommitBy r i a y l) (hx : x <+: y) :
   obtain ⟨commit, q, quorum, counts⟩ := h
   have agrees (j) : AgreesUntil r a j := fun _ won _ => ⟨agree won commit.won, agree commit.won won⟩
   refine ⟨q, quorum, fun n counted _ mem => ?_⟩
-  obtain ⟨d, durable, term, held⟩ := (agrees (i + 1)).held commit (counts n counted) (.inl (by omega))
+  obtain ⟨d, durable, term, held⟩ :=
+    (agrees (i + 1)).held commit (uniqueUntil r _) (counts n counted) (.inl (by omega))
   exact hx.trans ((agrees i).kept commit (durable.follows mem) term held)
 
 /-- The log changes its voters only by joint consensus. -/

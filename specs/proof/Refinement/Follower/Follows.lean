@@ -105,7 +105,8 @@ theorem keeps (valid : c.Valid) (o : Raft.Obligation) : (c.step s).Keeps o := by
     exact ⟨.inl List.prefix_rfl, (Raft.Proof.common_prefix ..).2, committed⟩
   case followerLearnsCommit =>
     refine fun _ => h.commit.imp_right fun ⟨lt, o, offers, told⟩ => ?_
-    exact ⟨lt, Nat.le_trans h.sound.formed.commit (Nat.le_of_eq h.sound.length.symm), .inr ⟨o, offers.offer, told⟩⟩
+    refine ⟨lt, Nat.le_trans h.sound.formed.commit (Nat.le_of_eq h.sound.length.symm), ?_⟩
+    exact .inr ⟨o, offers.offer, .inl told⟩
   case snapshotIsCommitted => exact h.sound.snapshotIsCommitted
   case appliesWhatIsCommitted => exact h.sound.appliesWhatIsCommitted
   case stateIsWritten => exact h.sound.stateIsWritten valid
