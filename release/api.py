@@ -2,7 +2,10 @@
 """Lists what programs can rely on in the libraries, one fact in a line, and names what a release had and is gone.
 
     release/api.py check [PROFILE]   compares with every list release/surface/COMMIT.api
+    release/api.py bless             declares the new variants and fields that `check` reports
     release/api.py list SOURCES      prints the facts of a release that no list has yet
+
+`check` exits with 1 if something is gone, and with 4 (CHANGED) if an exhaustive type has grown without a declaration.
 
 It builds nothing after `cargo test` with the same profile, and needs no history. The types of parameters and fields
 are not compared. A new list has no `#[doc(hidden)]` item.
@@ -11,6 +14,7 @@ are not compared. A new list has no `#[doc(hidden)]` item.
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -22,6 +26,13 @@ HERE = pathlib.Path(__file__).resolve().parent
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
 
 REQUIRES = " requires at most: "
+
+# The exhaustive types that have grown since their release, as they are today.
+DECLARED = HERE / "declared-changes.txt"
+DECLARED_HEAD = "# Released types with new variants or fields. Written by `release/api.py bless`: see CONTRIBUTING.md.\n"
+
+# The exit code of `raftcheck` for a difference from the baseline.
+CHANGED = 4
 
 Json = dict[str, Any]
 
@@ -217,16 +228,60 @@ def is_kept(fact: str, today: set[str]) -> bool:
     return any(set(it.split()) <= set(required.split()) for it in now)
 
 
-def check(profile: str) -> None:
-    today, lists = api(dict(describe(HERE.parent, profile))), sorted(HERE.glob("surface/*.api"))
-    released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
+def shape(fact: str) -> tuple[str, set[str]] | None:
+    """Returns the path and the variants or fields, if a fact lists all that an exhaustive type has."""
+    found = re.fullmatch(r"(\S+) (?:has only the \w+ \{(.*)\}|is a unit)", fact)
+    return (found[1], set((found[2] or "").replace(",", " ").split())) if found else None
+
+
+def compare(released: set[str], today: set[str]) -> tuple[set[str], dict[str, set[str]]]:
+    """Returns the facts that are gone, and today's fact about each type that has grown, with what it has gained."""
+    shapes = {found[0]: (fact, found[1]) for fact in today if (found := shape(fact))}
+    gone: set[str] = set()
+    grown: dict[str, set[str]] = {}
+    for fact in (it for it in released if not is_kept(it, today)):
+        path, members = shape(fact) or ("", set())
+        if path in shapes and members < shapes[path][1]:
+            grown.setdefault(shapes[path][0], set()).update(shapes[path][1] - members)
+        else:
+            gone.add(fact)
+    return gone, grown
+
+
+def grown_types(profile: str) -> dict[str, set[str]]:
+    """Compares the libraries with all releases, and exits if something is gone."""
+    lists = sorted(HERE.glob("surface/*.api"))
+    released = {fact: path.stem for path in lists for fact in path.read_text().splitlines()}
     assert released, "release/surface has no list"
-    problems = [f"gone since {release}: {fact}" for release, fact in released if not is_kept(fact, today)]
+    gone, grown = compare(set(released), api(dict(describe(HERE.parent, profile))))
+    problems = [f"gone since {released[fact]}: {fact}" for fact in sorted(gone)]
     breaks = [path.with_suffix(".breaks") for path in lists]
     problems += [f"release/surface/{it.name} has to stay empty" for it in breaks if it.read_text().strip()]
     if problems:
         sys.exit("\n".join([*problems, "Programs that use the libraries would break. Add a new item instead."]))
-    print(f"all {len(released)} facts of the libraries of {', '.join(path.stem for path in lists)} are kept")
+    print(f"nothing is gone of the {len(released)} facts of the libraries of {', '.join(it.stem for it in lists)}")
+    return grown
+
+
+def differences(grown: dict[str, set[str]], declarations: str) -> list[str]:
+    """Describes what has grown without a declaration, and what is declared although it has not."""
+    declared = {line.strip() for line in declarations.splitlines() if shape(line.strip())}
+    new = [f"{fact.split()[0]} gains {', '.join(sorted(grown[fact]))}" for fact in sorted(grown.keys() - declared)]
+    return new + [f"declared, but no longer true: {fact}" for fact in sorted(declared - grown.keys())]
+
+
+def check(profile: str) -> None:
+    if changes := differences(grown_types(profile), DECLARED.read_text()):
+        print(*changes, sep="\n")
+        print("CHANGED: a program that builds or matches these released types exhaustively will not compile.")
+        print("If that is intended, declare it: release/api.py bless")
+        sys.exit(CHANGED)
+
+
+def bless() -> None:
+    grown = grown_types("dev")
+    DECLARED.write_text(DECLARED_HEAD + "".join(f"{fact}\n" for fact in sorted(grown)))
+    print(*differences(grown, ""), f"ACCEPTED in release/{DECLARED.name}: {len(grown)} declared.", sep="\n")
 
 
 if __name__ == "__main__":
@@ -235,6 +290,8 @@ if __name__ == "__main__":
             check("dev")
         case ["check", profile]:
             check(profile)
+        case ["bless"]:
+            bless()
         case ["list", sources]:
             earlier = {fact for path in HERE.glob("surface/*.api") for fact in path.read_text().splitlines()}
             for fact in sorted(additions(dict(describe(pathlib.Path(sources).resolve(), "dev")), earlier)):

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from api import Json, additions, api, describe, is_kept
+from api import Json, additions, api, compare, describe, differences, is_kept
 
 BREAKING = [
     ("pub fn f() {}", ""),
@@ -30,6 +30,16 @@ BREAKING = [
     ("mod m { pub enum E { A } } pub use m::E;", "mod m { pub enum E { A, B } } pub use m::E;"),
     ("pub enum E { Only }", "pub use other::Longer as E;"),
     ("pub trait U {} pub enum E { Only } impl U for E {}", "pub trait U {} pub use other::Moved as E;"),
+]
+
+# Those of the breaking changes that can be declared.
+GROWING = [
+    "pub enum E { A, B }",
+    "pub enum E { A(u8, u8) }",
+    "pub enum E { A { a: u8, b: u8 } }",
+    "pub struct S { pub a: u8, pub b: u8 }",
+    "mod m { pub enum E { A, B } } pub use m::E;",
+    "pub use other::Longer as E;",
 ]
 
 HARMLESS = [
@@ -84,6 +94,24 @@ class Changes(unittest.TestCase):
         before, after = (api(crates_of(list(side))) for side in zip(*changes, strict=True))
         losers = {fact.split("::")[1] for fact in before if not is_kept(fact, after)}
         self.assertEqual([change for n, change in enumerate(changes) if f"m{n}" in losers], BREAKING)
+        refused = {fact.split("::")[1] for fact in compare(before, after)[0]}
+        self.assertEqual([new for n, (_, new) in enumerate(changes) if f"m{n}" in losers - refused], GROWING)
+
+
+class Declarations(unittest.TestCase):
+    def changes(self, today: str, declared: str) -> list[str]:
+        fact = "a::S has only the fields {{{}}}".format
+        return differences(compare({fact("x")}, {fact(today)})[1], f"# A comment.\r\n{fact(declared) * bool(declared)}")
+
+    def test_a_new_field_is_a_change_until_it_is_declared(self) -> None:
+        self.assertEqual(self.changes("x, y", ""), ["a::S gains y"])
+        self.assertEqual(self.changes("x, y", "x, y"), [])
+
+    def test_a_declaration_covers_no_further_field(self) -> None:
+        self.assertIn("a::S gains y, z", self.changes("x, y, z", "x, y"))
+
+    def test_a_declaration_that_is_no_longer_true_is_a_change(self) -> None:
+        self.assertEqual(len(self.changes("x", "x, y")), 1)
 
 
 class HiddenItems(unittest.TestCase):
