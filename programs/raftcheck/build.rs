@@ -1,5 +1,5 @@
 //! Sets `REPOSITORY` to the way from this crate to the files that it embeds from other folders, and lists the files
-//! of `raftcheck init`.
+//! of `raftcheck init` and the sources on which the claim of the proof depends.
 //!
 //! `cargo package` replaces the links in `packaged` by copies. A clone does not use the links, because git on
 //! Windows does not make them.
@@ -77,8 +77,34 @@ fn main() -> io::Result<()> {
         let file = std::path::absolute(Path::new(repository).join(page))?.display().to_string();
         let _ = writeln!(pages, "({page:?}, include_str!({file:?})),");
     }
+    // A package has no sources of raft-core, so its program does not claim the proof.
+    let checked = if repository == "packaged" { String::new() } else { checked_sources()? };
+    std::fs::write(out.join("sources.rs"), format!("&[\n{checked}]"))?;
     std::fs::write(out.join("pages.rs"), format!("&[\n{pages}]"))?;
     std::fs::write(out.join("starters.rs"), format!("&[\n{list}]"))
+}
+
+/// Lists the files that `raft_verify::proof_record` reads.
+fn checked_sources() -> io::Result<String> {
+    let mut open =
+        ["model/core/src", "specs/proof", "specs/checked-sources.txt"].map(String::from).to_vec();
+    let mut list = Vec::new();
+    while let Some(name) = open.pop() {
+        let path = std::path::absolute(Path::new("../..").join(&name))?;
+        if path.is_dir() {
+            for entry in std::fs::read_dir(path)? {
+                let inner = entry?.file_name().display().to_string();
+                open.extend((!inner.starts_with('.')).then(|| format!("{name}/{inner}")));
+            }
+        } else if path.extension().is_some_and(|it| it == "rs" || it == "lean" || it == "txt") {
+            // Not its folder, in which Lean builds. A new file counts only after an older one names it.
+            let path = path.display().to_string();
+            println!("cargo::rerun-if-changed={path}");
+            list.push(format!("({name:?}, include_str!({path:?})),\n"));
+        }
+    }
+    list.sort();
+    Ok(list.concat())
 }
 
 /// Returns the sources at a path, sorted, each with its name in the new folder.

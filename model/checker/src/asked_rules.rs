@@ -1,67 +1,10 @@
 //! The paper's rules, with a record of what was asked: in one step, or in a whole search.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{Paper, Rule, Rules};
-
-/// The answer of a rule.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// Whether its condition was fulfilled.
-    Holds(bool),
-    /// The number that it prescribed.
-    Value(u64),
-}
-
-impl Answer {
-    /// Returns it as it is shown: `yes`, `no` or `= 3`.
-    pub(crate) fn text(self) -> String {
-        match self {
-            Answer::Holds(true) => "yes".to_owned(),
-            Answer::Holds(false) => "no".to_owned(),
-            Answer::Value(value) => format!("= {value}"),
-        }
-    }
-}
-
-/// The paper's rules, which record their answers.
-#[derive(Debug, Default)]
-pub struct Listening {
-    asked: RefCell<Vec<(Rule, Answer)>>,
-}
-
-impl Listening {
-    /// Returns the rules that were asked, in order, each once, with the first answer.
-    pub fn asked(&self) -> Vec<(Rule, Answer)> {
-        self.asked.borrow().clone()
-    }
-
-    /// Forgets the rules that were asked so far.
-    pub fn forget(&self) {
-        self.asked.borrow_mut().clear();
-    }
-
-    fn note(&self, rule: Rule, answer: Answer) {
-        let mut asked = self.asked.borrow_mut();
-        if asked.iter().all(|(known, _)| *known != rule) {
-            asked.push((rule, answer));
-        }
-    }
-}
-
-impl Rules for Listening {
-    fn holds(&self, rule: Rule, answer: bool) -> bool {
-        self.note(rule, Answer::Holds(answer));
-        Paper.holds(rule, answer)
-    }
-
-    fn value(&self, rule: Rule, value: u64) -> u64 {
-        self.note(rule, Answer::Value(value));
-        Paper.value(rule, value)
-    }
-}
+pub use raft_view::asked_rules::{Answer, Listening};
 
 /// The paper's rules, which record the rules that were ever asked.
 ///

@@ -1,6 +1,8 @@
 //! Every trace in `specs/corpus` replays to its end under the paper's rules, breaks nothing on the
 //! way, and ends in a state from which every majority can recover. So the runs that were
 //! interesting once (a scenario, a bug that was found and fixed) are checked from then on.
+//!
+//! The counterexamples in `specs/corpus/counterexamples` are replayed leniently instead.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -8,9 +10,11 @@ use std::path::Path;
 
 use raft_checker::cluster::Cluster;
 use raft_checker::node_properties::{can_recover, recovers_on_any_graph};
+use raft_checker::runs::corpus::{self, Counterexample};
+use raft_checker::runs::trace_file;
 use raft_core::Paper;
-use raft_testing::corpus;
-use raft_trace::ClusterTrace;
+use raft_testing::{corpus, repository};
+use raft_trace::{ClusterTrace, Subject};
 
 fn read(path: &Path) -> Result<ClusterTrace, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
@@ -55,4 +59,28 @@ fn the_corpus_is_there_and_says_what_it_shows() {
         let trace = read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         assert!(!trace.about.is_empty() && !trace.actions.is_empty(), "{}", path.display());
     }
+}
+
+#[test]
+fn no_kept_counterexample_recurs() {
+    let paths = corpus::paths(&repository("specs/corpus/counterexamples")).unwrap();
+    assert!(!paths.is_empty());
+    for path in paths {
+        let kept =
+            Counterexample::read(&path).unwrap_or_else(|it| panic!("{}: {it}", path.display()));
+        if let Some(recurrence) = kept.recurrence(&Paper) {
+            panic!("{}: {recurrence}", path.display());
+        }
+    }
+}
+
+#[test]
+fn a_kept_invariant_is_checked_in_every_state_and_not_only_in_the_last() {
+    let trace = read(&repository("specs/corpus/vote-survives-a-crash.jsonl")).unwrap();
+    let mut subject = Subject::default();
+    subject.invariant = Some("forall server s: s is up".to_owned());
+    let text = String::from_utf8(trace_file::to_bytes(&trace, subject)).unwrap();
+    let recurrence = Counterexample::parse(&text).unwrap().recurrence(&Paper).unwrap();
+    assert!(matches!(recurrence.trace.actions.last(), Some(raft_trace::Action::Crash { .. })));
+    assert!(recurrence.trace.actions.len() < trace.actions.len());
 }

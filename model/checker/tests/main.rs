@@ -22,6 +22,6 @@ mod node_log;
 mod pictures;
 mod questions;
 mod readme;
+mod renaming;
 mod scenarios;
-mod schedules;
 mod steps;

@@ -15,6 +15,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+use raft_verify::args::KeepArgs;
 
 use crate::tla_args::{GraphArgs, TlaArgs};
 pub(crate) use check::{CheckArgs, ScaleArgs, StrategyArg};
@@ -69,7 +70,10 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ),
     ("your own Raft", &["init", "hunt", "replay", "merge"]),
     ("your lab solution", &["lab", "columns"]),
-    ("changes to raft-core and to the checker", &["mutants", "coverage", "bless", "tla", "bench"]),
+    (
+        "changes to raft-core and to the checker",
+        &["mutants", "coverage", "bless", "keep", "tla", "bench"],
+    ),
 ];
 
 /// Returns the layout of the help. Clap has no groups of commands, so their lines are a part of it.
@@ -121,6 +125,8 @@ pub(crate) enum Command {
     Coverage(CoverageArgs),
     /// Accept the current behaviour of raft-core as the baseline
     Bless(BlessArgs),
+    /// Keep a counterexample of raft-core as a regression test
+    Keep(KeepArgs),
     /// Compare raft-core with its TLA+ specification (requires Java)
     Tla(TlaArgs),
     /// Print the state graph of a small configuration in Graphviz DOT format

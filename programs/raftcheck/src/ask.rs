@@ -11,13 +11,13 @@ use raft_cli::output::Output;
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
 use raft_support::text_width::wrap;
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::notation::{describe_server, describe_server_in_colour};
 use serde::Serialize;
 
 use crate::args::AskArgs;
 use crate::failure::{Failure, refuse_without_effect};
-use crate::watch::Watch;
 use crate::{mutants, table};
 
 /// The JSON report.

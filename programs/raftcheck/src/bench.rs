@@ -13,6 +13,7 @@ use raft_checker::config::{BoundedConfig, Catalog};
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{Progress, Share};
+use raft_verify_clusters::watch::Watch;
 use raft_view::diagram::curve_plot::{Curve, Panel, svg};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Verdict};
@@ -21,7 +22,6 @@ use crate::args::{BenchArgs, EngineArg, SearchArgs};
 use crate::failure::{Failure, print};
 use crate::measurement::Measurement;
 use crate::table;
-use crate::watch::Watch;
 
 /// The configurations that are explored if the user names none.
 const CONFIGS: [&str; 2] = ["election-3", "snapshot-3"];

@@ -1,35 +1,37 @@
 //! `raftcheck check`: explores configurations and reports the verdict.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use raft_checker::any_network::{Hosts, Scale};
+use raft_checker::baseline::Baseline;
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Checked, Options, QueryReport, Strategy, Task, check_task};
 use raft_checker::claim::claim;
 use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
-use raft_checker::control::StopReason;
 use raft_checker::mutants::Mutant;
+use raft_cli::file::Destination;
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_cli::text;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
+use raft_verify_clusters::baseline_comparison::Comparison;
+use raft_verify_clusters::counterexample::{self, Traces};
+use raft_verify_clusters::growth_limit::GrowthLimit;
+use raft_verify_clusters::verdict::Total;
+use raft_verify_clusters::watch::Watch;
+use raft_verify_clusters::{memory, queries, table};
 use raft_view::exit_code::Exit;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
 
 use crate::args::{CheckArgs, SearchArgs, StrategyArg};
-use crate::baseline_comparison::Comparison;
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
-use crate::counterexample::{self, Traces};
 use crate::failure::{Failure, refuse_without_effect};
-use crate::growth_limit::GrowthLimit;
 use crate::mpi_job::Job;
-use crate::verdict::Total;
-use crate::watch::Watch;
-use crate::{chosen_configs, memory, mutants, queries, stopped_search, table};
+use crate::{check_suite, chosen_configs, embedded_baseline, mutants, stopped_search};
 
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
@@ -88,7 +90,7 @@ pub(crate) fn run_watched(
         reached_limit.map_or(Ok(()), |limit| limit.note(&report))?;
         return Ok(Total::new(&[report], &configs, &[]).exit());
     }
-    let mut comparison = Comparison::open(args)?;
+    let mut comparison = comparison(args)?;
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
     chosen_configs::save(&chosen, args)?;
@@ -116,13 +118,16 @@ pub(crate) fn run_watched(
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &configs, changes)
         .with_queries(&results.queries, args.has_overrides());
-    let written = json.write(&total.json()).and(junit.write(&total.suite()));
+    let written = json.write(&total.json()).and(junit.write(&check_suite::suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     results.print(&mut out, folder, args, &traces)?;
     out.print(&total.summary());
     out.print(&ending(&total, &stopped_search::advice(&results.reports, &configs, &args.scale)));
     if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
-        out.print(&comparison.show());
+        let file = args.baseline.as_ref().map(|it| shell_word(&it.to_string_lossy()));
+        out.print(
+            &comparison.show(&format!("raftcheck bless --baseline {}", file.unwrap_or_default())),
+        );
     }
     written?;
     listed?;
@@ -152,6 +157,7 @@ impl Results<'_> {
         let Checked { mut report, mut queries, lost_reductions, .. } = checked;
         let stored = traces
             .store(&mut report)
+            .map_err(Into::into)
             .and(queries.iter_mut().try_for_each(|it| queries::store(it, self.mutant, traces)));
         let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
         report.trace = report.trace.or_else(|| violated?.trace.clone());
@@ -166,7 +172,7 @@ impl Results<'_> {
         self.notes.extend(lost_reductions);
         self.reports.push(report);
         self.queries.extend(queries);
-        stored
+        Ok(stored?)
     }
 
     fn print(
@@ -198,8 +204,24 @@ impl Results<'_> {
         } else if self.reports.iter().any(|it| it.verdict == Verdict::Violated) {
             writeln!(out, "\nSee the output of process 0 for the counterexample.");
         }
-        queries::print(out, &self.queries, self.mutant, traces)
+        Ok(queries::print(out, &self.queries, self.mutant, traces)?)
     }
+}
+
+/// Opens the files of --baseline and --transitions, if they are given.
+fn comparison(args: &CheckArgs) -> Result<Option<Comparison>, Failure> {
+    let CheckArgs { baseline, transitions, scale, .. } = args;
+    if baseline.is_none() && transitions.is_none() {
+        return Ok(None);
+    }
+    let option = if baseline.is_some() { "--baseline" } else { "--transitions" };
+    let is_part = scale.hosts.is_some() || scale.resume.is_some() || scale.checkpoint.is_some();
+    refuse_without_effect(is_part, option, "with --hosts or checkpoints")?;
+    refuse_without_effect(args.no_symmetry, option, "with --no-symmetry")?;
+    let new = |path: &PathBuf| Destination::new(path, false);
+    let read = |path: &PathBuf| Ok::<_, Failure>((path.clone(), Baseline::read(path)?));
+    let (baseline, transitions) = (baseline.as_ref().map(read), transitions.as_ref().map(new));
+    Ok(Some(Comparison::new(baseline.transpose()?, transitions.transpose()?)))
 }
 
 fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failure> {
@@ -248,10 +270,8 @@ fn explore(
         checked.report.peak_bytes = peak_bytes;
         checked
     };
-    if let Some(limit) = watch.growth_limit
-        && checked.report.incomplete_because == Some(StopReason::MemoryLimit.sentence())
-    {
-        checked.report.incomplete_because = Some(limit.sentence());
+    if let Some(limit) = watch.growth_limit {
+        limit.explain(&mut checked.report);
     }
     Ok(checked)
 }
@@ -264,7 +284,8 @@ fn growth_limit(args: &CheckArgs, config: &BoundedConfig) -> Option<GrowthLimit>
         && !args.no_symmetry
         && !args.has_overrides();
     let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();
-    GrowthLimit::of(&config.name).filter(|_| is_built_in && is_as_usual && !has_limits)
+    embedded_baseline::growth_limit(&config.name)
+        .filter(|_| is_built_in && is_as_usual && !has_limits)
 }
 
 /// Returns the arguments that make another command find the configuration of that name, if it has a file.

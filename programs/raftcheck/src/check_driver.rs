@@ -10,17 +10,17 @@ use raft_driver::{
     Trace, View,
 };
 use raft_support::text_width::terminal_width;
+use raft_verify_clusters::counterexample::Traces;
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 use serde::Serialize;
 
 use crate::args::CheckArgs;
 use crate::checkpoints_and_hosts::{ReachedLimit, checkpoints};
-use crate::counterexample::Traces;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job;
 use crate::suite::{Case, Suite};
-use crate::watch::Watch;
 
 pub(crate) fn run(
     folder: Option<&Path>,
@@ -76,7 +76,7 @@ pub(crate) fn run(
     out.print(&report.conclusion(style));
     written?;
     out.finish()?;
-    kept.and(noted).map(|()| report.exit())
+    kept.map_err(Failure::from).and(noted).map(|()| report.exit())
 }
 
 fn suite(report: &Report) -> Suite {

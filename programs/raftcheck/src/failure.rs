@@ -8,6 +8,7 @@ use raft_checker::any_network::{CheckpointError, PeerError, SearchError};
 use raft_checker::baseline::BaselineError;
 use raft_checker::config::{ConfigError, ConfigErrors};
 use raft_checker::mistake::Mistake;
+use raft_checker::runs::replay::ReplayError;
 use raft_checker::scenario::file::ScenarioError;
 use raft_cli::file::FileError;
 use raft_cli::options::did_you_mean;
@@ -15,6 +16,7 @@ use raft_cli::output::{Output, PrintError, complain, complain_with_help, complai
 use raft_cli::quantity::bytes;
 use raft_driver::{DriverError, Obstacle};
 use raft_trace::TraceError;
+use raft_verify_clusters::error::Error;
 use raft_view::exit_code::Exit;
 
 /// A reason to stop that is not a verdict.
@@ -48,6 +50,8 @@ pub(crate) enum Failure {
     Unusable { path: PathBuf, reason: String },
     #[error("{}: step {step} is not possible: {reason}", path.display())]
     OtherRun { path: PathBuf, step: usize, reason: String },
+    #[error("{}: {source}", path.display())]
+    NotReplayed { path: PathBuf, source: ReplayError },
     #[error("{} already exists", path.display())]
     NotEmpty { path: PathBuf },
     #[error("unknown slice {name:?}")]
@@ -89,6 +93,19 @@ pub(crate) enum Failure {
 impl From<ConfigErrors> for Failure {
     fn from(errors: ConfigErrors) -> Failure {
         Failure::Several(errors.into_vec().into_iter().map(Failure::Config).collect())
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        match error {
+            Error::Config(error) => error.into(),
+            Error::Baseline(error) => error.into(),
+            Error::File(error) => error.into(),
+            Error::Print(error) => error.into(),
+            Error::Search(error) => error.into(),
+            Error::Unusable { path, reason } => Failure::Unusable { path, reason },
+        }
     }
 }
 
@@ -180,6 +197,10 @@ impl Failure {
             }
             Failure::OtherRun { .. } => {
                 "this Raft does not reproduce the recorded run; if you have fixed the bug, check it again"
+            }
+            Failure::NotReplayed { .. } => {
+                "raft-core does not take this run; if you have fixed its bug, `raftcheck keep` makes it a regression \
+                 test that skips such steps"
             }
             Failure::Lab(error) => error.help()?,
             Failure::Tla(error) => error.help()?,

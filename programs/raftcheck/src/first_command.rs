@@ -5,29 +5,33 @@ use std::path::Path;
 
 use raft_checker::config::Catalog;
 use raft_cli::output::Output;
-use raft_support::text_width::wrap;
+use raft_core::Paper;
+use raft_verify::claims::{claims, paragraph};
+use raft_verify::proof_record::Sources;
+use raft_verify::steps::{Options, Steps};
+use raft_verify_clusters::counterexample::Traces;
+use raft_verify_clusters::harm::HarmSearch;
+use raft_verify_clusters::verdict::{Total, overall};
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 
-use crate::args::{CheckArgs, StepsArgs};
-use crate::claims::{PROVED, TESTED, TRUSTED};
-use crate::counterexample::Traces;
+use crate::args::CheckArgs;
+use crate::check;
 use crate::failure::Failure;
-use crate::steps::Steps;
-use crate::verdict::Total;
-use crate::watch::Watch;
-use crate::{check, wrong_step};
+
+/// The sources of raft-core and of the proof that this program was built from, and their record.
+const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sources.rs"));
 
 pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
-    let (of_steps, of_clusters) = (StepsArgs::default(), CheckArgs::default());
-    let catalog = Catalog::open(folder)?;
+    let (of_clusters, catalog) = (CheckArgs::default(), Catalog::open(folder)?);
     let (mut watch, mut out) = (Watch::new(&of_clusters.search), Output::stdout());
-    let steps = Steps::check(&of_steps, None, watch.interrupt())?;
-    if let Some(failure) = steps.failure() {
-        out.print(&wrong_step::explain(failure, None));
-        let traces = Traces::open(None)?;
-        let search = wrong_step::DamageSearch { catalog: &catalog, traces: &traces, mutant: None };
-        if search.show(&mut out, failure, of_steps.threads, watch.interrupt())? {
+    let (threads, interrupt) = (of_clusters.search.threads.number(), watch.interrupt());
+    let steps = Steps::check(&Options::all(threads), &Paper, interrupt);
+    if let Some(wrong) = steps.failure() {
+        let traces = &Traces::open(None)?;
+        let search = HarmSearch { catalog: &catalog, traces, mutant: None, threads, interrupt };
+        if search.report(&mut out, wrong)? {
             out.print(&paragraph(&steps.sentence()));
             out.print(&paragraph(&overall(steps.verdict(), None)));
             out.finish()?;
@@ -35,19 +39,23 @@ pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
         }
         writeln!(out, "\nChecking the default configurations, which may find a counterexample:\n");
     }
-    let end = |total: &Total<'_>, advice: &str| ending(&steps, total, advice);
+    let sources = SOURCES.iter().collect();
+    let end = |total: &Total<'_>, advice: &str| ending(&steps, total, &sources, advice);
     let exit = check::run_watched(folder, &of_clusters, None, &mut watch, &end)?;
     out.finish()?;
     Ok(exit.min(steps.exit()))
 }
 
 /// Returns the end of the output. A line starts with HOLDS only if both the steps and the clusters hold.
-fn ending(steps: &Steps, clusters: &Total<'_>, advice: &str) -> String {
+fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) -> String {
     let details = match (steps.verdict(), clusters.verdict()) {
         (Verdict::Holds, Verdict::Holds) => {
-            let enumerated = format!("Enumerated: {}.", steps.enumerated());
-            let claims = [enumerated.as_str(), PROVED, TESTED, TRUSTED].map(paragraph).concat();
-            return format!("{claims}\n{}", clusters.conclusion());
+            let enumerated = paragraph(&format!("Enumerated: {}.", steps.enumerated()));
+            return format!(
+                "{enumerated}{}\n{}",
+                claims(&sources.missing()),
+                clusters.conclusion()
+            );
         }
         (Verdict::Holds, _) => clusters.conclusion() + advice,
         (_, Verdict::Holds) => paragraph(&steps.sentence()),
@@ -56,44 +64,48 @@ fn ending(steps: &Steps, clusters: &Total<'_>, advice: &str) -> String {
     details + &paragraph(&overall(steps.verdict(), Some(clusters.verdict())))
 }
 
-/// Returns one line with the worse of the two verdicts, and the result of each part.
-fn overall(steps: Verdict, clusters: Option<Verdict>) -> String {
-    let worst = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous]
-        .into_iter()
-        .find(|it| steps == *it || clusters == Some(*it))
-        .unwrap_or(Verdict::Holds);
-    let result = |verdict: Verdict| match verdict {
-        Verdict::Holds => "passed",
-        Verdict::Violated => "failed",
-        Verdict::Incomplete => "did not finish",
-        Verdict::Vacuous => "was vacuous",
-    };
-    format!(
-        "{}: the single-step check {}, and the cluster check {}; see above.",
-        worst.name(),
-        result(steps),
-        clusters.map_or("was skipped", result)
-    )
-}
-
-fn paragraph(text: &str) -> String {
-    format!("\n{}\n", wrap(text, ""))
-}
-
 #[cfg(test)]
 mod tests {
     use raft_cli::interrupt::Interrupt;
+    use raft_steps::Scale;
+    use raft_testing::repository;
+    use raft_verify::proof_record::Check;
 
     use super::*;
 
     /// Returns the ending after a small slice of steps, with no configuration that fails.
     fn ending_after(slice: &str, mutant: Option<&str>) -> String {
+        ending_with(slice, mutant, &SOURCES.iter().collect())
+    }
+
+    fn ending_with(slice: &str, mutant: Option<&str>, sources: &Sources) -> String {
         let all = raft_checker::mutants::all();
         let mutant = mutant.map(|id| crate::mutants::find(&all, id).unwrap());
         let names = vec![slice.to_owned()];
-        let args = StepsArgs { names, entries: 2, terms: 2, random: 10, ..StepsArgs::default() };
-        let steps = Steps::check(&args, mutant, &Interrupt::default()).unwrap();
-        ending(&steps, &Total::new(&[], &[], &[]), "")
+        let options = Options { names, scale: Scale::new(5, 2, 2), random: 10, ..Options::all(2) };
+        let steps =
+            Steps::check(&options, raft_checker::damage::protocol(mutant), &Interrupt::default());
+        ending(&steps, &Total::new(&[], &[], &[]), sources, "")
+    }
+
+    #[test]
+    fn the_proof_is_on_record_for_the_sources_of_this_clone() {
+        let embedded: Sources = SOURCES.iter().collect();
+        for sources in [embedded, Sources::read(&repository("")).unwrap()] {
+            let commands: Vec<_> = sources.missing().into_iter().map(Check::command).collect();
+            assert!(
+                commands.is_empty(),
+                "update specs/checked-sources.txt: {}",
+                commands.join("; ")
+            );
+        }
+    }
+
+    #[test]
+    fn the_proof_is_not_claimed_for_an_edited_core() {
+        let edit = [("model/core/src/commit.rs", "fn advance_commit() {}")];
+        let text = ending_with("votes", None, &SOURCES.iter().chain(&edit).collect());
+        assert!(text.contains("Not covered by the proof") && !text.contains("Proved"), "{text}");
     }
 
     #[test]

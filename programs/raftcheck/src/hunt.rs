@@ -16,11 +16,11 @@ use raft_driver::{About, Control, DriverError, Pipe, StopReason, Style};
 use raft_hunt::{Breach, Disorder, End, Feature, Finding, Harm, Options, Reach, Report, Search};
 use raft_support::text_width::{terminal_width, wrap};
 use raft_support::watchdog::watched;
+use raft_verify_clusters::counterexample::Traces;
 use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::args::HuntArgs;
-use crate::counterexample::Traces;
 use crate::failure::Failure;
 use crate::suite::{Case, Suite, digest};
 use crate::{known, scripts};

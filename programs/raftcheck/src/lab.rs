@@ -12,11 +12,11 @@ use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_cli::text::printable_line;
 use raft_course::{Error, Go, GoTest, Options, Outcome, Solution, SolutionReport, Stage};
+use raft_verify_clusters::side_by_side;
 use raft_view::exit_code::Exit;
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
-use crate::side_by_side;
 use crate::skeleton::Class;
 use crate::suite::{Case, Suite, digest};
 

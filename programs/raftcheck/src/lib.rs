@@ -5,23 +5,20 @@
 
 mod args;
 mod ask;
-mod baseline_changes;
-mod baseline_comparison;
 mod bench;
 mod bless;
 mod check;
 mod check_driver;
+mod check_suite;
 mod checkpoints_and_hosts;
 mod chosen_configs;
-mod claims;
 mod columns;
-mod counterexample;
 mod coverage;
 mod drawing;
+mod embedded_baseline;
 mod failure;
 mod first_command;
 mod graph;
-mod growth_limit;
 mod hunt;
 mod init;
 mod junit;
@@ -29,17 +26,13 @@ mod known;
 mod lab;
 mod list;
 mod measurement;
-mod memory;
 mod merge;
-mod moved_step;
 mod mpi_job;
 mod mutants;
 mod mutants_by_steps;
 mod prove;
-mod queries;
 mod replay;
 mod scripts;
-mod side_by_side;
 mod skeleton;
 mod statement;
 mod stepper;
@@ -50,9 +43,6 @@ mod table;
 mod tla;
 mod tla_args;
 mod trace;
-mod verdict;
-mod watch;
-mod wrong_step;
 
 use std::process::ExitCode;
 
@@ -112,6 +102,10 @@ fn run(args: Args) -> Result<Exit, Failure> {
         Command::Columns(args) => columns::run(&args),
         Command::Ask(args) => ask::run(configs, &args),
         Command::Bless(args) => bless::run(configs, &args),
+        Command::Keep(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on a trace")?;
+            Ok(raft_verify_clusters::keep::run(&args)?)
+        }
         Command::List(args) => list::run(configs, &args),
         Command::Replay(args) => replay::run(configs, &args),
         Command::StepThrough(args) => stepper::run(configs, &args),

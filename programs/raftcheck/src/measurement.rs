@@ -1,19 +1,11 @@
 //! The measurement of one exploration by one engine.
 
 use raft_cli::quantity::count;
+use raft_verify_clusters::watch::Sample;
 use raft_view::verdict::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::args::EngineArg;
-
-/// The progress of a search at some time.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Sample {
-    /// Since the search began.
-    pub(crate) seconds: f64,
-    /// The number of distinct states.
-    pub(crate) states: u64,
-}
 
 /// What one engine did on one configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]

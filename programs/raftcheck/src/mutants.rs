@@ -13,14 +13,14 @@ use raft_cli::options::similar;
 use raft_cli::output::Output;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
+use raft_verify_clusters::counterexample::{self, Traces};
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
 use serde::Serialize;
 
 use crate::args::MutantArgs;
-use crate::counterexample;
 use crate::failure::{Failure, print, read};
-use crate::watch::Watch;
 
 type Tried<'a> = (&'a Mutant, trial::Trial);
 
@@ -251,5 +251,7 @@ fn show(out: &mut Output, mutant: &Mutant, trace: &ClusterTrace) {
             writeln!(out, "Cannot replay the counterexample: {error}. Please report this bug.");
         }
     }
-    writeln!(out);
+    let name = format!("mutant-{}", mutant.id);
+    let advice = Traces::open(None).and_then(|it| it.store_and_advise(&name, trace, Some(mutant)));
+    writeln!(out, "\n{}", advice.unwrap_or_else(|error| format!("No trace was saved: {error}.\n")));
 }

@@ -20,11 +20,12 @@ use raft_cli::text::printable;
 use raft_support::columns::table;
 use raft_support::process::ProcessGroup;
 use raft_support::text_width::wrap;
+use raft_verify::proof_record::{Check, RECORD, Sources};
 use raft_view::exit_code::Exit;
 
 use crate::args::ProveArgs;
 use crate::failure::{Failure, print};
-use crate::{claims, statement};
+use crate::statement;
 
 /// The theorems, and what each says.
 const THEOREMS: [(&str, &str); 5] = [
@@ -34,6 +35,9 @@ const THEOREMS: [(&str, &str); 5] = [
     ("Raft.safe", "any servers that satisfy the obligations are safe"),
     ("Raft.each_is_needed", "dropping any one obligation allows a safety violation"),
 ];
+
+const NOT_CHECKED: &str = "Not checked here: that the Rust code matches that model (`raftgate compare` tests it), and that \
+    storage and networking meet the proof's assumptions (specs/host.md).";
 
 /// The axioms of Lean's own logic.
 const AXIOMS: [&str; 3] = ["propext", "Classical.choice", "Quot.sound"];
@@ -56,6 +60,8 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
     if !differences.is_empty() {
         return another_statement(&args.proof, &differences);
     }
+    let sources = args.record.then(|| Sources::read(Path::new("."))).transpose();
+    let sources = sources.map_err(|source| Failure::Read { path: args.proof.clone(), source })?;
     let failed = |source| FileError::Write { path: std::env::temp_dir(), source };
     let copy = tempfile::tempdir().map_err(failed)?;
     copy_sources(&args.proof, copy.path())
@@ -69,6 +75,10 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
     let exit = match checked {
         Ok(()) => {
             out.print(&proved(&args.proof, began.elapsed().as_secs_f64()));
+            if let Some(sources) = sources {
+                sources.record(Check::Proved, Path::new("."))?;
+                writeln!(out, "Recorded in {RECORD}.");
+            }
             Exit::Fine
         }
         Err(NotProved::Refused(output)) => {
@@ -219,7 +229,7 @@ fn proved(folder: &Path, seconds: f64) -> String {
         printable(&folder.join("Core").display().to_string())
     );
     let table = table(&["theorem", "what it says", "verdict"], rows, 3..);
-    format!("{table}\n{}\n\n{}\n", wrap(&verdict, ""), wrap(claims::TESTED, ""))
+    format!("{table}\n{}\n\n{}\n", wrap(&verdict, ""), wrap(NOT_CHECKED, ""))
 }
 
 #[cfg(test)]

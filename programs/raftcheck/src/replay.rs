@@ -14,15 +14,16 @@ use raft_hunt::Script;
 use raft_support::text_width::wrap;
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
 use raft_trace::Subject;
+use raft_verify_clusters::counterexample::show;
+use raft_verify_clusters::queries;
 use raft_view::exit_code::Exit;
 use raft_view::protocol::Protocol;
 use raft_view::table::table;
 
 use crate::args::ReplayArgs;
-use crate::counterexample::show;
 use crate::drawing::{Drawing, Files};
 use crate::failure::{Failure, refuse_without_effect};
-use crate::{mutants, queries, scripts};
+use crate::{mutants, scripts};
 
 pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Failure> {
     refuse_without_effect(folder.is_some(), "--configs", "on a trace")?;
@@ -67,8 +68,8 @@ fn on_raft_core(
     };
     let (subject, registry) = (Subject::of(text).unwrap_or_default(), raft_checker::mutants::all());
     let mutant = subject.mutant.map(|id| mutants::find(&registry, &id)).transpose()?;
-    let replay =
-        queries::replay(&trace, mutant).map_err(|source| Failure::unusable(path(), &source))?;
+    let replay = queries::replay(&trace, mutant)
+        .map_err(|source| Failure::NotReplayed { path: path(), source })?;
     if let Some(text) = subject.invariant {
         let invariant =
             Query::parse(query::Kind::Invariant, &text, trace.settings.servers).map_err(

@@ -7,8 +7,8 @@ use raft_cli::file_kind::{Kind, mistaken};
 use raft_driver::{About, Trace, TraceError};
 use raft_hunt::{Finding, Script};
 use raft_support::printable::printable_line;
+use raft_verify_clusters::counterexample::Traces;
 
-use crate::counterexample::Traces;
 use crate::failure::Failure;
 
 /// The beginning and the extension of the name of a stored run.
@@ -71,7 +71,7 @@ pub(crate) fn store(
     let comments =
         comments.iter().filter(|it| !it.is_empty()).map(|it| format!("# {it}\n")).join("");
     let text = format!("{comments}{}", finding.script);
-    traces.store_file(&format!("{}{name}", STORED.0), STORED.1, text.as_bytes())
+    Ok(traces.store_file(&format!("{}{name}", STORED.0), STORED.1, text.as_bytes())?)
 }
 
 /// Returns the failure of a hunt or a replay that has begun with a file.

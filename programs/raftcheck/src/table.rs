@@ -1,60 +1,16 @@
 //! Numbers and tables for people: at most 100 columns wide, without colour.
 
-use raft_checker::check::Strategy;
 use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
 use raft_checker::scenario::ask::{Answered, Answers, Vacuous};
 use raft_checker::scenario::question::Answer;
-use raft_cli::quantity::count;
 use raft_cli::text::printable;
 use raft_support::columns::table;
 use raft_support::quantity::counted;
 use raft_support::text_width::{WIDTH, wrap, wrapped};
 use raft_view::properties::Property;
-use raft_view::verdict::{Network, Report};
 
 use crate::measurement::Measurement;
-
-/// Returns the transitions per second, as text.
-pub(crate) fn rate(transitions: u64, seconds: f64) -> String {
-    #[expect(clippy::cast_precision_loss, reason = "a rate needs two digits")]
-    let rate = transitions as f64 / seconds.max(1e-9) / 1e6;
-    if rate < 1.0 { format!("{:.1} k/s", rate * 1e3) } else { format!("{rate:.1} M/s") }
-}
-
-/// Returns the table of what was explored, with a line for each configuration. `strategy` is that
-/// of the searches over a bounded network.
-pub(crate) fn results(reports: &[Report], strategy: Strategy) -> String {
-    let engine = |report: &Report| match (report.network, strategy) {
-        (Network::Bounded, Strategy::Stateright(_)) => "stateright",
-        _ => "ours",
-    };
-    let columns = [
-        "configuration",
-        "engine",
-        "network",
-        "verdict",
-        "states",
-        "transitions",
-        "local",
-        "depth",
-        "time",
-    ];
-    let row = |report: &Report| {
-        [
-            report.name.clone(),
-            engine(report).to_owned(),
-            report.network.name().to_owned(),
-            report.verdict.name().to_owned(),
-            count(report.distinct_states),
-            count(report.transitions),
-            count(report.local_transitions),
-            report.depth.map_or("-".to_owned(), |depth| depth.to_string()),
-            format!("{:.1} s", report.seconds),
-        ]
-    };
-    table(&columns, reports.iter().map(row), 4..)
-}
 
 /// Returns the table of the engines.
 pub(crate) fn measurements(all: &[Measurement]) -> String {
@@ -74,23 +30,6 @@ pub(crate) fn measurements(all: &[Measurement]) -> String {
         names.into_iter().chain(it.numbers())
     };
     table(&columns, all.iter().map(row), 2..)
-}
-
-/// Returns the table of the properties, with the witness of each and the configurations that
-/// reached it.
-pub(crate) fn witnesses(reports: &[Report]) -> String {
-    let rows = Property::ALL.map(|property| {
-        let witness = property.witness();
-        let reached = reports.iter().filter(|report| report.witnesses.contains(&witness));
-        let names: Vec<&str> = reached.map(|report| report.name.as_str()).collect();
-        let reached = match names.as_slice() {
-            [] => "NOWHERE".to_owned(),
-            [name] => (*name).to_owned(),
-            [name, others @ ..] => format!("{name} and {} more", others.len()),
-        };
-        [property.name().to_owned(), witness.name().to_owned(), reached]
-    });
-    table(&["property", "witness", "reached in"], rows, ..0)
 }
 
 /// Returns the table of the answers of a scenario. A long question goes on in the next line.

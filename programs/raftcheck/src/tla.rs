@@ -10,12 +10,12 @@ use raft_cli::quantity::count;
 use raft_tla::export::{self, Export, Module, not_covered};
 use raft_tla::tlc::{Jar, Tlc};
 use raft_tla::{Error, clusters, steps};
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 
 use crate::args::SearchArgs;
 use crate::failure::Failure;
 use crate::tla_args::TlaArgs;
-use crate::watch::Watch;
 
 /// The configurations whose steps are compared beside those of the default ones.
 const LARGER: [&str; 5] =

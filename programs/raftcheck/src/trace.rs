@@ -7,14 +7,14 @@ use raft_checker::config::Catalog;
 use raft_checker::runs::replay::Replay;
 use raft_cli::name;
 use raft_cli::options::similar;
+use raft_verify_clusters::counterexample;
+use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, Witness};
 
 use crate::args::TraceArgs;
-use crate::counterexample;
 use crate::drawing::{Drawing, Files};
 use crate::failure::Failure;
-use crate::watch::Watch;
 
 pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failure> {
     let witness = find(&args.witness)?;

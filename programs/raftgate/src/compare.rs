@@ -24,6 +24,7 @@ use raft_core::Paper;
 use raft_support::columns::table;
 use raft_support::process::ProcessGroup;
 use raft_support::text_width::wrap;
+use raft_verify::proof_record::{Check, RECORD, Sources};
 use raft_view::exit_code::Exit;
 use raft_view::protocol::SharedProtocol;
 use serde_json::json;
@@ -32,6 +33,7 @@ use self::report::Report;
 use crate::failure::Failure;
 use crate::parallel_runs::{self, Next};
 use crate::repository::root;
+use crate::run::is_current;
 
 /// The Lean project of the model, below the root of the repository.
 const PROOF: &str = "specs/proof";
@@ -60,6 +62,10 @@ pub(crate) struct Args {
     /// Test every mutant, and exit with 5 if any shows no difference
     #[arg(long, conflicts_with = "mutant")]
     mutants: bool,
+    /// If the two are equal, record their sources in specs/checked-sources.txt, so that `cargo verify` may claim the
+    /// proof
+    #[arg(long, conflicts_with_all = ["sources", "mutant", "mutants"])]
+    record: bool,
     /// Path to Lake, Lean's build tool
     #[arg(long, value_name = "PROGRAM", default_value = "lake")]
     lake: PathBuf,
@@ -98,6 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         None => Arc::new(Paper),
     };
     let (mut out, json) = args.json.open()?;
+    let recorded = args.record.then(|| sources_of_this_program(&root)).transpose()?;
     let (proof, interrupt) = (root.join(PROOF), Interrupt::listen());
     let mut comparison = Comparison { args, proof, interrupt, progress: Progress::new() };
     comparison.build()?;
@@ -106,10 +113,32 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     } else {
         comparison.of_one(&mut out, &root, &protocol)?
     };
+    if let Some(sources) = recorded.filter(|_| exit == Exit::Fine) {
+        sources.record(Check::Compared, &root)?;
+        writeln!(out, "Recorded in {RECORD}.");
+    }
     results["exit_code"] = json!(exit.code());
     json.write(&results)?;
     out.finish()?;
     Ok(exit)
+}
+
+/// Reads the sources in the repository, if they are those of the raft-core in this program.
+fn sources_of_this_program(root: &Path) -> Result<Sources, Failure> {
+    let is_own = |program: PathBuf| is_current(&program) && is_built_in(root);
+    if !std::env::current_exe().is_ok_and(is_own) {
+        let what = "this raftgate was not built from the current sources of this clone".to_owned();
+        return Err(Failure::input(
+            what,
+            "run .ci/prepare, then target/debug/raftgate; nothing was compared",
+        ));
+    }
+    Sources::read(root).map_err(|source| Failure::Read { path: root.join(PROOF), source })
+}
+
+fn is_built_in(root: &Path) -> bool {
+    let canonical = |path: &Path| path.canonicalize().ok();
+    canonical(Path::new(env!("CARGO_MANIFEST_DIR"))) == canonical(&root.join("programs/raftgate"))
 }
 
 fn find<'m>(all: &'m [Mutant], id: &str) -> Result<&'m Mutant, Failure> {

@@ -122,7 +122,10 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         out.finish()?;
         return Ok(Exit::Fine);
     }
-    let needs_programs = planned.iter().any(|planned| planned.passed.is_none());
+    // The quick tier builds what it needs by itself, which is far less than these programs.
+    let is_built_by_cargo = |check: &Check| args.tier == Tier::Quick && check.command[0] == "cargo";
+    let needs_programs =
+        planned.iter().any(|it| it.passed.is_none() && !is_built_by_cargo(&it.check));
     let folder = match &args.programs {
         Some(folder) => root.join(folder),
         None if needs_programs => return Err(run_as_built(&root)),

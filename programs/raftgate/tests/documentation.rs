@@ -131,15 +131,16 @@ fn every_assumption_about_the_host_names_tests_that_exist() {
 }
 
 #[test]
-fn the_manual_and_the_program_claim_the_steps_that_the_comparison_has() {
+fn the_manual_claims_the_steps_that_the_comparison_has() {
     let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
     let page = read("docs/comparison.md");
     let row = page.lines().find(|line| line.starts_with("| all |")).unwrap();
     let steps: u64 = row.split('|').nth_back(1).unwrap().trim().replace(',', "").parse().unwrap();
     let claim = format!("on {} million steps", steps / 1_000_000);
-    for path in ["docs/verification.md", "programs/raftcheck/src/claims.rs"] {
-        assert!(read(path).contains(&claim), "{path} should say: {claim}");
-    }
+    assert!(
+        read("docs/verification.md").contains(&claim),
+        "docs/verification.md should say: {claim}"
+    );
 }
 
 #[test]
@@ -205,11 +206,11 @@ fn the_readme_has_at_most_750_words() {
 }
 
 #[test]
-fn each_of_the_seven_tutorials_has_at_most_1200_words() {
+fn each_of_the_eight_tutorials_has_at_most_1200_words() {
     let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
     let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
     let links: Vec<_> = tutorials.filter_map(|line| line.split(['(', ')']).nth(1)).collect();
-    assert_eq!(links.len(), 7);
+    assert_eq!(links.len(), 8);
     for link in links {
         assert!(words(Path::new("docs").join(link)) <= 1200, "{link} is too long");
     }

@@ -181,6 +181,31 @@ pub fn write_new(path: &Path, contents: &[u8]) -> Result<(), FileError> {
     })
 }
 
+/// Writes a file under the first free name of `NAME.EXTENSION`, `NAME-2.EXTENSION` and so on, unless one of them has
+/// these contents already. Creates the folder, and returns the path.
+///
+/// # Errors
+///
+/// [`FileError`].
+pub fn write_numbered(
+    folder: &Path,
+    name: &str,
+    extension: &str,
+    contents: &[u8],
+) -> Result<PathBuf, FileError> {
+    let failed = |source| FileError::Write { path: folder.to_owned(), source };
+    std::fs::create_dir_all(folder).map_err(failed)?;
+    let (mut path, mut number) = (folder.join(format!("{name}.{extension}")), 1);
+    while !std::fs::read(&path).is_ok_and(|existing| existing == contents) {
+        if !path.exists() {
+            return write_new(&path, contents).map(|()| path);
+        }
+        number += 1;
+        path = folder.join(format!("{name}-{number}.{extension}"));
+    }
+    Ok(path)
+}
+
 /// Checks that files can be created in a folder, which need not exist yet. Leaves no files there.
 ///
 /// # Errors

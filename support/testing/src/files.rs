@@ -8,10 +8,11 @@ pub fn repository(path: impl AsRef<Path>) -> PathBuf {
     root.expect("this crate is two folders below the root").join(path)
 }
 
-/// Returns the paths of all traces in `specs/corpus`, sorted.
+/// Returns the paths of all traces in `specs/corpus` that replay exactly, sorted.
 pub fn corpus() -> Vec<PathBuf> {
     let folder = std::fs::read_dir(repository("specs/corpus")).expect("the corpus is a folder");
     let mut traces: Vec<PathBuf> = folder.map(|file| file.expect("a file").path()).collect();
+    traces.retain(|path| path.extension().is_some_and(|it| it == "jsonl"));
     assert!(!traces.is_empty(), "the corpus is empty");
     traces.sort();
     traces

@@ -9,7 +9,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools as _;
-use raft_core::{AppendOutcome, InstallOutcome, Message};
+use raft_core::{AppendOutcome, InstallOutcome, Message, Paper};
 use raft_trace::{Action, Envelope};
 use raft_view::notation::{action_kind, describe_action, describe_envelope, role_name};
 use serde::{Deserialize, Serialize};
@@ -59,6 +59,11 @@ pub struct Example {
 }
 
 impl Example {
+    fn of((server, input): (String, String), after: &Server, reaction: &Reaction) -> Example {
+        let sends = reaction.sent.iter().map(describe_envelope).collect();
+        Example { server, input, after: describe_server_in_detail(after), sends }
+    }
+
     /// Describes the server after the step and the messages that it sends, in one line.
     pub fn effect(&self) -> String {
         let after = if self.after == self.server { "no change" } else { &self.after };
@@ -111,13 +116,7 @@ impl Behaviour {
             });
             // Only possible transitions are listed by an exploration.
             let Some((after, reaction)) = result else { continue };
-            let (server_before, input) = texts;
-            let step = Example {
-                server: server_before,
-                input,
-                after: describe_server_in_detail(&after),
-                sends: reaction.sent.iter().map(describe_envelope).collect(),
-            };
+            let step = Example::of(texts, &after, &reaction);
             if list(&step) {
                 behaviour.listed.insert(step.clone());
             }
@@ -150,6 +149,30 @@ impl Behaviour {
             Entry::Occupied(mut class) => class.get_mut().add(other),
         }
     }
+}
+
+/// Returns the simplest local transition that another version of raft-core does differently: as that version does
+/// it, and as this one does. Only the classes that are `wanted` are tried. `other` does an action of a server, or
+/// returns none if it cannot.
+#[doc(hidden)]
+pub fn first_difference(
+    config: &BoundedConfig,
+    transitions: &[(Server, Action)],
+    wanted: &dyn Fn(&str) -> bool,
+    other: &dyn Fn(&mut Server, &Action) -> Option<Reaction>,
+) -> Option<(Example, Example)> {
+    let renamings = config.renamings();
+    let mut all = transitions.iter().map(|it| canonical(&renamings, &it.0, &it.1)).collect_vec();
+    all.sort_by(|a, b| (a.texts.0.len(), &a.texts).cmp(&(b.texts.0.len(), &b.texts)));
+    all.into_iter().find_map(|Canonical { texts, server, action }| {
+        let (mut after, mut after_other) = (server.clone(), server.clone());
+        let reaction = after.run(&config.settings, &Paper, &action).ok()?;
+        wanted(&class_name(&server, &action, &after, &reaction)).then_some(())?;
+        let other_reaction = other(&mut after_other, &action)?;
+        let before = Example::of(texts.clone(), &after_other, &other_reaction);
+        let now = Example::of(texts, &after, &reaction);
+        (before != now).then_some((before, now))
+    })
 }
 
 impl Class {

@@ -16,7 +16,7 @@ pub mod server_view;
 
 use std::collections::BTreeMap;
 
-use raft_core::{Entry, Index, Message, NodeId};
+use raft_core::{Entry, Index, Message, Node, NodeId};
 use raft_trace::{Envelope, Settings};
 use raft_view::history::History;
 use raft_view::protocol::Protocol;
@@ -51,6 +51,11 @@ impl Cluster {
     /// Returns the server with that id.
     pub fn server(&self, id: NodeId) -> Option<&Server> {
         self.servers.iter().find(|server| server.id == id)
+    }
+
+    /// Returns the nodes of the servers that are up.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.servers.iter().filter_map(Server::node)
     }
 
     pub(crate) fn server_mut(&mut self, id: NodeId) -> Result<&mut Server, Impossible> {

@@ -5,16 +5,16 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_core::Rule;
-use raft_support::text_width::{WIDTH, wrap_to};
+use raft_support::text_width::wrap_to;
+pub use raft_view::asked_rules::list_rules;
 use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
 
-use crate::asked_rules::Answer;
 use crate::node_properties::UnfoldedServer;
 use crate::runs::replay::{Replay, ReplayedStep};
 
 /// Describes the broken properties in words, and lists the rules that were asked. No line of prose
-/// is wider than `width`, nor than [`WIDTH`].
+/// is wider than `width`, nor than [`WIDTH`](raft_support::text_width::WIDTH).
 pub fn explain(replay: &Replay, width: usize) -> String {
     let steps = replay.violation().map(|(place, _)| place).into_iter().chain(replay.contradicted());
     let rules = steps.map(|place| explain_rules(&replay.steps[place], place, width));
@@ -52,21 +52,6 @@ pub fn explain_violation(replay: &Replay, width: usize) -> String {
         let _ = writeln!(out, "> It contradicts what happened at step {}.", earlier + 1);
     }
     out
-}
-
-/// Lists rules with their answers, one on each line.
-pub fn list_rules(asked: &[(Rule, Answer)]) -> String {
-    let line = |(rule, answer): &(Rule, Answer)| {
-        let (asked, source) =
-            (format!("    {:5} {}", answer.text(), rule.name()), rule.text().source);
-        let fits = asked.len() + source.len() + 4 <= WIDTH;
-        format!("{asked}{}({source})\n", if fits { "  " } else { "\n            " })
-    };
-    if asked.is_empty() {
-        "    no rule was evaluated\n".to_owned()
-    } else {
-        asked.iter().map(line).join("")
-    }
 }
 
 /// Lists the rules that a step asked, and the rules of its handler that it did not ask.

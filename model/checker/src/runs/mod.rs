@@ -1,6 +1,12 @@
 //! Runs of the model's cluster, one step after the other. [`raft_view::run`] shows them.
 
+#[doc(hidden)]
+pub mod choice;
+#[doc(hidden)]
+pub mod corpus;
 pub mod explanation;
+#[doc(hidden)]
+pub mod lenient;
 pub mod replay;
 pub mod stepper;
 pub mod trace_file;

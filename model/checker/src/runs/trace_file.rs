@@ -1,11 +1,11 @@
-//! Reads the traces that a user names.
+//! Reads the traces that a user names, and writes those that a check finds.
 
 use std::path::Path;
 
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::text;
 use raft_core::{AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, Paper, Term};
-use raft_trace::{Action, ClusterTrace, Envelope, TraceError};
+use raft_trace::{Action, ClusterTrace, Envelope, Subject, TraceError};
 
 use crate::cluster::Cluster;
 
@@ -34,6 +34,23 @@ pub fn parse(text: &str) -> Result<ClusterTrace, TraceError> {
         }
         read => read,
     }
+}
+
+/// The folder for the traces of violations, if the user names none.
+#[doc(hidden)]
+pub const FOLDER: &str = "raftcheck-traces";
+
+/// Returns the contents of a trace's file. An empty subject is left out, so that earlier releases can read it.
+#[doc(hidden)]
+pub fn to_bytes(trace: &ClusterTrace, subject: Subject) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let written = if subject == Subject::default() {
+        trace.write(&mut bytes)
+    } else {
+        trace.write_with(subject, &mut bytes)
+    };
+    written.expect("a vector takes everything");
+    bytes
 }
 
 /// In version 1, a follower that refused entries named a term and an index, which do not determine today's hint.

@@ -4,16 +4,14 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
 
-use proptest::strategy::{Strategy as _, ValueTree as _};
-use proptest::test_runner::TestRunner;
 use raft_checker::cluster::Cluster;
+use raft_checker::runs::choice::{Choice, settings};
+use raft_checker::runs::lenient::Test;
 use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, Paper};
 use raft_testing::at_night;
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 use raft_view::properties::Property;
-
-use crate::schedules::choice::schedules;
 
 /// Returns every trace of the corpus, with its name and its description.
 pub(crate) fn corpus() -> Vec<(String, String, Replay)> {
@@ -36,21 +34,17 @@ pub(crate) fn figure_8() -> Replay {
 /// Returns random runs of three and of five servers, with all kinds of actions, the same runs every
 /// time.
 pub(crate) fn random() -> Vec<Replay> {
-    let mut runner = TestRunner::deterministic();
-    let mut runs = Vec::new();
-    for _ in 0..at_night(6, 60) {
-        let schedule = schedules(100..600).new_tree(&mut runner).expect("nothing is filtered out");
-        let schedule = schedule.current();
-        let mut cluster = Cluster::boot(&schedule.settings, &Paper);
-        let mut actions = Vec::new();
-        for choice in &schedule.choices {
-            let action = choice.action(&schedule.settings, &cluster, actions.len());
-            let done = |action: &Action| cluster.act(&schedule.settings, &Paper, action).is_ok();
-            actions.extend(action.filter(done));
-        }
-        runs.push(Replay::run(&schedule.settings, &actions).expect("it was just done"));
-    }
-    runs
+    let run = |seed: u64| {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let (servers, spares) = [(3, 0), (4, 1), (5, 0), (5, 2)][random.usize(..4)];
+        let (settings, length) =
+            (settings(servers, spares, random.u16(..)), random.usize(100..600));
+        let choice = |_| Choice::from((random.u16(..), random.u16(..), random.u16(..)));
+        let choices: Vec<Choice> = (0..length).map(choice).collect();
+        let actions = Test::of(&Paper).run_choices(&settings, &choices).actions;
+        Replay::run(&settings, &actions).expect("it was just done")
+    };
+    (0..at_night(6, 60)).map(run).collect()
 }
 
 /// Returns a run with a lost message, a copy, a server that is down for a while and one that is

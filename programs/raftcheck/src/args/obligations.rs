@@ -7,6 +7,7 @@ use clap::value_parser;
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 use raft_steps::Scale;
+use raft_verify::steps::RANDOM_STATES;
 
 use super::shards::ShardArgs;
 
@@ -17,9 +18,6 @@ Examples:
   raftcheck steps --mutant CO-01          Show a violated obligation: the bug of Figure 8
 
 specs/obligations.md describes the obligations, and docs/steps.md the slices.";
-
-/// The number of random states, if the user gives none.
-const RANDOM_STATES: u64 = 50_000;
 
 #[derive(Debug, clap::Args)]
 #[command(before_help = STEPS_EXAMPLES)]
@@ -77,31 +75,15 @@ pub(crate) struct StepsArgs {
     pub(crate) traces: Option<PathBuf>,
 }
 
-impl Default for StepsArgs {
-    fn default() -> StepsArgs {
-        StepsArgs {
-            names: Vec::new(),
-            entries: Scale::DEFAULT.entries,
-            terms: Scale::DEFAULT.terms,
-            servers: Scale::DEFAULT.servers,
-            random: RANDOM_STATES,
-            seed: 0,
-            mutant: None,
-            no_damage: false,
-            threads: ThreadsArgs::default(),
-            time_limit: None,
-            json: JsonArgs::default(),
-            part: ShardArgs::default(),
-            traces: None,
-        }
-    }
-}
-
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProveArgs {
     /// Directory of the Lean proof
     #[arg(long, value_name = "DIR", default_value = "specs/proof")]
     pub(crate) proof: PathBuf,
+
+    /// If the proof holds, record its sources in specs/checked-sources.txt, so that `cargo verify` may claim it
+    #[arg(long, conflicts_with = "proof")]
+    pub(crate) record: bool,
 
     /// Path to Lake, Lean's build tool
     #[arg(long, value_name = "PROGRAM", default_value = "lake")]

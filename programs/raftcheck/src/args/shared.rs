@@ -1,29 +1,12 @@
 //! Options that several commands have.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
-use bytesize::ByteSize;
 use clap::ValueEnum;
 use raft_checker::config::Tier;
-use raft_cli::options::{ThreadsArgs, positive_duration};
 use raft_support::text_width::terminal_width;
+pub(crate) use raft_verify_clusters::watch::SearchArgs;
 use raft_view::diagram::Theme;
-
-/// The threads and limits of a search.
-#[derive(Debug, Default, Clone, clap::Args)]
-pub(crate) struct SearchArgs {
-    #[command(flatten)]
-    pub(crate) threads: ThreadsArgs,
-
-    /// Time limit per configuration or mutant, for example 90s or 10m; a bare number means seconds
-    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
-    pub(crate) time_limit: Option<Duration>,
-
-    /// Stop when the process uses this much memory, for example 4GB [default: half of the machine's, for your own bounds]
-    #[arg(long, value_name = "SIZE")]
-    pub(crate) memory_limit: Option<ByteSize>,
-}
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum TierArg {

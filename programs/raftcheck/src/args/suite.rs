@@ -11,7 +11,7 @@ use super::shared::{SearchArgs, TierArg};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BlessArgs {
-    /// Configuration names or paths to TOML files [default: the default configurations]
+    /// Configuration names or paths to TOML files [default: all that the baseline has, and the default ones]
     #[arg(value_name = "CONFIG")]
     pub(crate) names: Vec<String>,
 

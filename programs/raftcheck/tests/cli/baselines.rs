@@ -1,8 +1,9 @@
 //! Baselines: what is accepted stays as it is, and what changes is shown.
 
 use std::path::Path;
+use std::process::Command;
 
-use raft_testing::{assert_exit, json, stderr, stdout};
+use raft_testing::{assert_exit, copy_directory, json, repository, stderr, stdout};
 
 use crate::support::{SMALL, folder_with, folder_with_endless, raftcheck};
 
@@ -56,6 +57,67 @@ fn a_change_of_behaviour_ends_with_4_and_shows_a_step() {
     bless(folder.path());
     let again = raftcheck(&arguments[..4], folder.path());
     assert_exit(&again, 0);
+}
+
+#[test]
+fn bless_covers_the_whole_baseline_or_names_what_it_leaves_out() {
+    let (folder, _) = folder_with("baseline.txt", "schema = 2");
+    let write = |name: &str, text: String| std::fs::write(folder.path().join(name), text).unwrap();
+    let bless = |names: &[&str]| {
+        let arguments =
+            [&["bless", "--configs", ".", "--baseline", "baseline.txt"], names].concat();
+        let output = raftcheck(&arguments, folder.path());
+        assert_exit(&output, 0);
+        stdout(&output)
+    };
+    write("small.toml", with_terms(1));
+    write("larger.toml", with_terms(1).replace("smoke", "nightly"));
+    bless(&["small", "larger"]);
+    write("larger.toml", with_terms(2).replace("smoke", "nightly"));
+    assert!(bless(&["small"]).contains("possibly stale: larger."));
+    let all = bless(&[]);
+    assert!(all.contains("1 changed, 1 unchanged") && !all.contains("possibly stale"), "{all}");
+}
+
+#[test]
+#[ignore = "sweep: compiles an earlier raft-core"]
+fn a_change_that_misses_the_examples_is_shown_with_the_raft_core_of_the_baselines_commit() {
+    let (folder, _) = folder_with("small.toml", &with_terms(2));
+    let root = folder.path();
+    let edit = |path: &str, old: &str, new: &str| {
+        let text = std::fs::read_to_string(root.join(path)).unwrap();
+        assert!(text.contains(old), "{path} has no {old}");
+        std::fs::write(root.join(path), text.replace(old, new)).unwrap();
+    };
+    bless(root);
+    // All classes differ in their hashes, and none in its example.
+    edit("baseline.toml", "{ count = ", "{ count = 1");
+    let check = || {
+        let mut check =
+            crate::support::command(&["check", "small.toml", "--baseline", "baseline.toml"], root);
+        let output = check.env("CARGO_TARGET_DIR", env!("CARGO_TARGET_TMPDIR")).output().unwrap();
+        assert_exit(&output, 4);
+        stdout(&output)
+    };
+    assert!(check().contains("Only the baseline's examples"));
+
+    copy_directory(&repository("model/core/src"), &root.join("model/core/src"));
+    std::fs::copy(repository("Cargo.lock"), root.join("Cargo.lock")).unwrap();
+    edit("model/core/src/election.rs", "self.holds(Rule::OneVotePerTerm, free)", "(free || true)");
+    for words in
+        ["init", "add .", "-c user.name=a -c user.email=a@b -c commit.gpgsign=false commit -m a"]
+    {
+        assert_exit(
+            &Command::new("git").args(words.split(' ')).current_dir(root).output().unwrap(),
+            0,
+        );
+    }
+    let text = check();
+    let line = |title: &str| text.lines().find(|it| it.starts_with(title)).expect(&text);
+    assert!(
+        line("    before ").contains(" vote t") && line("    now ").contains(" no vote t"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod hunt;
 #[cfg(target_os = "linux")]
 mod init;
 mod invariants;
+mod keep;
 mod kubernetes;
 mod obligations;
 mod options;

@@ -133,3 +133,15 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
     assert_says(&weaker, 1, &["NOT PROVED", "built with", "differ: Cluster/Safety.lean."]);
     assert_says(&says("-- The five", "-- All five"), 2, &["no-such-lake cannot be started"]);
 }
+
+#[test]
+fn if_no_run_shows_harm_that_is_said_before_the_wrong_step() {
+    // The search knows none of the configurations in this folder.
+    let (folder, _) = crate::support::folder_with("small.toml", crate::support::SMALL);
+    let output =
+        raftcheck(&["steps", "votes", "--mutant", "EL-02", "--configs", "."], folder.path());
+    assert_exit(&output, 1);
+    let text = stdout(&output);
+    let places = ["No run shows harm", "widen-an-obligation", "X A step violates"];
+    assert!(places.map(|it| text.find(it).expect(&text)).is_sorted(), "{text}");
+}

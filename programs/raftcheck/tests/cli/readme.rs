@@ -52,10 +52,17 @@ fn the_tutorials_show_what_their_checks_print() {
 #[test]
 #[ignore = "sweep: all steps and all default configurations"]
 fn the_first_command_ends_with_the_verdict_that_the_readme_shows() {
-    let output = raftcheck(&[], tempfile::tempdir().unwrap().path());
-    assert_exit(&output, 0);
-    let text = stdout(&output);
-    let last = text.lines().next_back().unwrap_or_default();
     let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    assert!(last.starts_with("HOLDS: ") && readme.contains(last), "{text}");
+    let (_, shown) = readme.split_once("$ cargo verify").unwrap();
+    let shown = shown.lines().skip(1).take_while(|it| !it.starts_with('$')).collect_vec();
+    let verify =
+        raft_cli::cargo::cargo().arg("verify").current_dir(repository("")).output().unwrap();
+    let of_raftcheck = raftcheck(&[], tempfile::tempdir().unwrap().path());
+    for output in [&verify, &of_raftcheck] {
+        assert_exit(output, 0);
+        let text = stdout(output);
+        assert_eq!(text.lines().next_back(), shown.last().copied(), "{text}");
+        assert!(text.contains("\nProved at any size: "), "{text}");
+    }
+    assert!(shown.iter().all(|line| stdout(&verify).contains(line)), "{}", stdout(&verify));
 }

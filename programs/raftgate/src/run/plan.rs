@@ -21,7 +21,7 @@ use crate::repository::PLAN;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Tier {
-    /// Seconds: before a push
+    /// Two minutes after an edit of raft-core: before a push
     Quick,
     /// Minutes: the model and the server; needs only Rust
     Smoke,
@@ -75,10 +75,22 @@ pub(crate) struct Check {
     pub(crate) command: Vec<String>,
     /// Whether the program takes `--json FILE`.
     pub(crate) reports: bool,
+    pub(crate) exit_codes: ExitCodes,
     /// The files and directories that can change its result, besides those of `tests`.
     pub(crate) reads: BTreeSet<PathBuf>,
     /// The crates whose tests it runs, each with the files that those tests depend on.
     pub(crate) tests: BTreeMap<String, BTreeSet<PathBuf>>,
+}
+
+/// What the exit codes of a program other than `raftcheck` and `raftgate` mean.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ExitCodes {
+    /// All but 0 are a failure.
+    #[default]
+    Plain,
+    /// They are the verdicts of `raftcheck`, such as 4 for CHANGED.
+    Raftcheck,
 }
 
 impl Check {
@@ -130,6 +142,8 @@ struct CheckInFile {
     command: Spanned<String>,
     #[serde(default)]
     reports: bool,
+    #[serde(default, rename = "exit-codes")]
+    exit_codes: ExitCodes,
     #[serde(default)]
     reads: Vec<Spanned<String>>,
     tests: Option<Spanned<Vec<String>>>,
@@ -213,7 +227,16 @@ impl CheckInFile {
             return Err((self.command.span(), "the command is empty".to_owned()));
         }
         let CheckInFile {
-            name, about, tiers, merge_if_changed, waits, alone, budget, reports, ..
+            name,
+            about,
+            tiers,
+            merge_if_changed,
+            waits,
+            alone,
+            budget,
+            reports,
+            exit_codes,
+            ..
         } = self;
         let (name, budget) = (name.into_inner(), duration(&budget)?);
         Ok(Check {
@@ -226,6 +249,7 @@ impl CheckInFile {
             budget,
             command,
             reports,
+            exit_codes,
             reads,
             tests,
         })

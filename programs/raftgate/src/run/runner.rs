@@ -14,7 +14,7 @@ use raft_support::text_width::wrap;
 use super::cache::{Cache, file_name};
 use super::counterexample;
 use super::job::{self, Ended};
-use super::plan::{Check, Plan};
+use super::plan::{Check, ExitCodes, Plan};
 use super::programs::Programs;
 use super::results::{CheckResult, Status};
 use crate::failure::Failure;
@@ -22,6 +22,9 @@ use crate::files::create_folder;
 
 /// The time between two looks at the running checks.
 const PAUSE: Duration = Duration::from_millis(10);
+
+/// The exit code of cargo for code that does not compile.
+const NOT_COMPILED: i32 = 101;
 
 /// A check with everything that is known about it before it runs.
 pub(crate) struct Planned {
@@ -186,7 +189,11 @@ impl Runner<'_> {
         match finished.ended {
             Ended::ByItself(code) => {
                 result.exit_code = code;
-                result.status = Status::of_exit_code(code, is_ours);
+                let has_verdicts = check.exit_codes == ExitCodes::Raftcheck;
+                result.status = match code {
+                    Some(NOT_COMPILED) if has_verdicts => Status::Unusable,
+                    _ => Status::of_exit_code(code, is_ours || has_verdicts),
+                };
             }
             Ended::OutOfBudget if budget < check.budget => {
                 result.because =

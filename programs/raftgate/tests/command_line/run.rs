@@ -347,3 +347,12 @@ fn the_plan_of_the_repository_has_a_check_for_every_tier() {
         assert!(!output.stdout.is_empty(), "{tier}");
     }
 }
+
+#[test]
+fn the_exit_code_of_another_program_is_a_verdict_only_if_the_plan_says_so() {
+    for (key, code, status) in [("", 1, "FAILED"), ("exit-codes = \"raftcheck\"\n", 4, "CHANGED")] {
+        let folder = repository(&(check("api", "sh four.sh") + key));
+        folder.write("four.sh", "exit 4");
+        gate(&folder, "", code, status);
+    }
+}

@@ -166,11 +166,9 @@ fn a_search_ends_in_time() {
 
 #[test]
 fn every_trace_of_the_corpus_can_be_pasted() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus");
     let mut count = 0;
-    for entry in std::fs::read_dir(folder).expect("it is there") {
-        let name = entry.expect("a file").file_name().into_string().expect("ASCII");
-        let text = corpus(name.trim_end_matches(".jsonl"));
+    for path in raft_testing::corpus() {
+        let (name, text) = (path.display(), std::fs::read_to_string(&path).expect("it is there"));
         let (status, trace) = post("/api/trace", &json!({ "text": text }));
         assert_eq!(status, 200, "{name}: {trace}");
         assert_eq!(view(&trace["start"], &trace["actions"]).0, 200, "{name}");

@@ -1,0 +1,110 @@
+//! The counterexamples that are kept as regression tests. Each is replayed [leniently](super::lenient), so it fails
+//! with its bug and passes with the fix.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use raft_cli::text;
+use raft_explore::MAX_SERVERS;
+use raft_support::printable::printable_line;
+use raft_trace::{ClusterTrace, Subject, TraceError};
+use raft_view::protocol::Protocol;
+
+use super::lenient::{Test, Violation};
+use super::trace_file;
+use crate::query::{Kind, Query};
+
+/// Their folder, below the root of the repository.
+pub const FOLDER: &str = "specs/corpus/counterexamples";
+
+/// The extension of a trace.
+pub const EXTENSION: &str = "jsonl";
+
+/// A trace, with the invariant that it was found for.
+pub struct Counterexample {
+    trace: ClusterTrace,
+    subject: Subject,
+    invariant: Option<Query>,
+}
+
+/// The reason why a file is not a counterexample.
+#[derive(Debug, thiserror::Error)]
+pub enum CorpusError {
+    #[error(transparent)]
+    Trace(#[from] TraceError),
+    #[error("a trace needs 1 to {MAX_SERVERS} servers, of which at least one is not a spare")]
+    Servers,
+    #[error("the trace's invariant is not valid: {0}")]
+    Invariant(String),
+}
+
+/// How a counterexample fails.
+#[derive(Debug)]
+pub struct Recurrence {
+    /// The name of a built-in property, or the invariant in backticks.
+    pub violated: String,
+    /// The actions that were done, up to the violation.
+    pub trace: ClusterTrace,
+}
+
+impl fmt::Display for Recurrence {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{} is violated at step {}", self.violated, self.trace.actions.len())
+    }
+}
+
+/// Returns the paths of the traces in a folder, sorted.
+pub fn paths(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+    let mut paths = entries.collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| text::has_extension(path, EXTENSION));
+    paths.sort();
+    Ok(paths)
+}
+
+impl Counterexample {
+    pub fn read(path: &Path) -> Result<Counterexample, CorpusError> {
+        Counterexample::parse(&text::read(path).map_err(TraceError::from)?)
+    }
+
+    pub fn parse(text: &str) -> Result<Counterexample, CorpusError> {
+        let (trace, subject) = (trace_file::parse(text)?, Subject::of(text).unwrap_or_default());
+        let servers = trace.settings.servers;
+        if servers > MAX_SERVERS as u64 || trace.settings.spares >= servers {
+            return Err(CorpusError::Servers);
+        }
+        let invariant =
+            subject.invariant.as_ref().map(|it| Query::parse(Kind::Invariant, it, servers));
+        let invariant = invariant.transpose().map_err(|it| CorpusError::Invariant(it.message))?;
+        Ok(Counterexample { trace, subject, invariant })
+    }
+
+    /// Returns the id of the mutant with which it was found, if it was.
+    pub fn mutant(&self) -> Option<&str> {
+        self.subject.mutant.as_deref()
+    }
+
+    /// Returns the contents of its file.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        trace_file::to_bytes(&self.trace, self.subject.clone())
+    }
+
+    /// Replays it, and returns the first violation of its invariant or of a built-in property.
+    pub fn recurrence(&self, protocol: &dyn Protocol) -> Option<Recurrence> {
+        let run = Test::of(protocol).run_actions(&self.trace.settings, &self.trace.actions);
+        let trace = run.trace(self.trace.about.clone());
+        let of_invariant = self.invariant.as_ref().and_then(|invariant| {
+            let up_to =
+                |end| ClusterTrace { actions: trace.actions[..end].to_vec(), ..trace.clone() };
+            let mut prefixes = (0..=trace.actions.len()).map(up_to);
+            let trace = prefixes.find(|it| invariant.values_after(it, protocol).is_some())?;
+            Some(Recurrence { violated: format!("`{}`", printable_line(&invariant.text)), trace })
+        });
+        of_invariant.or(match run.violation {
+            Some(Violation::Property(it)) => {
+                Some(Recurrence { violated: it.name().to_owned(), trace })
+            }
+            _ => None,
+        })
+    }
+}

@@ -1,0 +1,39 @@
+//! The result of `raftcheck check` as a list of cases.
+
+use itertools::Itertools as _;
+use raft_cli::options::shell_word;
+use raft_verify_clusters::queries;
+use raft_verify_clusters::verdict::{Total, exit};
+use raft_view::exit_code::Exit;
+use raft_view::properties::Property;
+use raft_view::verdict::Report;
+
+use crate::suite::{Case, Suite};
+
+/// Returns a case for each configuration, and one for a difference from the baseline.
+pub(crate) fn suite(total: &Total<'_>) -> Suite {
+    let case = |report: &Report| {
+        let reason = report.property.map(Property::name).or(report.incomplete_because);
+        let query = total
+            .queries
+            .iter()
+            .find(|it| it.config == report.name && it.verdict == report.verdict);
+        let headline = query.map(queries::headline);
+        let reason = reason.or(headline.as_deref());
+        let message = [Some(report.verdict.name()), reason].into_iter().flatten().join(": ");
+        let details =
+            report.trace.as_ref().map(|it| format!("raftcheck replay {}", shell_word(it)));
+        Case::new(&report.name, exit(report.verdict), &message, details.unwrap_or_default())
+    };
+    let other = |name, exit, message| Case::new(name, exit, message, String::new());
+    let mut cases = total.reports.iter().map(case).collect_vec();
+    cases.extend(total.not_begun.iter().map(|name| other(name, Exit::Incomplete, "not started")));
+    cases.extend(
+        total
+            .changes
+            .first()
+            .map(|_| other("baseline", Exit::Changed, "results differ from the baseline")),
+    );
+    let seconds = total.reports.iter().map(|report| report.seconds).sum();
+    Suite { command: "check".to_owned(), seconds, cases, ..Suite::default() }
+}

@@ -1,0 +1,180 @@
+//! Explorations whose local transitions are compared with a baseline, or listed.
+
+use std::path::PathBuf;
+
+use raft_checker::any_network::Scale;
+use raft_checker::baseline::behaviour::{Behaviour, Example, first_difference};
+use raft_checker::baseline::{Baseline, ChangedStep, Changes, Entry};
+use raft_checker::bounded_network::stateright;
+use raft_checker::check::{Checked, Options, Strategy, Task, check_task};
+use raft_checker::cluster::server::Server;
+use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_cli::file::Destination;
+use raft_cli::output::Output;
+use raft_support::text_width::wrap;
+use raft_trace::Action;
+use raft_view::verdict::{Report, Verdict};
+
+use crate::blessed_core::BlessedCore;
+use crate::error::Error;
+use crate::growth_limit::GrowthLimit;
+use crate::watch::Watch;
+use crate::{baseline_changes, table};
+
+/// What a check is compared with, and what has been found so far.
+pub struct Comparison {
+    baseline: Option<(PathBuf, Baseline)>,
+    transitions: Option<Destination>,
+    lines: Vec<String>,
+    changes: Vec<Changes>,
+    /// The new results of the configurations that hold.
+    entries: Vec<Entry>,
+    /// It is built when it is first needed. The error says why there is none.
+    blessed_core: Option<Result<BlessedCore, String>>,
+}
+
+impl Comparison {
+    /// `transitions` gets the list of all local transitions.
+    pub fn new(
+        baseline: Option<(PathBuf, Baseline)>,
+        transitions: Option<Destination>,
+    ) -> Comparison {
+        let (lines, changes, entries) = (Vec::new(), Vec::new(), Vec::new());
+        Comparison { baseline, transitions, lines, changes, entries, blessed_core: None }
+    }
+
+    /// Explores a configuration, and compares it if it holds.
+    pub fn explore(
+        &mut self,
+        task: &Task<'_>,
+        place: &str,
+        options: Options,
+        watch: &mut Watch<'_>,
+    ) -> Result<Checked, Error> {
+        let (config, lists_all) = (task.config, self.transitions.is_some());
+        let before = self.accepted(config, options);
+        let list =
+            |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
+        let (mut behaviour, mut transitions) = (Behaviour::default(), Vec::new());
+        let (checked, peak_bytes) = watch.run(place, |control| {
+            check_task(task, options, &Scale::default(), control, &mut |all| {
+                let all: Vec<_> = all.collect();
+                behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
+                if before.is_some_and(|entry| entry.classes != behaviour.classes) {
+                    transitions.extend(all.into_iter().map(|(it, action)| (it.clone(), action)));
+                }
+            })
+        });
+        let mut checked = checked?;
+        checked.report.peak_bytes = peak_bytes;
+        let listed = std::mem::take(&mut behaviour.listed);
+        let entry = Entry::new(&checked.report, behaviour);
+        if let Some(entry) = entry.filter(|_| checked.report.verdict == Verdict::Holds) {
+            if let Some(mut changes) = Changes::between(before, &entry, &listed) {
+                self.find_example(&mut changes, config, &transitions);
+                self.changes.extend(self.baseline.is_some().then_some(changes));
+            }
+            self.entries.push(entry);
+        }
+        if lists_all {
+            self.lines.extend(listed.iter().map(|step| line(config, step)));
+        }
+        Ok(checked)
+    }
+
+    /// Explores configurations as for the baseline, up to the first violation, and prints a row for each as it ends.
+    /// With `limits_growth`, a search ends if it grows far beyond its baseline.
+    pub(crate) fn explore_each(
+        &mut self,
+        chosen: &[QueriedConfig],
+        limits_growth: bool,
+        watch: &mut Watch<'_>,
+        out: &mut Output,
+    ) -> Result<Vec<Report>, Error> {
+        let strategy = Strategy::Stateright(stateright::Strategy::Dfs);
+        let options = Options { strategy, threads: watch.threads(), symmetry: true, network: None };
+        let mut reports: Vec<Report> = Vec::new();
+        out.print(&table::header());
+        for task in chosen.iter().map(Task::new) {
+            if watch.is_interrupted()
+                || reports.last().is_some_and(|it| it.verdict == Verdict::Violated)
+            {
+                break;
+            }
+            let place = format!("{} ({} of {})", task.config.name, reports.len() + 1, chosen.len());
+            let accepted = self.accepted(task.config, options).filter(|_| limits_growth);
+            watch.growth_limit = accepted.and_then(GrowthLimit::of);
+            let mut report = self.explore(&task, &place, options, watch)?.report;
+            if let Some(limit) = watch.growth_limit {
+                limit.explain(&mut report);
+            }
+            out.print(&table::row(&report, strategy));
+            reports.push(report);
+        }
+        Ok(reports)
+    }
+
+    fn accepted(&self, config: &BoundedConfig, options: Options) -> Option<&Entry> {
+        self.baseline.as_ref()?.1.get(&config.name, options.network.unwrap_or(config.network))
+    }
+
+    /// The baseline has one example for each class of transitions, which a change seldom affects. If it has affected
+    /// none, the raft-core that the baseline was accepted for takes the transitions of the changed classes again.
+    fn find_example(
+        &mut self,
+        changes: &mut Changes,
+        config: &BoundedConfig,
+        transitions: &[(Server, Action)],
+    ) {
+        let has_both =
+            changes.example.as_ref().is_some_and(|it| it.before.is_some() && it.now.is_some());
+        let Some((path, _)) = self.baseline.as_ref() else { return };
+        if has_both || changes.transitions.is_empty() {
+            return;
+        }
+        let Ok(core) = self.blessed_core.get_or_insert_with(|| BlessedCore::start(path)) else {
+            return;
+        };
+        let has_changed = |class: &str| changes.transitions.iter().any(|it| it.name == class);
+        let as_blessed = |server: &mut _, action: &_| core.run(server, &config.settings, action);
+        if let Some((before, now)) =
+            first_difference(config, transitions, &has_changed, &as_blessed)
+        {
+            changes.example = Some(ChangedStep { before: Some(before), now: Some(now) });
+        }
+    }
+
+    /// Returns the differences from the baseline.
+    pub fn changes(&self) -> &[Changes] {
+        &self.changes
+    }
+
+    /// Describes the differences; nothing if there is no baseline. `bless` is the command that accepts them.
+    pub fn show(&self, bless: &str) -> String {
+        let Some((path, _)) = &self.baseline else { return String::new() };
+        self.excuse() + &baseline_changes::show(&self.changes, self.entries.len(), path, bless)
+    }
+
+    /// Says why some changes may lack a transition before and after, if they do.
+    pub(crate) fn excuse(&self) -> String {
+        let Some(Err(reason)) = &self.blessed_core else { return String::new() };
+        let excuse =
+            format!("Only the baseline's examples can be shown before and after: {reason}.");
+        format!("\n{}\n\n", wrap(&excuse, ""))
+    }
+
+    /// Returns the new results.
+    pub(crate) fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// Writes the list of the transitions, if it is wanted.
+    pub fn write(&self) -> Result<(), Error> {
+        let Some(file) = &self.transitions else { return Ok(()) };
+        Ok(file.write(self.lines.concat().as_bytes())?)
+    }
+}
+
+fn line(config: &BoundedConfig, step: &Example) -> String {
+    format!("{}: {} | {} | {}\n", config.name, step.server, step.input, step.effect())
+}

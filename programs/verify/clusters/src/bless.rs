@@ -1,0 +1,76 @@
+//! `bless`: accepts what is explored as the baseline.
+
+use std::path::Path;
+
+use itertools::Itertools as _;
+use raft_checker::baseline::{Baseline, Entry};
+use raft_checker::config::{Catalog, QueriedConfig};
+use raft_cli::file::Destination;
+use raft_cli::output::Output;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
+
+use crate::baseline_changes;
+use crate::baseline_comparison::Comparison;
+use crate::error::Error;
+use crate::verdict::Total;
+use crate::watch::{SearchArgs, Watch};
+
+/// Which configurations are accepted.
+pub struct Selection {
+    pub chosen: Vec<QueriedConfig>,
+    /// Whether all others that the baseline has are accepted too.
+    pub with_accepted: bool,
+    /// Whether the baseline loses the configurations that the catalog lacks.
+    pub removes_unknown: bool,
+}
+
+/// Explores configurations and writes their results into the baseline. Writes nothing unless all of them hold.
+pub fn run(
+    catalog: &Catalog,
+    selection: Selection,
+    path: &Path,
+    limits: &SearchArgs,
+) -> Result<Exit, Error> {
+    let Selection { mut chosen, with_accepted, removes_unknown } = selection;
+    let exists = path.exists();
+    let mut baseline = if exists { Baseline::read(path)? } else { Baseline::default() };
+    let file = Destination::new(path, exists)?;
+    if removes_unknown {
+        baseline.keep_only(|name| catalog.all().iter().any(|config| config.name == name));
+    }
+    let is_chosen = |it: &&Entry| {
+        chosen
+            .iter()
+            .any(|chosen| (&chosen.config.name, chosen.config.network) == (&it.name, it.network))
+    };
+    let mut others = baseline.entries().iter().filter(|it| !is_chosen(it)).cloned().collect_vec();
+    for entry in others.extract_if(.., |_| with_accepted) {
+        for mut queried in catalog.choose_with_queries(&[entry.name], None)? {
+            queried.config.network = entry.network;
+            chosen.push(queried);
+        }
+    }
+    let mut comparison = Comparison::new(Some((path.to_owned(), baseline.clone())), None);
+    let mut out = Output::stdout();
+    let reports = comparison.explore_each(&chosen, false, &mut Watch::new(limits), &mut out)?;
+    let configs = chosen.into_iter().map(|it| it.config).collect_vec();
+    let exit = Total::new(&reports, &configs, &[]).exit();
+    if exit == Exit::Fine {
+        comparison.entries().iter().cloned().for_each(|entry| baseline.set(entry));
+        file.write(baseline.to_toml().as_bytes())?;
+        out.print(&comparison.excuse());
+        out.print(&baseline_changes::accepted(comparison.changes(), configs.len(), path));
+        if !others.is_empty() {
+            let names = others.iter().map(|it| &it.name).join(", ");
+            let stale = format!(
+                "Not explored, and so possibly stale: {names}. Without names, `bless` covers all."
+            );
+            writeln!(out, "{}", wrap(&stale, ""));
+        }
+    } else {
+        writeln!(out, "\nThe baseline was not updated: not every configuration holds.");
+    }
+    out.finish()?;
+    Ok(exit)
+}

@@ -1,0 +1,229 @@
+//! Shows a violation, and stores its run as a trace.
+
+use std::path::{Path, PathBuf};
+
+use raft_checker::mutants::Mutant;
+use raft_checker::runs::corpus::EXTENSION;
+use raft_checker::runs::replay::Replay;
+use raft_checker::runs::{explanation, trace_file};
+use raft_cli::file::{FileError, probe_folder, write_numbered};
+use raft_cli::options::shell_word;
+use raft_cli::output::Output;
+use raft_core::Rule;
+use raft_support::text_width;
+use raft_trace::{ClusterTrace, Subject};
+use raft_view::properties::Property;
+use raft_view::table::table;
+use raft_view::verdict::{Network, Report};
+
+/// The folder in which runs of violations are stored, or the error if there is none.
+pub struct Traces {
+    folder: Result<PathBuf, FileError>,
+    /// The command that has the subcommand `keep`.
+    program: &'static str,
+}
+
+impl Traces {
+    /// Checks before the search begins whether runs can be stored. A folder that the user has named
+    /// has to be writable. If the usual folder is not writable, runs are shown but not stored.
+    pub fn open(named: Option<&Path>) -> Result<Traces, FileError> {
+        let folder = named.unwrap_or(Path::new(trace_file::FOLDER));
+        match probe_folder(folder) {
+            Err(error) if named.is_some() => Err(error),
+            probed => {
+                Ok(Traces { folder: probed.map(|()| folder.to_owned()), program: "raftcheck" })
+            }
+        }
+    }
+
+    /// Names another command than `raftcheck` in the advice.
+    pub(crate) fn of_program(self, program: &'static str) -> Traces {
+        Traces { program, ..self }
+    }
+
+    /// Returns the advice to keep a stored trace.
+    pub(crate) fn how_to_keep(&self, path: &str) -> String {
+        format!(
+            "To keep it as a regression test:\n    {} keep {}\n",
+            self.program,
+            shell_word(path)
+        )
+    }
+
+    /// Writes the run of a violation to a file of its own. It never overwrites a file.
+    pub fn store(&self, report: &mut Report) -> Result<(), FileError> {
+        let Some(violation) = &report.violation else { return Ok(()) };
+        let text = trace_file::to_bytes(&violation.trace, Subject::default());
+        self.store_text(&report.name.clone(), &text, report)
+    }
+
+    /// Stores a counterexample of raft-core or of a mutant. Returns the commands that replay and keep it.
+    pub fn store_and_advise(
+        &self,
+        name: &str,
+        trace: &ClusterTrace,
+        mutant: Option<&Mutant>,
+    ) -> Result<String, FileError> {
+        let mut subject = Subject::default();
+        subject.mutant = mutant.map(|it| it.id.clone());
+        let Some(path) = self.store_file(name, EXTENSION, &trace_file::to_bytes(trace, subject))?
+        else {
+            return Ok(self.excuse().unwrap_or_default() + "\n");
+        };
+        let path = path.to_string_lossy();
+        let replay =
+            format!("To replay the counterexample:\n    raftcheck replay {}\n", shell_word(&path));
+        Ok(replay + &self.how_to_keep(&path))
+    }
+
+    /// Writes a text to a file of its own, if runs are stored. Returns the path.
+    pub fn store_file(
+        &self,
+        name: &str,
+        extension: &str,
+        text: &[u8],
+    ) -> Result<Option<PathBuf>, FileError> {
+        self.folder().map(|folder| write_numbered(folder, name, extension, text)).transpose()
+    }
+
+    /// Returns the folder, if runs are stored.
+    pub fn folder(&self) -> Option<&Path> {
+        self.folder.as_deref().ok()
+    }
+
+    /// Returns the reason why no runs are stored, if there is one.
+    pub fn excuse(&self) -> Option<String> {
+        let error = self.folder.as_ref().err()?;
+        Some(format!("No trace was saved: {error}. Choose a writable directory with --traces."))
+    }
+
+    /// Stores a trace under a name and the broken property, and notes its path in the report.
+    pub fn store_text(
+        &self,
+        name: &str,
+        text: &[u8],
+        report: &mut Report,
+    ) -> Result<(), FileError> {
+        let (Ok(folder), Some(property)) = (&self.folder, report.property) else { return Ok(()) };
+        let path = write_numbered(folder, &format!("{name}-{}", property.name()), EXTENSION, text)?;
+        report.trace = Some(path.display().to_string());
+        Ok(())
+    }
+}
+
+/// Shows the shortest of the most serious runs that were found, names the others, and lists the rules that were
+/// never asked: a change may have removed one of them.
+pub fn print(
+    out: &mut Output,
+    reports: &[Report],
+    traces: &Traces,
+    by_name: &dyn Fn(&str) -> Option<String>,
+) {
+    let violated = || reports.iter().filter(|report| report.property.is_some());
+    let steps = |report: &&Report| {
+        report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
+    };
+    let order = |report: &&Report| (report.property.map(severity), steps(report));
+    let Some(shortest) = violated().min_by_key(order) else {
+        return;
+    };
+    print_run(out, shortest, by_name);
+    out.print(&shortest.trace.as_ref().map(|it| traces.how_to_keep(it)).unwrap_or_default());
+    if let Some(excuse) = traces.excuse() {
+        writeln!(out, "\n{excuse}");
+    }
+    let others: Vec<&Report> = violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
+    if !others.is_empty() {
+        writeln!(out, "\nViolations in other configurations:");
+    }
+    for report in others {
+        let property = report.property.map_or("?", Property::name);
+        let trace = report.trace.as_deref().unwrap_or("without a trace");
+        writeln!(out, "    {property}, {} steps: {trace}", steps(&report));
+    }
+    print_never_asked(out, reports);
+}
+
+/// Ranks a violation; the lowest is shown. The properties of Figure 3 come first, then the invariants that they rest
+/// on, then the failures to recover.
+fn severity(property: Property) -> u8 {
+    match property {
+        Property::ElectionSafety
+        | Property::LeaderAppendOnly
+        | Property::LogMatching
+        | Property::LeaderCompleteness
+        | Property::StateMachineSafety => 0,
+        Property::CanRecover | Property::RecoversOnAnyGraph => 2,
+        _ => 1,
+    }
+}
+
+fn print_never_asked(out: &mut Output, reports: &[Report]) {
+    let known: Option<Vec<_>> = reports.iter().map(|report| report.rules_asked.as_ref()).collect();
+    let Some(known) = known else { return };
+    let asked = |rule: &Rule| known.iter().any(|asked| asked.contains(rule));
+    let never: Vec<Rule> = Rule::ALL.iter().copied().filter(|rule| !asked(rule)).collect();
+    if never.is_empty() {
+        writeln!(
+            out,
+            "\nEvery Raft rule was evaluated in some explored step, so no rule is missing entirely."
+        );
+        return;
+    }
+    writeln!(out, "\nRules that no explored step evaluated:");
+    for rule in never {
+        writeln!(out, "    {}  ({})", rule.name(), rule.text().source);
+        writeln!(out, "{}", text_width::wrap(rule.text().sentence, "        "));
+    }
+}
+
+fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option<String>) {
+    writeln!(out, "\n{} is VIOLATED", report.name);
+    let Some(violation) = &report.violation else {
+        writeln!(out, "    The search stopped before a trace was built; rerun with higher limits.");
+        return;
+    };
+    match (violation.shortest, report.network) {
+        (true, _) => {}
+        (false, Network::Any) => writeln!(
+            out,
+            "    The counterexample exceeds the configuration's network bounds. No step can be removed\n    from \
+             it, but a shorter counterexample may exist."
+        ),
+        (false, Network::Bounded) => writeln!(
+            out,
+            "    A shorter counterexample may exist: the search for the shortest one stopped early."
+        ),
+    }
+    writeln!(out);
+    match Replay::run(&violation.trace.settings, &violation.trace.actions) {
+        Ok(replay) => show(out, &replay, text_width::terminal_width()),
+        Err(error) => {
+            writeln!(out, "    Cannot replay the trace: {error}. Please report this bug.");
+        }
+    }
+    for property in &report.also_broken {
+        writeln!(out, "Also violated along the way: {}", property.name());
+    }
+    if let Some(trace) = &report.trace {
+        let trace = shell_word(trace);
+        writeln!(out, "\nTo inspect the counterexample:");
+        writeln!(out, "    raftcheck replay {trace}");
+        writeln!(out, "    raftcheck replay {trace} --svg run.svg");
+        if let Some(config) = by_name(&report.name) {
+            writeln!(out, "    raftcheck step-through {config}");
+        }
+    }
+}
+
+/// Shows a run with its violation, if it has one, in a table of at most this width.
+pub fn show(out: &mut Output, replay: &Replay, width: usize) {
+    let table = table(replay, width, out.has_colours());
+    write!(out, "{table}\n{}", explanation::explain(replay, width));
+}
+
+/// Does what [`show`] does, without the rules that were asked.
+pub fn show_without_rules(out: &mut Output, replay: &Replay, width: usize) {
+    let table = table(replay, width, out.has_colours());
+    write!(out, "{table}\n{}", explanation::explain_violation(replay, width));
+}

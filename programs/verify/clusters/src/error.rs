@@ -1,0 +1,38 @@
+//! The reasons to stop that are not a verdict.
+
+use std::path::PathBuf;
+
+use raft_checker::any_network::SearchError;
+use raft_checker::baseline::BaselineError;
+use raft_checker::config::{ConfigError, ConfigErrors};
+use raft_cli::file::FileError;
+use raft_cli::output::PrintError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    #[error(transparent)]
+    Baseline(#[from] BaselineError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Print(#[from] PrintError),
+    #[error(transparent)]
+    Search(#[from] SearchError),
+    #[error("{}: {reason}", path.display())]
+    Unusable { path: PathBuf, reason: String },
+}
+
+impl From<ConfigErrors> for Error {
+    fn from(errors: ConfigErrors) -> Error {
+        Error::Config(errors.into_vec().swap_remove(0))
+    }
+}
+
+impl Error {
+    /// Returns the error for a file, or a named run, whose content cannot be used.
+    pub(crate) fn unusable(path: impl Into<PathBuf>, reason: &impl ToString) -> Error {
+        Error::Unusable { path: path.into(), reason: reason.to_string() }
+    }
+}

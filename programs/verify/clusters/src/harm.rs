@@ -1,0 +1,124 @@
+//! Searches for a run of a cluster in which a wrong step does harm, and reports both.
+
+use std::time::{Duration, Instant};
+
+use raft_checker::config::Catalog;
+use raft_checker::control::{Control, StopReason};
+use raft_checker::damage;
+use raft_checker::mutants::Mutant;
+use raft_cli::interrupt::Interrupt;
+use raft_cli::output::Output;
+use raft_cli::progress::{INTERVAL, Progress};
+use raft_steps::{Failure as WrongStep, Fault};
+use raft_support::text_width::{terminal_width, wrap};
+use raft_support::watchdog::watched;
+use raft_trace::ClusterTrace;
+use raft_verify::claims::paragraph;
+use raft_verify::wrong_step;
+use raft_view::protocol::Protocol;
+
+use crate::counterexample::{self, Traces};
+use crate::error::Error;
+
+/// The time for one configuration, and for all of them.
+const TIME_FOR_ONE: Duration = Duration::from_secs(8);
+const TIME_FOR_ALL: Duration = Duration::from_secs(24);
+
+pub struct HarmSearch<'a> {
+    pub catalog: &'a Catalog,
+    pub traces: &'a Traces,
+    pub mutant: Option<&'a Mutant>,
+    pub threads: usize,
+    pub interrupt: &'a Interrupt,
+}
+
+/// Explains a wrong step of raft-core, or of a mutant.
+pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>) -> String {
+    wrong_step::explain(wrong, mutant.map(|it| it as &dyn Protocol))
+}
+
+impl HarmSearch<'_> {
+    /// Shows a wrong step, and a run in which it does harm. If it finds none, it says that before the step: the change
+    /// may be right. Returns false if other clusters may still show harm.
+    pub fn report(&self, out: &mut Output, wrong: &WrongStep) -> Result<bool, Error> {
+        let step = explain(wrong, self.mutant);
+        if let Fault::Moved(_) = wrong.fault {
+            let skipped = "Skipped the search for a cluster-level counterexample: no search reaches such large numbers.";
+            writeln!(out, "{step}\n{skipped}");
+            return Ok(true);
+        }
+        match self.search(wrong) {
+            Ok((name, trace)) => {
+                out.print(&step);
+                self.show_run(out, &name, &trace).map(|()| true)
+            }
+            Err(tried) => {
+                out.print(&(no_harm(wrong.fault, &tried) + &step));
+                Ok(false)
+            }
+        }
+    }
+
+    /// Returns a configuration and its run, or else the configurations that were tried.
+    fn search(&self, wrong: &WrongStep) -> Result<(String, ClusterTrace), Vec<String>> {
+        let interrupt = self.interrupt;
+        let (began, mut progress, mut tried) = (Instant::now(), Progress::new(), Vec::new());
+        // A folder of the user's need not have these configurations.
+        let names = damage::configurations_for(wrong).into_iter();
+        for config in names.filter_map(|name| self.catalog.find(name).ok()) {
+            if began.elapsed() >= TIME_FOR_ALL || interrupt.requested() {
+                break;
+            }
+            let (control, started) = (Control::default(), Instant::now());
+            let look = || {
+                if interrupt.requested() {
+                    control.stop(StopReason::Interrupted);
+                } else if started.elapsed() >= TIME_FOR_ONE {
+                    control.stop(StopReason::TimeLimit);
+                }
+                progress.show(
+                    format_args!("searching {} for a cluster-level counterexample", config.name),
+                    None,
+                );
+            };
+            let search = || damage::search(&config, self.mutant, self.threads, &control);
+            let found = watched(INTERVAL, look, search);
+            progress.clear();
+            if let Some(trace) = found {
+                return Ok((config.name, trace));
+            }
+            let part = if control.stopped().is_some() { " (in part)" } else { "" };
+            tried.push(format!("{}{part}", config.name));
+        }
+        Err(tried)
+    }
+
+    fn show_run(&self, out: &mut Output, name: &str, trace: &ClusterTrace) -> Result<(), Error> {
+        let (replay, cause) =
+            damage::replay(trace, self.mutant).map_err(|error| Error::unusable(name, &error))?;
+        writeln!(out, "\nA cluster-level counterexample, starting from empty disks ({name}):\n");
+        counterexample::show_without_rules(out, &replay, terminal_width());
+        if let Some((place, fault)) = cause {
+            let cause = format!("Step {} violates {}: {}.", place + 1, fault.name(), fault.wrong());
+            writeln!(out, "{}", wrap(&cause, ""));
+        }
+        let advice = self.traces.store_and_advise(&format!("{name}-damage"), trace, self.mutant)?;
+        write!(out, "\n{advice}");
+        Ok(())
+    }
+}
+
+fn no_harm(fault: Fault, tried: &[String]) -> String {
+    let tried = if tried.is_empty() { "none".to_owned() } else { tried.join(", ") };
+    let otherwise = match fault {
+        Fault::Broken(..) => {
+            "the code is safe, and the obligation too narrow. To widen it, see CONTRIBUTING.md#widen-an-obligation"
+        }
+        _ => "the state is harmless",
+    };
+    paragraph(&format!(
+        "No run shows harm so far, although a step violates {}; tried: {tried}. Harm may need a larger cluster \
+         or a longer run. Or {otherwise}.",
+        fault.name()
+    ))
+}

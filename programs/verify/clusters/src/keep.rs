@@ -1,0 +1,78 @@
+//! `keep`: adds a counterexample to the regression corpus, and replays what that has.
+
+use std::path::Path;
+
+use raft_checker::mutants;
+use raft_checker::runs::corpus::{self, Counterexample, EXTENSION, FOLDER};
+use raft_checker::runs::replay::Replay;
+use raft_cli::file::write_numbered;
+use raft_cli::output::Output;
+use raft_cli::text::{self, printable};
+use raft_core::Paper;
+use raft_support::quantity::counted;
+use raft_support::text_width::{terminal_width, wrap};
+use raft_verify::args::KeepArgs;
+use raft_view::exit_code::Exit;
+use raft_view::table::table;
+
+use crate::error::Error;
+use crate::queries::violating;
+
+/// Copies a trace into the corpus of the clone in the current directory, and says whether it fails now.
+pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
+    let folder = Path::new(FOLDER);
+    if !folder.is_dir() {
+        return Err(Error::unusable(folder, &"no such directory; run this in the root of a clone"));
+    }
+    let kept = Counterexample::read(trace).map_err(|error| Error::unusable(trace, &error))?;
+    let of_file =
+        if trace == Path::new("-") { "counterexample".to_owned() } else { text::name(trace) };
+    let name = name.as_ref().unwrap_or(&of_file);
+    if name.is_empty() || name.starts_with('.') || name.contains(['/', '\\']) {
+        return Err(Error::unusable(name, &"not a file name; choose one with --name"));
+    }
+    let path = write_numbered(folder, name, EXTENSION, &kept.to_bytes())?;
+    let mut out = Output::stdout();
+    writeln!(out, "Kept as {}.", printable(&path.to_string_lossy()));
+    let all = mutants::all();
+    let with_mutant =
+        all.iter().find(|it| Some(it.id.as_str()) == kept.mutant()).and_then(|mutant| {
+            Some(format!("With the mutant {}, {}. ", mutant.id, kept.recurrence(mutant)?))
+        });
+    let now = match (kept.recurrence(&Paper), with_mutant) {
+        (Some(recurrence), _) => format!("It FAILS now: {recurrence}."),
+        (None, Some(with_mutant)) => with_mutant + "It passes with this raft-core.",
+        (None, None) => {
+            "It passes with this raft-core, so check that it fails with the bug.".to_owned()
+        }
+    };
+    writeln!(
+        out,
+        "{}",
+        wrap(&format!("{now} `cargo verify` and `cargo test` replay it from now on."), "")
+    );
+    out.finish()?;
+    Ok(Exit::Fine)
+}
+
+/// Replays the kept counterexamples, and shows the first that fails. Returns whether all pass.
+pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
+    let paths =
+        corpus::paths(Path::new(FOLDER)).map_err(|error| Error::unusable(FOLDER, &error))?;
+    for path in &paths {
+        let kept = Counterexample::read(path).map_err(|error| Error::unusable(path, &error))?;
+        let Some(recurrence) = kept.recurrence(&Paper) else { continue };
+        let replay = Replay::run(&recurrence.trace.settings, &recurrence.trace.actions)
+            .map_err(|error| Error::unusable(path, &error))?;
+        writeln!(out, "\n{}", table(violating(&replay), terminal_width(), out.has_colours()));
+        let verdict = format!("X The kept counterexample {} fails: {recurrence}.", path.display());
+        writeln!(out, "{}", wrap(&printable(&verdict), ""));
+        return Ok(false);
+    }
+    writeln!(
+        out,
+        "Regression tests: replayed {}, and none fails.\n",
+        counted(paths.len() as u64, "kept counterexample")
+    );
+    Ok(true)
+}

@@ -1,0 +1,109 @@
+//! Shows the results of invariants and reachability queries, and stores their runs.
+
+use raft_checker::check::QueryReport;
+use raft_checker::mutants::Mutant;
+use raft_checker::query::{Kind, Query};
+use raft_checker::runs::corpus::EXTENSION;
+use raft_checker::runs::replay::{Replay, ReplayError};
+use raft_cli::options::shell_word;
+use raft_cli::output::Output;
+use raft_support::text_width::{terminal_width, wrap};
+use raft_trace::{ClusterTrace, Subject};
+use raft_view::properties::PropertySet;
+use raft_view::run::Run;
+use raft_view::table::table;
+use raft_view::verdict::Verdict;
+
+use crate::counterexample::Traces;
+use crate::error::Error;
+
+/// Writes the run of a query to a file of its own, and notes the path.
+pub fn store(
+    report: &mut QueryReport,
+    mutant: Option<&Mutant>,
+    traces: &Traces,
+) -> Result<(), Error> {
+    let Some(run) = &report.run else { return Ok(()) };
+    let (mut subject, mut text) = (Subject::default(), Vec::new());
+    subject.invariant = (report.query.kind == Kind::Invariant).then(|| report.query.text.clone());
+    subject.mutant = mutant.map(|it| it.id.clone());
+    run.write_with(subject, &mut text).expect("a vector takes everything");
+    let path = traces.store_file(
+        &format!("{}-{}", report.config, kind(&report.query)),
+        EXTENSION,
+        &text,
+    )?;
+    report.trace = path.map(|it| it.display().to_string());
+    Ok(())
+}
+
+/// Prints each query with its verdict. A counterexample is shown, and an example is only named.
+pub fn print(
+    out: &mut Output,
+    reports: &[QueryReport],
+    mutant: Option<&Mutant>,
+    traces: &Traces,
+) -> Result<(), Error> {
+    for report in reports {
+        writeln!(out, "\n{}", wrap(&headline(report), ""));
+        let Some(trace) = &report.run else { continue };
+        let replay = replay(trace, mutant).map_err(|it| Error::unusable(&report.config, &it))?;
+        if report.verdict == Verdict::Violated && !replay.steps.is_empty() {
+            let table = table(violating(&replay), terminal_width(), out.has_colours());
+            writeln!(out, "\n{table}");
+        }
+        out.print(&values(&replay, &report.values));
+        let command = report.trace.as_ref().map(|it| {
+            format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
+        });
+        if let Some(line) = command.or(traces.excuse()) {
+            writeln!(out, "    {line}");
+        }
+        if let Some(path) = report.trace.as_ref().filter(|_| report.verdict == Verdict::Violated) {
+            out.print(&traces.how_to_keep(path));
+        }
+    }
+    Ok(())
+}
+
+pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport) -> String {
+    let result = match (query.kind, verdict) {
+        (_, Verdict::Incomplete) => "is undecided, because the search stopped early",
+        (_, Verdict::Violated) => "is VIOLATED",
+        (Kind::Invariant, Verdict::Holds) => "HOLDS",
+        (Kind::Invariant, Verdict::Vacuous) => "is VACUOUS",
+        (_, Verdict::Holds) => "is REACHABLE",
+        (_, Verdict::Vacuous) => "is UNREACHABLE",
+    };
+    let reason = reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+    format!("{config}: `{}` {result}{reason}.", query.text)
+}
+
+/// Describes the values at the end of a run.
+pub fn values(replay: &Replay, values: &[String]) -> String {
+    let moment = match replay.steps.len() {
+        0 => "In the initial state".to_owned(),
+        last => format!("After step {last}"),
+    };
+    let separator = if values.is_empty() { "" } else { ": " };
+    wrap(&format!("{moment}{separator}{}.", values.join(", ")), "    ") + "\n"
+}
+
+pub fn replay(trace: &ClusterTrace, mutant: Option<&Mutant>) -> Result<Replay, ReplayError> {
+    match mutant {
+        Some(mutant) => Replay::run_of_mutant(mutant, &trace.settings, &trace.actions),
+        None => Replay::run(&trace.settings, &trace.actions),
+    }
+}
+
+/// Returns a run whose last step is marked as the violation.
+pub fn violating(replay: &Replay) -> Run {
+    let mut run = Run::from(replay);
+    run.violation = run.steps.len().checked_sub(1).map(|last| (last, PropertySet::default()));
+    run.contradicted = None;
+    run
+}
+
+fn kind(query: &Query) -> &'static str {
+    if query.kind == Kind::Invariant { "invariant" } else { "reachable" }
+}

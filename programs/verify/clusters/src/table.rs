@@ -1,0 +1,81 @@
+//! The tables of explored configurations: at most 100 columns wide, without colour.
+
+use raft_checker::check::Strategy;
+use raft_cli::quantity::count;
+use raft_support::columns::{Columns, table};
+use raft_view::properties::Property;
+use raft_view::verdict::{Network, Report};
+
+const HEADER: [&str; 9] = [
+    "configuration",
+    "engine",
+    "network",
+    "verdict",
+    "states",
+    "transitions",
+    "local",
+    "depth",
+    "time",
+];
+
+/// Returns the transitions per second, as text.
+pub fn rate(transitions: u64, seconds: f64) -> String {
+    #[expect(clippy::cast_precision_loss, reason = "a rate needs two digits")]
+    let rate = transitions as f64 / seconds.max(1e-9) / 1e6;
+    if rate < 1.0 { format!("{:.1} k/s", rate * 1e3) } else { format!("{rate:.1} M/s") }
+}
+
+/// Returns the table of what was explored, with a line for each configuration. `strategy` is that
+/// of the searches over a bounded network.
+pub fn results(reports: &[Report], strategy: Strategy) -> String {
+    table(&HEADER, reports.iter().map(|report| cells(report, strategy)), 4..)
+}
+
+/// Returns the header of a table whose rows are printed as they come.
+pub(crate) fn header() -> String {
+    fixed_columns().row(" ", &HEADER)
+}
+
+/// Returns a row of that table.
+pub(crate) fn row(report: &Report, strategy: Strategy) -> String {
+    fixed_columns().row(" ", &cells(report, strategy))
+}
+
+fn fixed_columns() -> Columns {
+    Columns::new([22, 10, 7, 7, 9, 11, 6, 5, 6], "  ").right_aligned(4..)
+}
+
+fn cells(report: &Report, strategy: Strategy) -> [String; 9] {
+    let engine = match (report.network, strategy) {
+        (Network::Bounded, Strategy::Stateright(_)) => "stateright",
+        _ => "ours",
+    };
+    [
+        report.name.clone(),
+        engine.to_owned(),
+        report.network.name().to_owned(),
+        report.verdict.name().to_owned(),
+        count(report.distinct_states),
+        count(report.transitions),
+        count(report.local_transitions),
+        report.depth.map_or("-".to_owned(), |depth| depth.to_string()),
+        format!("{:.1} s", report.seconds),
+    ]
+}
+
+/// Returns the table of the properties, with the witness of each and the configurations that
+/// reached it.
+pub(crate) fn witnesses(reports: &[Report]) -> String {
+    let rows = Property::ALL.map(|property| {
+        let witness = property.witness();
+        let reached = reports.iter().filter(|report| report.witnesses.contains(&witness));
+        let names: Vec<&str> = reached.map(|report| report.name.as_str()).collect();
+        let reached = match names.as_slice() {
+            [] => "NOWHERE".to_owned(),
+            [name] => (*name).to_owned(),
+            [name, others @ ..] => format!("{name} and {} more", others.len()),
+        };
+        [property.name().to_owned(), witness.name().to_owned(), reached]
+    });
+    table(&["property", "witness", "reached in"], rows, ..0)
+}

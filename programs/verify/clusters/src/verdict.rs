@@ -1,0 +1,267 @@
+//! The joint verdict of several configurations: the properties that were tested, and whether they
+//! hold.
+
+use std::fmt::Write as _;
+
+use itertools::Itertools as _;
+use raft_checker::baseline::Changes;
+use raft_checker::check::QueryReport;
+use raft_checker::config::BoundedConfig;
+use raft_cli::quantity::{bytes, count};
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
+use raft_view::properties::{Property, PropertySet, Witness};
+use raft_view::verdict::{Network, Report, Verdict};
+use serde::Serialize;
+
+use crate::table;
+
+/// The total of all reports.
+pub struct Total<'a> {
+    pub reports: &'a [Report],
+    /// The configurations that were not begun, because the program was interrupted.
+    pub not_begun: Vec<&'a str>,
+    tested: PropertySet,
+    missed: PropertySet,
+    /// The differences from the baseline.
+    pub changes: &'a [Changes],
+    pub queries: &'a [QueryReport],
+    /// Whether the user has defined the check, so that the built-in properties are not its main subject.
+    is_brief: bool,
+}
+
+/// The JSON report.
+#[derive(Serialize)]
+pub struct Json<'a> {
+    verdict: Verdict,
+    exit_code: u8,
+    properties_tested: Vec<Property>,
+    properties_not_tested: Vec<Property>,
+    properties_missed: Vec<Property>,
+    witnesses_missing: Vec<Witness>,
+    configs_not_begun: &'a [&'a str],
+    baseline_changes: &'a [Changes],
+    configs: &'a [Report],
+    queries: &'a [QueryReport],
+}
+
+impl<'a> Total<'a> {
+    /// Makes the total. `reports` are those of the first configurations.
+    pub fn new(
+        reports: &'a [Report],
+        configs: &'a [BoundedConfig],
+        changes: &'a [Changes],
+    ) -> Total<'a> {
+        let all =
+            |of: fn(&Report) -> &Vec<Property>| reports.iter().flat_map(of).copied().collect();
+        Total {
+            reports,
+            not_begun: configs[reports.len()..].iter().map(|c| c.name.as_str()).collect(),
+            tested: all(|report| &report.properties_tested),
+            missed: all(|report| &report.properties_missed),
+            changes,
+            queries: &[],
+            is_brief: false,
+        }
+    }
+
+    pub fn with_queries(self, queries: &'a [QueryReport], has_overrides: bool) -> Total<'a> {
+        Total { queries, is_brief: has_overrides || !queries.is_empty(), ..self }
+    }
+
+    /// Returns the worst of the verdicts.
+    pub fn verdict(&self) -> Verdict {
+        let any = |verdict| self.reports.iter().any(|report| report.verdict == verdict);
+        if any(Verdict::Violated) {
+            Verdict::Violated
+        } else if any(Verdict::Incomplete) || !self.not_begun.is_empty() {
+            Verdict::Incomplete
+        } else if any(Verdict::Vacuous) {
+            Verdict::Vacuous
+        } else {
+            Verdict::Holds
+        }
+    }
+
+    pub fn exit(&self) -> Exit {
+        exit(self.verdict()).min(if self.changes.is_empty() { Exit::Fine } else { Exit::Changed })
+    }
+
+    fn not_tested(&self) -> PropertySet {
+        PropertySet::all().without(self.tested)
+    }
+
+    pub fn json(&self) -> Json<'_> {
+        Json {
+            verdict: self.verdict(),
+            exit_code: self.exit().code(),
+            properties_tested: self.tested.iter().collect(),
+            properties_not_tested: self.not_tested().iter().collect(),
+            properties_missed: self.missed.iter().collect(),
+            witnesses_missing: self.not_tested().iter().map(Property::witness).collect(),
+            configs_not_begun: &self.not_begun,
+            baseline_changes: self.changes,
+            configs: self.reports,
+            queries: self.queries,
+        }
+    }
+
+    /// Returns the text that precedes the verdict: the numbers and, where they matter, the witnesses.
+    pub fn summary(&self) -> String {
+        let mut out = self.numbers();
+        let holds = self.verdict() == Verdict::Holds && !self.is_brief;
+        if holds || (self.verdict() == Verdict::Vacuous && !self.missed.is_empty()) {
+            let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
+        }
+        if holds {
+            out += "Run `raftcheck list` to see what the bounds leave out.\n";
+        }
+        out
+    }
+
+    /// Returns the verdict as text.
+    pub fn conclusion(&self) -> String {
+        let mut out = String::new();
+        match self.verdict() {
+            Verdict::Violated => out += "VIOLATED: see above.\n",
+            Verdict::Incomplete => out += &self.incomplete(),
+            Verdict::Vacuous if self.missed.is_empty() => {
+                out += "VACUOUS: a query was never exercised within these bounds; see above.\n";
+            }
+            Verdict::Holds if self.is_brief => {
+                let own = if self.queries.is_empty() { "" } else { "your queries, and " };
+                let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
+                let _ = writeln!(
+                    out,
+                    "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested."
+                );
+            }
+            Verdict::Vacuous => out += &self.vacuous(),
+            Verdict::Holds => {
+                out += &wrap(&format!("HOLDS: {}", self.what_was_tested()), "");
+                out.push('\n');
+            }
+        }
+        out
+    }
+
+    pub(crate) fn numbers(&self) -> String {
+        let reports = self.reports;
+        let sum = |field: fn(&Report) -> u64| reports.iter().map(field).sum::<u64>();
+        let states = count(sum(|report| report.distinct_states));
+        let unfolded = count(sum(|report| report.orbit_states));
+        let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
+        // An empty `sum` of floats would print as -0.0.
+        let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
+        let odds: f64 = reports.iter().map(|report| report.collision_odds).sum();
+        let blocked = count(sum(|report| report.blocked_by_in_flight));
+        let folded = if reports.iter().any(|it| it.symmetry.is_some()) {
+            format!("{unfolded} without symmetry reduction")
+        } else {
+            "no symmetry reduction".to_owned()
+        };
+        let any = reports.iter().filter(|report| report.network == Network::Any).count();
+        let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
+        let (all, bounded) = (reports.len(), reports.len() - any);
+        let mut out =
+            format!("\n{states} states ({folded}) in {seconds:.1} s, at most {peak} of memory.\n");
+        if any > 0 {
+            let _ = writeln!(
+                out,
+                "{any} of {all} configurations allow any network: unbounded message loss, duplication and reordering."
+            );
+        }
+        if any_crashes > 0 {
+            let _ = writeln!(
+                out,
+                "{any_crashes} of {all} configurations allow any number of crashes and restarts."
+            );
+        }
+        if bounded > 0 {
+            let _ = writeln!(
+                out,
+                "{bounded} with a bounded network, which blocked {blocked} actions when it was full; odds of a \
+                 missed\nstate: {odds:.0e}."
+            );
+        }
+        out
+    }
+
+    fn what_was_tested(&self) -> String {
+        const WHERE: &str = "in every state within the bounds of these configurations";
+        let all = Property::ALL.len();
+        if self.not_tested().is_empty() {
+            return format!("all {all} properties were tested, {WHERE}.");
+        }
+        format!(
+            "{} of {all} properties were tested, {WHERE}: {}; not tested here (their witness did not \
+             occur): {}.",
+            self.tested.iter().count(),
+            names(self.tested),
+            names(self.not_tested()),
+        )
+    }
+
+    fn incomplete(&self) -> String {
+        let mut out = "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned();
+        for report in self.reports {
+            if let Some(reason) = report.incomplete_because {
+                let _ = writeln!(out, "{}", wrap(&format!("{}: {reason}", report.name), "    "));
+            }
+        }
+        if !self.not_begun.is_empty() {
+            let not_begun = format!("not started: {}", self.not_begun.join(", "));
+            let _ = writeln!(out, "{}", wrap(&not_begun, "    "));
+        }
+        out
+    }
+
+    fn vacuous(&self) -> String {
+        let mut out = String::new();
+        for report in self.reports.iter().filter(|report| !report.properties_missed.is_empty()) {
+            let missed = || report.properties_missed.iter();
+            let names = missed().map(|property| property.name()).join(", ");
+            let witnesses = missed().map(|property| property.witness().name()).join(", ");
+            let line = format!(
+                "VACUOUS: {} must test {names}, but these witnesses were never reached: {witnesses}.",
+                report.name,
+            );
+            let _ = writeln!(out, "{}", wrap(&line, ""));
+        }
+        out
+    }
+}
+
+pub fn exit(verdict: Verdict) -> Exit {
+    match verdict {
+        Verdict::Violated => Exit::Violated,
+        Verdict::Incomplete => Exit::Incomplete,
+        Verdict::Vacuous => Exit::Vacuous,
+        Verdict::Holds => Exit::Fine,
+    }
+}
+
+/// Returns one line with the worse of the verdicts on the steps and on the clusters, and the result of each.
+pub fn overall(steps: Verdict, clusters: Option<Verdict>) -> String {
+    let worst = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous]
+        .into_iter()
+        .find(|it| steps == *it || clusters == Some(*it))
+        .unwrap_or(Verdict::Holds);
+    let result = |verdict: Verdict| match verdict {
+        Verdict::Holds => "passed",
+        Verdict::Violated => "failed",
+        Verdict::Incomplete => "did not finish",
+        Verdict::Vacuous => "was vacuous",
+    };
+    format!(
+        "{}: the single-step check {}, and the cluster check {}; see above.",
+        worst.name(),
+        result(steps),
+        clusters.map_or("was skipped", result)
+    )
+}
+
+fn names(properties: PropertySet) -> String {
+    let names: Vec<&str> = properties.iter().map(Property::name).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}

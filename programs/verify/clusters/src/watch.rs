@@ -1,0 +1,251 @@
+//! Watches searches: progress, limits, signals, and peak memory.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use bytesize::ByteSize;
+use raft_checker::control::{Control, StopReason};
+use raft_cli::interrupt::Interrupt;
+use raft_cli::options::{ThreadsArgs, positive_duration};
+use raft_cli::progress::{INTERVAL, Progress, Share};
+use raft_cli::quantity::{bytes, count};
+use raft_support::watchdog::watched;
+use serde::{Deserialize, Serialize};
+
+use crate::growth_limit::GrowthLimit;
+use crate::memory::{self, Memory};
+use crate::{side_by_side, table};
+
+/// The threads and limits of a search.
+#[derive(Debug, Default, Clone, clap::Args)]
+pub struct SearchArgs {
+    #[command(flatten)]
+    pub threads: ThreadsArgs,
+
+    /// Time limit per configuration or mutant, for example 90s or 10m; a bare number means seconds
+    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    pub time_limit: Option<Duration>,
+
+    /// Stop when the process uses this much memory, for example 4GB [default: half of the machine's, for your own bounds]
+    #[arg(long, value_name = "SIZE")]
+    pub memory_limit: Option<ByteSize>,
+}
+
+/// The progress of a search at some time.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Sample {
+    /// Since the search began.
+    pub seconds: f64,
+    /// The number of distinct states.
+    pub states: u64,
+}
+
+/// A watcher of searches.
+pub struct Watch<'a> {
+    limits: &'a SearchArgs,
+    interrupt: Interrupt,
+    progress: Progress,
+    memory: Memory,
+    samples: Vec<Sample>,
+    /// The limit of the next search, beside those of the user.
+    pub growth_limit: Option<GrowthLimit>,
+    /// The memory limit of the next search in bytes, unless the user sets one.
+    pub default_memory_limit: Option<u64>,
+}
+
+/// The most samples of a search. Then every other one is dropped.
+const MOST_SAMPLES: usize = 200;
+
+impl<'a> Watch<'a> {
+    /// Begins to listen for Ctrl-C and SIGTERM, which end the search that runs.
+    pub fn new(limits: &'a SearchArgs) -> Watch<'a> {
+        Watch {
+            limits,
+            interrupt: Interrupt::listen(),
+            progress: Progress::new(),
+            memory: Memory::default(),
+            samples: Vec::new(),
+            growth_limit: None,
+            default_memory_limit: None,
+        }
+    }
+
+    /// Counts the memory of drivers as well.
+    pub fn with_drivers(self) -> Watch<'a> {
+        Watch { memory: Memory::with_descendants(), ..self }
+    }
+
+    /// Limits the memory also if the user does not.
+    pub fn with_memory_limit(self) -> Watch<'a> {
+        Watch { default_memory_limit: Some(memory::default_limit()), ..self }
+    }
+
+    pub(crate) fn threads(&self) -> usize {
+        self.limits.threads.number()
+    }
+
+    /// Returns whether the user wants the program to end.
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupt.requested()
+    }
+
+    /// Returns the listener for Ctrl-C and SIGTERM. A second one would end the program at the first signal.
+    pub fn interrupt(&self) -> &Interrupt {
+        &self.interrupt
+    }
+
+    /// Returns the progress of the last search, at equal distances.
+    pub fn samples(&self) -> &[Sample] {
+        &self.samples
+    }
+
+    /// Runs a search and watches it. Returns its result and the peak of the process' memory, in
+    /// bytes.
+    pub fn run<T>(&mut self, name: &str, search: impl FnOnce(&Control) -> T) -> (T, u64) {
+        let (control, started) = (&Control::default(), Instant::now());
+        let (mut peak, mut sampling) = (self.memory.in_use(), Sampling::default());
+        let look = || {
+            let (memory, elapsed) = (self.memory.in_use(), started.elapsed());
+            peak = peak.max(memory);
+            self.enforce_limits(control, elapsed, memory);
+            sampling.look(elapsed, control);
+            self.progress.show(Line { name, control, elapsed, memory }, None);
+        };
+        let result = watched(INTERVAL, look, || search(control));
+        self.samples = sampling.samples;
+        self.progress.clear();
+        (result, peak.max(self.memory.in_use()))
+    }
+
+    /// Runs a search for each item, as many side by side as there are threads, and watches them. `search`
+    /// also gets the number of its own threads. `take` gets the results in the order of the items, and
+    /// returns whether the others are still wanted.
+    pub fn run_each<I: Sync, T: Send>(
+        &mut self,
+        items: &[I],
+        name: impl Fn(&I) -> &str,
+        search: impl Fn(&I, usize, &Control) -> T + Sync,
+        mut take: impl FnMut(&I, T) -> bool,
+    ) {
+        let threads = self.limits.threads.number();
+        let at_once = threads.min(items.len()).max(1);
+        let running = Mutex::new(BTreeMap::new());
+        let job = |place: usize| {
+            let control = Arc::new(Control::default());
+            lock(&running).insert(place, (Instant::now(), Arc::clone(&control)));
+            let result = search(&items[place], threads / at_once, &control);
+            lock(&running).remove(&place);
+            result
+        };
+        let (mut taken, mut wanted) = (0, true);
+        side_by_side::run(items.len(), at_once, job, |results| {
+            for result in results {
+                self.progress.clear();
+                wanted &= take(&items[taken], result);
+                taken += 1;
+            }
+            let share = Share { done: taken as u64, all: items.len() as u64 };
+            self.look(&lock(&running), |place| name(&items[place]), share, wanted);
+            wanted && !self.interrupt.requested()
+        });
+        self.progress.clear();
+    }
+
+    /// Stops searches that have reached a limit or are not wanted, and shows the progress of the first.
+    fn look<'n>(
+        &mut self,
+        running: &BTreeMap<usize, (Instant, Arc<Control>)>,
+        name: impl Fn(usize) -> &'n str,
+        share: Share,
+        wanted: bool,
+    ) {
+        let memory = self.memory.in_use();
+        for (started, control) in running.values() {
+            if !wanted {
+                control.stop(StopReason::Interrupted);
+            }
+            self.enforce_limits(control, started.elapsed(), memory);
+        }
+        if let Some((place, (started, control))) = running.first_key_value() {
+            let (name, elapsed) = (name(*place), started.elapsed());
+            self.progress.show(Line { name, control, elapsed, memory }, Some(share));
+        }
+    }
+
+    /// Stops a search that has reached a limit, or that the user has interrupted.
+    fn enforce_limits(&self, control: &Control, elapsed: Duration, memory: u64) {
+        if self.interrupt.requested() {
+            control.stop(StopReason::Interrupted);
+        }
+        if self.limits.time_limit.is_some_and(|limit| elapsed >= limit) {
+            control.stop(StopReason::TimeLimit);
+        }
+        let is_too_large =
+            self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
+        let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
+        if is_too_large || limit.is_some_and(|limit| memory >= limit) {
+            control.stop(StopReason::MemoryLimit);
+        }
+    }
+}
+
+/// Samples of a search at equal distances.
+#[derive(Default)]
+struct Sampling {
+    samples: Vec<Sample>,
+    /// How often every other sample was dropped. Each time doubles the looks for a sample.
+    halvings: u32,
+    looks: usize,
+}
+
+impl Sampling {
+    fn look(&mut self, elapsed: Duration, control: &Control) {
+        if self.looks.is_multiple_of(1 << self.halvings) {
+            let states = control.progress.distinct.load(Ordering::Relaxed);
+            self.samples.push(Sample { seconds: elapsed.as_secs_f64(), states });
+        }
+        self.looks += 1;
+        if self.samples.len() == MOST_SAMPLES {
+            self.samples = self.samples.iter().copied().step_by(2).collect();
+            self.halvings += 1;
+        }
+    }
+}
+
+/// The progress of a search, in one line.
+struct Line<'a> {
+    name: &'a str,
+    control: &'a Control,
+    elapsed: Duration,
+    memory: u64,
+}
+
+impl fmt::Display for Line<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let progress = &self.control.progress;
+        if let Some(what) = progress.waits_for() {
+            return write!(out, "{}  waiting for {what}", self.name);
+        }
+        let transitions = progress.transitions.load(Ordering::Relaxed);
+        let depth = match progress.depth.load(Ordering::Relaxed) {
+            0 => String::new(),
+            depth => format!("  depth {depth}"),
+        };
+        write!(
+            out,
+            "{}  {} states  {}{depth}  queue {}  {}",
+            self.name,
+            count(progress.distinct.load(Ordering::Relaxed)),
+            table::rate(transitions, self.elapsed.as_secs_f64()),
+            count(progress.queue.load(Ordering::Relaxed)),
+            bytes(self.memory),
+        )
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

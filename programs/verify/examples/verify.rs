@@ -1,0 +1,8 @@
+//! `cargo verify`: see the alias in `.cargo/config.toml`.
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+fn main() -> std::process::ExitCode {
+    raft_verify::command::main()
+}

@@ -1,0 +1,54 @@
+//! The command line of `cargo verify`. Both halves get the same arguments.
+
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
+use raft_cli::options::ThreadsArgs;
+
+/// The name of the command in advice.
+pub const PROGRAM: &str = "cargo verify";
+
+const EXIT_CODES: &str = "\
+Exit codes: 0 everything holds, 1 a violation, 2 a usage error, 4 behaviour differs from the baseline,
+5 vacuous, 6 incomplete, 101 the code does not compile. The tutorial is docs/verifying-a-change.md.";
+
+/// Verify raft-core as it is in this clone: single steps, kept counterexamples, then small clusters
+#[derive(Debug, Parser)]
+#[command(name = "verify", bin_name = PROGRAM, after_help = EXIT_CODES, args_conflicts_with_subcommands = true)]
+pub struct Args {
+    /// Explore only five small configurations, and stop at a wrong step without searching for a run
+    #[arg(long)]
+    pub quick: bool,
+
+    #[command(flatten)]
+    pub threads: ThreadsArgs,
+
+    #[command(subcommand)]
+    pub command: Option<Command>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Accept the current behaviour of raft-core as the baseline
+    Bless {
+        /// Configuration names [default: all that the baseline has, and the default ones]
+        #[arg(value_name = "CONFIG")]
+        names: Vec<String>,
+    },
+    /// Keep a counterexample as a regression test
+    Keep(KeepArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct KeepArgs {
+    /// A trace that a check of raft-core has saved; - reads standard input
+    #[arg(value_name = "TRACE")]
+    pub trace: PathBuf,
+
+    /// Name of the kept file, without an extension [default: that of the trace]
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
+}
+
+/// The variable in which the first half names the slice that has a wrong step. It is empty if all steps are right.
+pub const WRONG_SLICE: &str = "RAFT_VERIFY_WRONG_SLICE";

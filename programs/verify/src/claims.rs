@@ -1,0 +1,35 @@
+//! What is proved of raft-core, what is tested, and what is trusted: the first commands print these before their verdict.
+
+use raft_support::text_width::wrap;
+
+use crate::proof_record::Check;
+
+const PROVED: &str = "Proved at any size: raft-core's algorithm satisfies the five safety properties of \
+    the Raft paper's Figure 3, reads are linearizable, and acknowledged writes survive crashes. The proof is \
+    about a Lean model; `raftcheck prove` checks it.";
+
+const TESTED: &str = "Tested, not proved: that the Rust code matches that model (`raftgate compare`); and that \
+    storage and networking meet the proof's assumptions (specs/host.md).";
+
+const TRUSTED: &str = "Trusted: that messages are not forged and fsync is durable; Lean, the compilers \
+    and this checker.";
+
+/// Returns the claims as paragraphs. `missing` are the checks that are not on record for these sources.
+pub fn claims(missing: &[Check]) -> String {
+    let not_covered = match missing.first() {
+        None => return [PROVED, TESTED, TRUSTED].map(paragraph).concat(),
+        Some(Check::Compared) => "this raft-core is not on record as matching its Lean model",
+        Some(Check::Proved) => "this Lean model is not on record as proved",
+    };
+    let commands: Vec<_> = missing.iter().map(|it| format!("`{}`", it.command())).collect();
+    let not_covered = format!(
+        "Not covered by the proof: {not_covered}, so the results above hold only within their bounds. To \
+         change that, run {} (CONTRIBUTING.md#change-raft-core).",
+        commands.join(" and ")
+    );
+    paragraph(&not_covered) + &paragraph(TRUSTED)
+}
+
+pub fn paragraph(text: &str) -> String {
+    format!("\n{}\n", wrap(text, ""))
+}

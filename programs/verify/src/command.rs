@@ -1,0 +1,81 @@
+//! `cargo verify`: checks the steps, and only then lets cargo build and run the model checker.
+
+use std::io;
+use std::process::{Command, ExitCode};
+
+use clap::Parser as _;
+use raft_cli::cargo::cargo;
+use raft_cli::interrupt::Interrupt;
+use raft_cli::output::{Output, complain};
+use raft_core::Paper;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
+use raft_view::verdict::Verdict;
+
+use crate::args::{Args, WRONG_SLICE};
+use crate::steps::{Options, Steps};
+use crate::wrong_step;
+
+pub fn main() -> ExitCode {
+    let args = Args::parse();
+    let code = match std::panic::catch_unwind(|| run(&args)) {
+        Ok(Ok(code)) => code,
+        Ok(Err(error)) => {
+            complain(format_args!("error: cannot run cargo: {error}"));
+            Exit::Usage.code()
+        }
+        // The panic itself is on stderr already.
+        Err(_) => Exit::Internal.code(),
+    };
+    ExitCode::from(code)
+}
+
+/// Returns the exit code.
+fn run(args: &Args) -> io::Result<u8> {
+    let mut wrong_slice = "";
+    if args.command.is_none() {
+        let steps =
+            Steps::check(&Options::all(args.threads.number()), &Paper, &Interrupt::listen());
+        let is_last =
+            steps.verdict() == Verdict::Incomplete || (args.quick && steps.failure().is_some());
+        Output::stdout().print(&verdict(&steps, is_last));
+        if is_last {
+            return Ok(steps.exit().code());
+        }
+        wrong_slice = steps.wrong_slice().unwrap_or_default();
+    }
+    let mut second_half = cargo();
+    second_half.args(["run", "--locked", "--example", "verify-clusters", "--"]);
+    second_half.args(std::env::args_os().skip(1)).env(WRONG_SLICE, wrong_slice);
+    hand_over(second_half)
+}
+
+/// Becomes the command, so that it gets the signals of this process.
+#[cfg(unix)]
+fn hand_over(mut command: Command) -> io::Result<u8> {
+    Err(std::os::unix::process::CommandExt::exec(&mut command))
+}
+
+#[cfg(not(unix))]
+fn hand_over(mut command: Command) -> io::Result<u8> {
+    let code = command.status()?.code().and_then(|it| u8::try_from(it).ok());
+    Ok(code.unwrap_or(Exit::Internal.code()))
+}
+
+/// Returns the verdict on the steps. The second half shows a wrong step after it has searched for a run with that.
+fn verdict(steps: &Steps, is_last: bool) -> String {
+    let line = |text: &str| wrap(text, "") + "\n";
+    match steps.failure() {
+        Some(failure) if is_last => {
+            let next = line("Run `cargo verify` to search for a run in which this step does harm.");
+            format!("{}\n{next}{}", wrong_step::explain(failure, None), line(&steps.sentence()))
+        }
+        Some(failure) => line(&format!(
+            "Single steps: VIOLATED. A step violates {}: {}. Searching for a run in which that does harm.",
+            failure.fault.name(),
+            failure.fault.wrong()
+        )),
+        None if is_last => line(&steps.sentence()),
+        None => line(&format!("Single steps: HOLDS. {}.", steps.enumerated())) + "\n",
+    }
+}

@@ -1,0 +1,187 @@
+//! Holds every step of raft-core, up to a size, to the obligations, and words the verdict.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use raft_cli::interrupt::Interrupt;
+use raft_cli::progress::{INTERVAL, Progress, Share};
+use raft_cli::quantity::count;
+use raft_steps::{Fault, Outcome, Scale, Size, Watch, enumerate_shard, sample_shard, slices};
+use raft_support::shard::Shard;
+use raft_support::watchdog::watched;
+use raft_view::exit_code::Exit;
+use raft_view::obligations::Obligation;
+use raft_view::protocol::Protocol;
+use raft_view::verdict::Verdict;
+
+/// The name of the random steps, beside those of the slices.
+pub const RANDOM: &str = "random";
+
+/// The number of random states, if the user gives none.
+pub const RANDOM_STATES: u64 = 50_000;
+
+/// What is checked, and how.
+pub struct Options {
+    /// The slices; all of them if there are none.
+    pub names: Vec<String>,
+    pub scale: Scale,
+    /// The number of random states.
+    pub random: u64,
+    pub seed: u64,
+    pub threads: usize,
+    pub time_limit: Option<Duration>,
+    pub shard: Shard,
+}
+
+/// The results of the slices, up to the first wrong step.
+pub struct Steps {
+    pub rows: Vec<Row>,
+    /// Whether all slices were asked for.
+    is_whole: bool,
+    pub shard: Shard,
+}
+
+pub struct Row {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub size: Size,
+    pub outcome: Outcome,
+    pub seconds: f64,
+}
+
+impl Options {
+    /// Asks for all slices, at their usual size.
+    pub fn all(threads: usize) -> Options {
+        let (names, scale, shard) = (Vec::new(), Scale::DEFAULT, Shard::default());
+        Options { names, scale, random: RANDOM_STATES, seed: 0, threads, time_limit: None, shard }
+    }
+}
+
+/// Returns the slices and the random steps: the name of each, what is in it, and its size.
+pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
+    let mut all: Vec<_> = slices(scale).iter().map(|it| (it.name, it.about, it.size)).collect();
+    all.push((RANDOM, "everything, random", scale.of_sample()));
+    all
+}
+
+impl Steps {
+    /// Enumerates the slices, and then tries random steps.
+    pub fn check(
+        options: &Options,
+        protocol: &(dyn Protocol + Sync),
+        interrupt: &Interrupt,
+    ) -> Steps {
+        let Options { ref names, scale, random, seed, threads, time_limit, shard } = *options;
+        let (mut chosen, began) = (parts(scale), Instant::now());
+        chosen.retain(|it| names.is_empty() || names.iter().any(|name| name == it.0));
+        let (mut rows, mut progress) = (Vec::<Row>::new(), Progress::new());
+        for (number, (name, about, size)) in (1..).zip(chosen.iter().copied()) {
+            let (watch, started) = (Watch::default(), Instant::now());
+            let look = || {
+                let is_late = time_limit.is_some_and(|limit| began.elapsed() >= limit);
+                watch.stop.store(is_late || interrupt.requested(), Relaxed);
+                let tasks = Share { done: watch.done.load(Relaxed), all: watch.all.load(Relaxed) };
+                let (steps, all) = (count(watch.steps.load(Relaxed)), chosen.len());
+                let line = format!("steps: {name} ({number} of {all})  {steps} steps");
+                progress.show(line, (tasks.all > 0).then_some(tasks));
+            };
+            let outcome = watched(INTERVAL, look, || match name {
+                RANDOM => sample_shard(&size, (random, seed), protocol, (threads, shard), &watch),
+                _ => enumerate_shard(&size, protocol, (threads, shard), &watch),
+            });
+            progress.clear();
+            let ends = outcome.failure.is_some() || outcome.stopped;
+            rows.push(Row { name, about, size, outcome, seconds: started.elapsed().as_secs_f64() });
+            if ends {
+                break;
+            }
+        }
+        Steps { rows, is_whole: names.is_empty(), shard }
+    }
+
+    pub fn failure(&self) -> Option<&raft_steps::Failure> {
+        self.rows.last()?.outcome.failure.as_ref()
+    }
+
+    /// Returns the name of the slice with the wrong step.
+    pub fn wrong_slice(&self) -> Option<&'static str> {
+        self.failure().and(self.rows.last()).map(|row| row.name)
+    }
+
+    pub fn slices(&self) -> impl Iterator<Item = &Row> {
+        self.rows.iter().filter(|row| row.name != RANDOM)
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        if self.failure().is_some() {
+            Verdict::Violated
+        } else if self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none()
+        {
+            Verdict::Incomplete
+        } else {
+            Verdict::Holds
+        }
+    }
+
+    pub fn exit(&self) -> Exit {
+        match self.verdict() {
+            Verdict::Holds => Exit::Fine,
+            Verdict::Violated => Exit::Violated,
+            Verdict::Incomplete | Verdict::Vacuous => Exit::Incomplete,
+        }
+    }
+
+    pub fn sum(&self, of: fn(&Outcome) -> u64) -> u64 {
+        self.slices().map(|row| of(&row.outcome)).sum()
+    }
+
+    /// Says what was enumerated, up to which size, and how much of it was moved.
+    pub fn enumerated(&self) -> String {
+        format!(
+            "{}. A sample of {} of them behaves identically with indexes, terms and rounds shifted up as far as \
+             2^62",
+            self.claim(&format!("{} steps", count(self.sum(|it| it.steps)))),
+            count(self.sum(|it| it.moved)),
+        )
+    }
+
+    pub fn claim(&self, steps: &str) -> String {
+        let most = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
+        format!(
+            "raft-core satisfies the {} obligations in all {steps} of one server in {}, with up to {} servers, {} \
+             entries and {} terms (not all at once)",
+            Obligation::ALL.len(),
+            if self.is_whole { "the slices of `raftcheck steps`" } else { "these slices" },
+            most(|size| size.servers),
+            most(|size| size.entries),
+            most(|size| size.terms),
+        )
+    }
+
+    /// Returns the verdict, as the last words of the output.
+    pub fn sentence(&self) -> String {
+        match (self.failure(), self.verdict()) {
+            (Some(raft_steps::Failure { fault: Fault::Moved(_), .. }), _) => {
+                "VIOLATED: a step behaves differently with large numbers, so the results for small states do not \
+                 apply to a long-running server."
+                    .to_owned()
+            }
+            (Some(failure), _) => format!(
+                "VIOLATED: a step violates {}, so the safety proof does not cover this code.",
+                failure.fault.name()
+            ),
+            (None, Verdict::Holds) if self.shard.count() > 1 => format!(
+                "No step of shard {} violates an obligation. `raftcheck merge` gives the verdict of all shards.",
+                self.shard
+            ),
+            (None, Verdict::Holds) => format!(
+                "HOLDS: {}. Figure 3 follows from the obligations: `raftcheck prove`.",
+                self.enumerated()
+            ),
+            _ if self.slices().next().is_none() => {
+                "INCOMPLETE: random steps violated no obligation, but a sample proves nothing.".to_owned()
+            }
+            _ => "INCOMPLETE: the check of single steps timed out or was interrupted.".to_owned(),
+        }
+    }
+}

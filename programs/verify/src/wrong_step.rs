@@ -1,0 +1,53 @@
+//! Explains a wrong step.
+
+use std::fmt::Write as _;
+
+use raft_steps::{Failure as WrongStep, Fault};
+use raft_support::text_width::wrap;
+use raft_view::asked_rules::{Listening, list_rules};
+use raft_view::protocol::Protocol;
+
+use crate::moved_step;
+
+/// Returns the sentence that a step breaks, the step, and the rules that raft-core asked in it. The step is one of
+/// raft-core, or of a mutant.
+pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Protocol>) -> String {
+    let (title, sentence) = match fault {
+        Fault::Broken(obligation, _) => (
+            format!("A step violates the obligation {}", obligation.name()),
+            format!("{} ({})", obligation.sentence(), obligation.source()),
+        ),
+        Fault::Moved(_) => (
+            "A step fails with large numbers".to_owned(),
+            "The step below is correct, and must behave identically when its numbers are shifted up. Look for a \
+             cast, a narrow integer type or a threshold."
+                .to_owned(),
+        ),
+        _ => (
+            "A step leads to a state that is not well-formed".to_owned(),
+            "Steps from such a state are not checked. If the state is harmless, allow it in well_formed.rs and \
+             states.rs of model/steps."
+                .to_owned(),
+        ),
+    };
+    let mut out = format!("\nX {title}: {}.", fault.wrong());
+    out = format!("\n{}\n{}\n\n", wrap(out.trim_start(), ""), wrap(&sentence, "    "));
+    let protocol = mutant.unwrap_or(&raft_core::Paper);
+    let mut parts = case.describe(protocol);
+    if let Fault::Moved(offsets) = fault {
+        parts.extend(moved_step::describe(case, protocol, *offsets));
+    }
+    for (heading, lines) in parts {
+        for (place, line) in lines.iter().enumerate() {
+            let heading = if place == 0 { heading } else { "" };
+            let _ = writeln!(out, "    {heading:8}{}", wrap(line, &" ".repeat(12)).trim_start());
+        }
+    }
+    let rules = Listening::default();
+    // Only the questions matter here.
+    let _ = case.judge(&rules);
+    let whose =
+        if mutant.is_some() { "the unchanged raft-core evaluates" } else { "raft-core evaluated" };
+    let _ = write!(out, "\nRules that {whose} in this step:\n{}", list_rules(&rules.asked()));
+    out
+}
