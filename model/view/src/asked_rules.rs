@@ -17,6 +17,7 @@ pub enum Answer {
 
 impl Answer {
     /// Returns it as it is shown: `yes`, `no` or `= 3`.
+    #[doc(hidden)]
     pub fn text(self) -> String {
         match self {
             Answer::Holds(true) => "yes".to_owned(),

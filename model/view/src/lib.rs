@@ -10,7 +10,7 @@
 //! | What was found? | [`verdict`], [`bounds`], [`exit_code`] |
 //! | How did it happen? | [`run`]; as a file, a run is a trace of [`raft_trace`] |
 //! | How is that shown? | [`notation`], [`table`], [`diagram`], [`server_state`], [`log_figure`], [`term_colours`] |
-//! | How is raft-core run under observation? | [`protocol`], [`asked_rules`], [`snapshot_data`] |
+//! | How is raft-core run under observation? | [`protocol`], [`snapshot_data`] |
 //!
 //! ```
 //! use raft_core::{NodeId, Term};
@@ -21,6 +21,7 @@
 //! assert!(election_safety::broken(&leader(1), &leader(2)));
 //! ```
 
+#[doc(hidden)]
 pub mod asked_rules;
 pub mod bounds;
 pub mod checks;

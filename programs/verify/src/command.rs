@@ -47,17 +47,17 @@ fn run(args: &Args) -> io::Result<u8> {
     let mut second_half = cargo();
     second_half.args(["run", "--locked", "--example", "verify-clusters", "--"]);
     second_half.args(std::env::args_os().skip(1)).env(WRONG_SLICE, wrong_slice);
-    hand_over(second_half)
+    exec(second_half)
 }
 
 /// Becomes the command, so that it gets the signals of this process.
 #[cfg(unix)]
-fn hand_over(mut command: Command) -> io::Result<u8> {
+fn exec(mut command: Command) -> io::Result<u8> {
     Err(std::os::unix::process::CommandExt::exec(&mut command))
 }
 
 #[cfg(not(unix))]
-fn hand_over(mut command: Command) -> io::Result<u8> {
+fn exec(mut command: Command) -> io::Result<u8> {
     let code = command.status()?.code().and_then(|it| u8::try_from(it).ok());
     Ok(code.unwrap_or(Exit::Internal.code()))
 }

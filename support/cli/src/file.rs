@@ -187,6 +187,7 @@ pub fn write_new(path: &Path, contents: &[u8]) -> Result<(), FileError> {
 /// # Errors
 ///
 /// [`FileError`].
+#[doc(hidden)]
 pub fn write_numbered(
     folder: &Path,
     name: &str,
