@@ -279,18 +279,20 @@ fn stateright_finds_the_same_states_in_the_plain_model() {
 
 /// The numbers themselves are pinned, so that a change of the rules or of the model is noticed.
 #[test]
-fn tiny_configurations_have_these_many_states() {
-    let counts = |distinct, orbit, transitions, depth| Counts {
-        distinct,
-        orbit,
-        transitions,
-        hash: 0,
-        depth: Some(depth),
+fn tiny_configurations_have_the_pinned_counts() {
+    let line = |(name, text, symmetry)| {
+        let Counts { distinct, orbit, transitions, depth, .. } =
+            in_level_order(&config(text), symmetry, 1);
+        let depth = depth.expect("the search is in level order");
+        format!("{name}: {distinct} of {orbit} states, {transitions} transitions, depth {depth}\n")
     };
-    assert_eq!(counts_in_level_order(&config(ELECTION), false, 1), counts(13839, 13839, 58191, 13));
-    assert_eq!(counts_in_level_order(&config(ELECTION), true, 1), counts(2328, 13839, 9769, 13));
-    assert_eq!(counts_in_level_order(&config(QUEUED), true, 1), counts(3173, 6304, 10833, 19));
-    assert_eq!(counts_in_level_order(&config(SNAPSHOTS), true, 1), counts(2943, 5878, 10950, 17));
+    let all = [
+        ("election without symmetry", ELECTION, false),
+        ("election", ELECTION, true),
+        ("queued", QUEUED, true),
+        ("snapshots", SNAPSHOTS, true),
+    ];
+    raft_testing::assert_golden("model/checker/tests/counts.txt", &all.map(line).concat());
 }
 
 /// Returns the counts of one of stateright's strategies.

@@ -18,6 +18,16 @@ pub fn corpus() -> Vec<PathBuf> {
     traces
 }
 
+/// Asserts that a file of the repository has this text. With `BLESS=1`, writes the text to it instead.
+#[track_caller]
+pub fn assert_golden(path: &str, found: &str) {
+    if std::env::var_os("BLESS").is_some() {
+        std::fs::write(repository(path), found).expect("the folder is ours");
+    }
+    let kept = std::fs::read_to_string(repository(path)).unwrap_or_default();
+    assert!(kept == found, "{path} is different; look at it, then BLESS=1. Now it is:\n{found}");
+}
+
 /// Reads a file as JSON.
 #[track_caller]
 pub fn json(path: &Path) -> serde_json::Value {

@@ -6,7 +6,7 @@ mod files;
 mod ports;
 mod process;
 
-pub use files::{copy_directory, corpus, json, parse_json, repository};
+pub use files::{assert_golden, copy_directory, corpus, json, parse_json, repository};
 pub use ports::{Ports, is_port_free};
 pub use process::{PATIENCE, assert_exit, end_with, stderr, stdout, wait_for};
 

@@ -7,18 +7,7 @@ use raft_conform::{CompletedTests, Conformed, Progress, conform};
 
 use crate::support::config;
 
-/// The numbers that do not depend on the layout of production's files.
-#[derive(Debug, PartialEq, Eq)]
-struct Counts {
-    states: u64,
-    transitions: u64,
-    second_ways: u64,
-    batches: u64,
-    longer: u64,
-    walked: u64,
-}
-
-fn conforms(config: &BoundedConfig) -> Counts {
+fn conforms(config: &BoundedConfig) -> Conformed {
     let conformed =
         conform(config, &CompletedTests::default(), 2, &Control::default(), &Progress::default());
     assert!(conformed.divergence.is_none(), "{:#?}", conformed.divergence);
@@ -29,67 +18,51 @@ fn conforms(config: &BoundedConfig) -> Counts {
     assert_eq!((conformed.covered(), conformed.unreached, conformed.collisions()), {
         (conformed.known(), 0, 0)
     });
-    Counts {
-        states: conformed.states,
-        transitions: conformed.known(),
-        second_ways: conformed.second_ways,
-        batches: conformed.batches,
-        longer: conformed.longer,
-        walked: conformed.walks.steps,
-    }
+    conformed
+}
+
+/// Also pins the numbers that do not depend on the layout of production's files.
+fn conforms_with_pinned_counts(config: &BoundedConfig) {
+    let conformed = conforms(config);
+    let counts = [
+        ("states", conformed.states),
+        ("transitions", conformed.known()),
+        ("second ways", conformed.second_ways),
+        ("batches", conformed.batches),
+        ("longer", conformed.longer),
+        ("walked", conformed.walks.steps),
+    ];
+    raft_testing::assert_golden(
+        &format!("conformance/conform/tests/conform/counts/{}.txt", config.name),
+        &counts.map(|(name, count)| format!("{name}: {count}\n")).concat(),
+    );
 }
 
 #[test]
 fn one_election_among_two_conforms() {
     let mut config = config("election-2");
     (config.bounds.max_term, config.bounds.crashes) = (1, 0);
-    assert!(conforms(&config).transitions > 0);
+    assert!(conforms(&config).known() > 0);
 }
 
 #[test]
 #[ignore = "sweep: every input of a configuration, on failing disks"]
-fn elections_among_two_conform() {
-    let counts = conforms(&config("election-2"));
-    let expected = Counts {
-        states: 175,
-        transitions: 3380,
-        second_ways: 3206,
-        batches: 22719,
-        longer: 3065,
-        walked: 2471,
-    };
-    assert_eq!(counts, expected);
+fn elections_among_two_conform_with_the_pinned_counts() {
+    conforms_with_pinned_counts(&config("election-2"));
 }
 
 #[test]
 #[ignore = "sweep: every input of a configuration, on failing disks"]
-fn servers_that_recover_with_snapshots_conform() {
-    let counts = conforms(&config("recover-2-snapshot"));
-    let expected = Counts {
-        states: 172,
-        transitions: 2452,
-        second_ways: 2281,
-        batches: 9962,
-        longer: 2189,
-        walked: 432,
-    };
-    assert_eq!(counts, expected);
+fn servers_that_recover_with_snapshots_conform_with_the_pinned_counts() {
+    conforms_with_pinned_counts(&config("recover-2-snapshot"));
 }
 
 #[test]
 #[ignore = "sweep: every input of a configuration, on failing disks"]
-fn servers_with_a_queued_disk_conform() {
+fn servers_with_a_queued_disk_conform_with_the_pinned_counts() {
     let mut config = config("persistence-2");
     config.bounds.crashes = 0;
-    let expected = Counts {
-        states: 392,
-        transitions: 2453,
-        second_ways: 2062,
-        batches: 6454,
-        longer: 2043,
-        walked: 540,
-    };
-    assert_eq!(conforms(&config), expected);
+    conforms_with_pinned_counts(&config);
 }
 
 #[test]

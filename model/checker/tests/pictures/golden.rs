@@ -1,13 +1,9 @@
 //! One small run, and a large one in two widths, compared with stored files word for word.
 
-use std::path::Path;
-
 use raft_view::diagram::{Theme, mermaid, svg};
 use raft_view::table::table;
 
 use super::runs;
-
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/pictures/golden");
 
 #[test]
 fn a_small_run_is_drawn_as_before() {
@@ -32,10 +28,5 @@ fn figure_8_on_five_servers_is_as_before_at_100_and_160_columns() {
 }
 
 fn assert_golden(name: &str, found: &str) {
-    let path = Path::new(GOLDEN).join(name);
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&path, found).expect("the folder is ours");
-    }
-    let kept = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(kept == found, "{name} is different; look at it, then BLESS=1. Now it is:\n{found}");
+    raft_testing::assert_golden(&format!("model/checker/tests/pictures/golden/{name}"), found);
 }

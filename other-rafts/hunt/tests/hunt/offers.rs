@@ -13,7 +13,8 @@ fn finds(flaw: Flaw, name: &str) -> Finding {
     let (raft, control) = (Embedding::new(Some(flaw)), Control::default());
     let is_it = |it: &Finding| it.effect.iter().chain([&it.cause]).any(|it| it.name() == name);
     let stop = |it: &Finding| _ = is_it(it).then(|| control.stop(StopReason::Interrupted));
-    let report = hunt_with(&raft, &steps(100_000), &control, &stop).unwrap();
+    // Every change of raft-core reshuffles the seeded runs, so the limit is well above what a flaw usually takes.
+    let report = hunt_with(&raft, &steps(500_000), &control, &stop).unwrap();
     let finding = report.findings.iter().find(|it| is_it(it)).unwrap_or_else(|| panic!("{report}"));
     let again = replay(&raft, &Script::parse(&finding.script.to_string()).unwrap()).unwrap();
     assert!(again.findings.iter().any(is_it), "{}", finding.script);
