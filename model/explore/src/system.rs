@@ -55,6 +55,24 @@ pub trait System: Send + Sync {
         before != after
     }
 
+    /// Returns the findings in two successive states: all servers and the history before a step, and after it. It is
+    /// called only if [`checks_steps`](System::checks_steps) is true.
+    ///
+    /// A search may leave out steps that change neither a server nor the history, and the partial-order reduction
+    /// leaves out others.
+    fn check_step(
+        &self,
+        _before: (&[&Self::Server], &Self::History),
+        _after: (&[&Self::Server], &Self::History),
+    ) -> Findings {
+        Findings::default()
+    }
+
+    /// Returns whether [`check_step`](System::check_step) can find anything.
+    fn checks_steps(&self) -> bool {
+        false
+    }
+
     /// Returns further findings, which take long to compute. They are computed once for each state
     /// that is visited, and only if [`examines`](System::examines) is true.
     ///

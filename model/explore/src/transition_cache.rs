@@ -12,7 +12,7 @@ use crate::concurrent_map::ConcurrentMap;
 use crate::hash::{content_hash, mix};
 use crate::intern::{Interner, number, pair};
 use crate::message_set::{MessageId, MessageSets, SetId};
-use crate::system::{Findings, Input, Relevance, ServerStep, System};
+use crate::system::{Findings, Input, MAX_SERVERS, Relevance, ServerStep, System};
 
 /// The number of a server's state.
 pub(crate) type ServerId = u32;
@@ -513,6 +513,24 @@ impl<S: System> Cache<S> {
             findings.extend(self.system.examine(&servers, &[], history));
         }
         findings
+    }
+
+    /// Returns the findings in the servers and the history before a step and after it.
+    #[inline]
+    pub(crate) fn check_step(
+        &self,
+        states: impl FnOnce() -> [([ServerId; MAX_SERVERS], HistoryId); 2],
+    ) -> Findings {
+        if !self.system.checks_steps() {
+            return Findings::default();
+        }
+        let count = self.server_count();
+        let [before, after] = states().map(|(servers, history)| {
+            let servers: [_; MAX_SERVERS] =
+                std::array::from_fn(|place| self.server(servers[place % count]));
+            (servers, self.history(history))
+        });
+        self.system.check_step((&before.0[..count], before.1), (&after.0[..count], after.1))
     }
 
     /// Returns the actions of a server within the bounds, each with the budgets after it.

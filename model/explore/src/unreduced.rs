@@ -8,6 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
+use itertools::Itertools as _;
 use stateright::{Checker, Model, Property};
 
 use crate::hash::content_hash;
@@ -154,6 +155,11 @@ where
             history = Shared::new(after);
         }
         let next = ((servers, used, history), with(sent, &step.sent));
+        if self.system.checks_steps() {
+            let [before, after] =
+                [tuple, &next.0].map(|it| (it.0.iter().map(Deref::deref).collect_vec(), &*it.2));
+            findings.extend(self.system.check_step((&before.0, before.1), (&after.0, after.1)));
+        }
         // Most messages change nothing when they arrive again.
         if next == *state {
             lock(&self.visited).1.extend(findings);

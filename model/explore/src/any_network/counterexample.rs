@@ -177,10 +177,12 @@ impl<'a, S: System> Run<'a, S> {
         let changes = server != self.tuple.servers[place]
             || history != self.tuple.history
             || used != self.tuple.used;
+        let before = (self.tuple.servers, self.tuple.history);
         self.tuple.servers[place] = server;
         self.tuple.history = history;
         self.tuple.used = used;
         self.findings.extend(findings);
+        self.findings.extend(self.cache.check_step(|| [before, (self.tuple.servers, history)]));
         let mut sends = false;
         for message in sent {
             sends |= self.send(message);

@@ -183,6 +183,9 @@ impl<S: System> Inboxes<S> {
         findings.extend(by_history);
         let mut after = State { used, history, ..*state };
         after.inboxes[place] = next;
+        findings.extend(self.cache.check_step(|| {
+            [state, &after].map(|it| (it.inboxes.map(|id| self.get(id).server), it.history))
+        }));
         // All servers share the budgets: a change can affect the actions of every server.
         let all = (1 << self.count()) - 1;
         let act = if used == state.used { 1 << place } else { all };

@@ -261,7 +261,7 @@ impl<S: System> Model<S> {
             }
             next.sum = next.sum.wrapping_add(self.cache.message_hashes(*message)[0]);
         }
-        let before = next.servers[place];
+        let (before, whole_before) = (next.servers[place], (next.servers, next.history));
         if transition.server != before {
             next.sum = next.sum.wrapping_sub(hash(before)).wrapping_add(hash(transition.server));
             next.servers[place] = transition.server;
@@ -276,6 +276,7 @@ impl<S: System> Model<S> {
         if transition.affects_check {
             findings.extend(self.check(next));
         }
+        findings.extend(self.cache.check_step(|| [whole_before, (next.servers, next.history)]));
         next.broken = findings.broken & self.cache.system.ends_search();
         true
     }
