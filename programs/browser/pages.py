@@ -22,6 +22,7 @@ import time
 INCOMPLETE = 6
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+STALE_LEADER = ROOT / "specs/invariants/false/stale-leader-lacks-entry.jsonl"
 WIDTHS = (400, 1600)
 SCHEMES = ("light", "dark")
 LOOKS = [(width, scheme) for width in WIDTHS for scheme in SCHEMES]
@@ -705,6 +706,35 @@ def stepper_starts_from_a_scenario_and_answers_its_questions(browser):
         page.locator("#start").select_option("configuration election-2")
         wait(lambda: page.locator("#questions").is_visible(), lambda seen: not seen, "no questions")
         equal(page.wrong, [])
+
+
+@test
+def stepper_shows_the_invariant_of_a_file_and_of_a_trace(browser):
+    with Stepper(browser.programs, STALE_LEADER.with_suffix(".toml")) as stepper:
+        page = browser.open_stepper(stepper)
+        contains(page.locator("#queries").inner_text(), "holds so far")
+        paste(page, STALE_LEADER.read_text())
+        page.get_by_role("button", name=re.compile("violated at step")).wait_for()
+        equal(page.locator(".logs .violating").count(), 2)
+        browser.look(page, "stepper-invariant")
+        linked = browser.open_stepper(stepper, page.url[page.url.index("#"):])
+        contains(linked.locator("#queries").inner_text(), "violated at step")
+
+
+@test
+def replay_page_marks_the_violation_and_spells_out_no_ops(browser):
+    with tempfile.TemporaryDirectory() as folder:
+        command = [browser.programs / "raftcheck", "replay", STALE_LEADER, "--html", f"{folder}/run.html"]
+        equal(subprocess.run(command, check=False, capture_output=True).returncode, 1)
+        for width, scheme in LOOKS:
+            page = browser.open(f"file://{folder}/run.html", width, scheme)
+            browser.look(page, f"replay-{scheme}-{width}")
+        equal(page.locator(".logs .violating").count(), 2)
+        for part in ("#explanation", "#run", "#messages"):
+            text = page.locator(part).inner_text()
+            check("no-op@" in text and not re.search(r"[\s\[]-\d", text), f"{part} has {text!r}")
+        page.keyboard.press("k")
+        equal(page.locator(".logs .violating").count(), 0)
 
 
 @test

@@ -39,8 +39,10 @@ use crate::property_checks::{
 };
 use crate::query::Query;
 use crate::query::evaluation::State;
+use crate::query::formula::Aspect;
 use crate::query::goals::Goals;
-use crate::query::reads::{Reads, after_run};
+use crate::query::reads::Reads;
+use crate::query::run_states::RunStates;
 use crate::script::Start;
 pub use crate::viewed_server::ViewedServer;
 
@@ -96,10 +98,9 @@ pub fn model_of(mut system: BoundedCluster, symmetry: bool) -> BoundedModel {
     if config.network == Network::Any {
         config.bounds.limit_free_actions(1);
     }
-    let before = config.script().start(&*system.protocol).used;
     let bounds = bounded_network::Bounds {
-        in_flight: config.bounds.in_flight,
-        repeats: config.bounds.duplicates.saturating_sub(before.duplicates),
+        in_flight: system.config.bounds.in_flight,
+        repeats: system.config.bounds.duplicates.saturating_sub(system.duplicates_of_script()),
     };
     bounded_network::Model::new(Arc::new(system), bounds, symmetry)
 }
@@ -182,16 +183,20 @@ impl BoundedCluster {
         BoundedCluster { restarts_apart: true, ..self }
     }
 
-    /// Evaluates queries in every state, and gives up the reductions that could hide a state from them.
-    pub(crate) fn with_queries(mut self, queries: &[Query]) -> BoundedCluster {
+    /// Evaluates the goals of queries in every state, and gives up the reductions that could hide a state from them.
+    pub(crate) fn with_queries(mut self, queries: &[Query], goals: Goals) -> BoundedCluster {
         let footprint = Query::footprint(queries);
         self.renamings.retain(|it| footprint.named.iter().all(|id| it.id(*id) == *id));
-        self.restarts_apart |= footprint.sees_restarts;
-        BoundedCluster { goals: Query::goals(queries), records_reads: footprint.sees_reads, ..self }
+        self.restarts_apart |= footprint.sees(Aspect::Restarts);
+        BoundedCluster { goals, records_reads: footprint.sees(Aspect::Reads), ..self }
     }
 
     pub(crate) fn skipping(self, skipped: PropertySet) -> BoundedCluster {
         BoundedCluster { skipped, ..self }
+    }
+
+    pub(crate) fn duplicates_of_script(&self) -> u8 {
+        self.config.script().start(&*self.protocol).used.duplicates
     }
 
     /// Returns whether a crash and its restart are one step.
@@ -265,15 +270,18 @@ impl System for BoundedCluster {
     fn initial(&self) -> Initial<Self> {
         let Start { mut cluster, used, broken, actions } =
             self.config.script().start(&*self.protocol);
-        if self.records_reads {
-            cluster = after_run(&self.config.settings, &*self.protocol, &actions);
+        let mut findings = self.findings((broken, WitnessSet::default()));
+        if !self.goals.is_empty() {
+            let (settings, protocol) = (&self.config.settings, &*self.protocol);
+            let script =
+                RunStates::of(Cluster::boot(settings, protocol), settings, protocol, &actions);
+            findings.extend(script.findings(&self.goals));
+            if self.records_reads {
+                cluster.history = script.last_history().clone();
+            }
         }
         let sent = cluster.in_flight().cloned().collect();
         let servers = cluster.servers.into_iter().map(ViewedServer::from).collect_vec();
-        let reads = Reads::of(&cluster.history);
-        let mut findings =
-            self.goals.findings(State::new(&servers.iter().collect_vec(), &cluster.history, reads));
-        findings.extend(self.findings((broken, WitnessSet::default())));
         Initial {
             sent,
             servers,
@@ -356,6 +364,19 @@ impl System for BoundedCluster {
 
     fn affects_check(&self, before: &ViewedServer, after: &ViewedServer) -> bool {
         before.view != after.view
+    }
+
+    fn checks_steps(&self) -> bool {
+        self.goals.has_action_property()
+    }
+
+    fn check_step(
+        &self,
+        (old, old_history): (&[&ViewedServer], &History),
+        (now, history): (&[&ViewedServer], &History),
+    ) -> Findings {
+        let state = State::new(now, history, Reads::of(history));
+        self.goals.step_findings(state.after(old, old_history))
     }
 
     fn examines(&self) -> bool {

@@ -9,7 +9,7 @@
 //! | [`config`], [`claim`], [`features`] | bounded configurations, what each claims, and which features they combine |
 //! | [`bounded_cluster`] | the cluster of a configuration as a system for [`raft_explore`] |
 //! | [`stateright_model`] | the same as a plain model of stateright: slow, but readable |
-//! | [`searches`], [`check`] | the searches, and one configuration from start to verdict |
+//! | [`searches`], [`check`] | the searches and the simulation, and one configuration from start to verdict |
 //! | [`runs`] | runs that are replayed from a trace, explained, or made step by step |
 //! | [`damage`] | a run of a whole cluster in which a broken obligation does damage |
 //! | [`query`], [`mistake`] | the language of invariants and questions, and errors in a text |
@@ -44,7 +44,9 @@ pub mod runs;
 pub mod scenario;
 mod script;
 pub mod searches;
+mod simulation;
 pub mod stateright_model;
+mod trivial_queries;
 mod viewed_server;
 
 #[doc(hidden)]

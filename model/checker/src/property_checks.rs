@@ -5,6 +5,7 @@
 //! property whenever it could be broken: by an event inside a step ([`Event`]), by the step of one
 //! server, by a finding of the history ([`broken_by`]), and by all servers together.
 
+use raft_core::Paper;
 use raft_trace::{Action, Envelope, Settings};
 pub use raft_view::checks::broken_by;
 use raft_view::history::{Fact, History};
@@ -65,6 +66,21 @@ impl Server {
         checked.reaction = self.run_observed(settings, protocol, action, &mut checked.broken)?;
         check_step(&before, self, action, &mut checked);
         Ok(checked)
+    }
+
+    /// Returns whether an action has the same results under a mutant as under the paper's rules.
+    pub(crate) fn acts_as_usual(
+        &self,
+        settings: &Settings,
+        mutant: &dyn Protocol,
+        action: &Action,
+    ) -> bool {
+        let after = |protocol| {
+            let mut server = self.clone();
+            let checked = server.act(settings, protocol, action);
+            (server, checked)
+        };
+        after(mutant) == after(&Paper)
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! A page includes [`SCRIPT`] before its own script and [`style`] after its own style, and calls
 //! `drawLogs(element, servers, before)` with an element of the class `logs` and lists of
-//! [`ServerState`](crate::server_state::ServerState). The style uses the colours `--paper`, `--ink`, `--quiet`,
+//! [`ServerState`](crate::server_state::ServerState). A fourth argument lists places that violate an invariant, each as
+//! the number of a server and an index. The style uses the colours `--paper`, `--ink`, `--quiet`,
 //! `--panel` and `--bad` of the page. The script also has `make(name, attributes, ...children)`, which makes an
 //! element.
 

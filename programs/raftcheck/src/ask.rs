@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use raft_checker::cluster::server::Server;
-use raft_checker::scenario::ask::{Answered, Answers, Vacuous, Verdict, answer, replay};
+use raft_checker::scenario::ask::{
+    Answered, Answers, Vacuous, Verdict, answer_with_warnings, replay,
+};
 use raft_checker::scenario::catalog;
 use raft_checker::scenario::file::{QueriedScenario, Scenario};
 use raft_checker::scenario::question::Answer;
@@ -11,6 +13,7 @@ use raft_cli::output::Output;
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
 use raft_support::text_width::wrap;
+use raft_trace::{ApplyMode, DiskMode, Settings};
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::notation::{describe_server, describe_server_in_colour};
@@ -20,6 +23,9 @@ use crate::args::AskArgs;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::{mutants, table};
 
+const SMALLER_SEARCH: &str = "For a smaller search, set `lost = [\"AppendEntries\"]` to explore only elections, or a \
+    `partition` that leaves at most four servers together, or `stay-down`, or lower `election_timeouts`.";
+
 /// The JSON report.
 #[derive(Serialize)]
 struct Json<'a> {
@@ -27,6 +33,7 @@ struct Json<'a> {
     scenarios_not_begun: Vec<&'a str>,
     scenarios: &'a [Answers],
     vacuous: &'a [Vacuous],
+    warnings: &'a [String],
 }
 
 pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure> {
@@ -38,14 +45,15 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
     let (mut out, json) = args.json.open()?;
     let mut watch = Watch::new(&args.search).with_memory_limit();
     let threads = args.search.threads.number();
-    let (mut all, mut all_vacuous) = (Vec::new(), Vec::new());
+    let (mut all, mut all_vacuous, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     for queried @ QueriedScenario { scenario, questions, .. } in &scenarios {
         if watch.is_interrupted() {
             break;
         }
         let place = format!("{} ({} of {})", scenario.name(), all.len() + 1, scenarios.len());
-        let ((answers, vacuous), _) =
-            watch.run(&place, |control| answer(queried, mutant.cloned(), threads, control));
+        let ((answers, vacuous, own_warnings), _) = watch.run(&place, |control| {
+            answer_with_warnings(queried, mutant.cloned(), threads, control)
+        });
         out.print(&describe(scenario, &answers, &vacuous));
         let is_surprise = |place: &usize| {
             let answered = &answers.questions[*place];
@@ -62,6 +70,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
                 place + 1
             );
         }
+        warnings.extend(own_warnings.iter().map(|it| format!("{}: {it}", answers.name)));
         all_vacuous.extend(vacuous);
         all.push(answers);
     }
@@ -73,14 +82,14 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
         scenarios_not_begun: not_begun,
         scenarios: &all,
         vacuous: &all_vacuous,
+        warnings: &warnings,
     };
     let written = json.write(&report);
-    for Vacuous { scenario, question, reason, .. } in &all_vacuous {
-        writeln!(
-            out,
-            "{}",
-            wrap(&format!("VACUOUS: question {question} of {scenario}: {reason}."), "")
-        );
+    let vacuous = all_vacuous.iter().map(|Vacuous { scenario, question, reason, .. }| {
+        format!("VACUOUS: question {question} of {scenario}: {reason}.")
+    });
+    for line in warnings.iter().map(|it| format!("WARNING: {it}")).chain(vacuous) {
+        writeln!(out, "{}", wrap(&line, ""));
     }
     out.print(&sum_up(&all, &report.scenarios_not_begun));
     written?;
@@ -109,6 +118,19 @@ fn shown(scenarios: &[QueriedScenario], number: u16) -> Result<usize, Failure> {
     Ok(usize::from(number) - 1)
 }
 
+/// Returns the settings as the keys of a scenario's file.
+fn settings(Settings { spares, limits, stability, disk, apply, .. }: &Settings) -> String {
+    format!(
+        "disk={} apply={} batch={} window={} spares={spares} pre_vote={} check_quorum={}",
+        if *disk == DiskMode::Atomic { "atomic" } else { "queued" },
+        if *apply == ApplyMode::AtOnce { "at-once" } else { "separate" },
+        limits.batch,
+        limits.window,
+        stability.pre_vote,
+        stability.check_quorum
+    )
+}
+
 /// Describes a scenario and its answers.
 fn describe(scenario: &Scenario, answers: &Answers, vacuous: &[Vacuous]) -> String {
     let about = wrap(scenario.config.about.trim(), "    ");
@@ -119,7 +141,8 @@ fn describe(scenario: &Scenario, answers: &Answers, vacuous: &[Vacuous]) -> Stri
         answers.seconds, answers.bounds
     );
     let table = table::answers(answers, vacuous);
-    format!("{}\n{about}\n\n{table}\n{}\n\n", answers.name, wrap(&explored, " "))
+    let settings = wrap(&format!("Settings: {}.", settings(&scenario.config.settings)), " ");
+    format!("{}\n{about}\n\n{table}\n{}\n{settings}\n\n", answers.name, wrap(&explored, " "))
 }
 
 /// Shows the runs that decide a question.
@@ -162,6 +185,9 @@ fn sum_up(all: &[Answers], not_begun: &[&str]) -> String {
     let mut lines: Vec<String> = all.iter().flat_map(problems).collect();
     if !not_begun.is_empty() {
         lines.push(format!("INCOMPLETE: not started: {}.", not_begun.join(", ")));
+    }
+    if all.iter().any(|it| it.incomplete_because.is_some() && it.verdict() == Verdict::Incomplete) {
+        lines.push(wrap(SMALLER_SEARCH, "    "));
     }
     let questions = || all.iter().flat_map(|answers| &answers.questions);
     let answered = questions().filter(|answered| answered.answer.is_some());

@@ -20,18 +20,21 @@ use raft_support::text_width::wrap;
 use raft_verify_clusters::baseline_comparison::Comparison;
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
-use raft_verify_clusters::verdict::Total;
+use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, queries, table};
 use raft_view::exit_code::Exit;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
+use serde::Serialize;
 
 use crate::args::{CheckArgs, SearchArgs, StrategyArg};
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job::Job;
-use crate::{check_suite, chosen_configs, embedded_baseline, mutants, stopped_search};
+use crate::{
+    check_suite, chosen_configs, embedded_baseline, mutants, settings_as_flags, stopped_search,
+};
 
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
@@ -77,6 +80,12 @@ pub(crate) fn run_watched(
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let options = options(args, &configs)?;
     let scale = scale(&args.scale, of_job, &configs, options.network)?;
+    let is_simulation = args.strategy == Some(StrategyArg::Simulation);
+    refuse_without_effect(
+        is_simulation && scale.is_some(),
+        "--strategy simulation",
+        "with checkpoints or several processes",
+    )?;
     let reached_limit = match &scale {
         Some(Scale { checkpoints, hosts, .. }) => {
             ReachedLimit::open(checkpoints.as_ref(), hosts.as_ref(), &args.search)?
@@ -113,12 +122,18 @@ pub(crate) fn run_watched(
         let how = (scale.as_ref(), comparison.as_mut());
         let checked = explore(&task(queried, args, mutant), &place, options, how, watch)?;
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
-        not_kept = not_kept.or(results.add(checked, config, args, &traces).and(noted).err());
+        if !is_built_in || !checked.queries.is_empty() {
+            results.describe(config, &checked);
+        }
+        not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &configs, changes)
-        .with_queries(&results.queries, args.has_overrides());
-    let written = json.write(&total.json()).and(junit.write(&check_suite::suite(&total)));
+        .with_queries(&results.queries, args.has_overrides())
+        .of_strategy(options.strategy);
+    let written = json
+        .write(&Json { total: total.json(), notes: &results.notes })
+        .and(junit.write(&check_suite::suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     results.print(&mut out, folder, args, &traces)?;
     out.print(&total.summary());
@@ -135,41 +150,55 @@ pub(crate) fn run_watched(
     not_kept.map_or_else(|| Ok(total.exit()), Err)
 }
 
+/// The JSON report.
+#[derive(Serialize)]
+struct Json<'a> {
+    #[serde(flatten)]
+    total: verdict::Json<'a>,
+    notes: &'a [String],
+}
+
 /// What the configurations have shown so far.
 #[derive(Default)]
 struct Results<'a> {
     mutant: Option<&'a Mutant>,
     reports: Vec<Report>,
     queries: Vec<QueryReport>,
-    /// The bounds and the reductions of checks that the user has defined.
+    /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
 }
 
 impl Results<'_> {
+    /// Says what the verdict on a configuration of the user is about.
+    fn describe(&mut self, config: &BoundedConfig, checked: &Checked) {
+        let mut config = config.clone();
+        if (config.network, checked.report.network) == (Network::Any, Network::Bounded) {
+            config.bounds.limit_free_actions(1);
+        }
+        config.network = checked.report.network;
+        let servers = counted(config.settings.servers, "server");
+        self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
+        self.notes.push(settings_as_flags::sentence(&config));
+        self.notes.extend(checked.lost_reductions.iter().cloned());
+        if checked.lines_skipped_by_mutant > 0 {
+            let lines = counted(checked.lines_skipped_by_mutant as u64, "line");
+            self.notes.push(format!(
+                "SKIPPED {lines} of the script, which the mutant has made impossible."
+            ));
+        }
+        let idle = self.mutant.filter(|_| checked.is_mutant_idle);
+        self.notes.extend(idle.map(|it| settings_as_flags::idle_mutant(it, &config)));
+    }
+
     /// Adds a result even if its runs cannot be stored.
-    fn add(
-        &mut self,
-        checked: Checked,
-        config: &BoundedConfig,
-        args: &CheckArgs,
-        traces: &Traces,
-    ) -> Result<(), Failure> {
-        let Checked { mut report, mut queries, lost_reductions, .. } = checked;
+    fn add(&mut self, checked: Checked, traces: &Traces) -> Result<(), Failure> {
+        let Checked { mut report, mut queries, .. } = checked;
         let stored = traces
             .store(&mut report)
             .map_err(Into::into)
             .and(queries.iter_mut().try_for_each(|it| queries::store(it, self.mutant, traces)));
         let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
         report.trace = report.trace.or_else(|| violated?.trace.clone());
-        if (args.has_overrides() || !queries.is_empty()) && report.network == config.network {
-            self.notes.push(format!(
-                "{}: {}, {}.",
-                config.name,
-                counted(config.settings.servers, "server"),
-                claim(config)
-            ));
-        }
-        self.notes.extend(lost_reductions);
         self.reports.push(report);
         self.queries.extend(queries);
         Ok(stored?)
@@ -235,7 +264,7 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
     refuse_without_effect(is_simulation && compares, "--baseline", "with --strategy simulation")?;
     let network = args.network.map(Network::from);
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
-    let useless_strategy = args.strategy.is_some() && configs.iter().all(is_any);
+    let useless_strategy = args.strategy.is_some() && !is_simulation && configs.iter().all(is_any);
     refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
     let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
     Ok(Options { strategy: strategy(args), threads, symmetry, network })

@@ -7,7 +7,7 @@ use raft_cli::file::Destination;
 use raft_core::NodeId;
 use raft_driver::Recovery;
 
-use crate::args::CheckArgs;
+use crate::args::{CheckArgs, NetworkArg};
 use crate::failure::{Failure, refuse_without_effect};
 
 /// The name of the configuration that flags alone define.
@@ -62,7 +62,15 @@ pub(crate) fn save(configs: &[QueriedConfig], args: &CheckArgs) -> Result<(), Fa
 }
 
 fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), Failure> {
-    if let Some(network) = args.network.map(Network::from).filter(|it| *it != config.network) {
+    let own = &args.own;
+    let bounds_network = own.heartbeats.or(own.duplicates).is_some() || own.in_flight.is_some();
+    refuse_without_effect(
+        bounds_network && args.network == Some(NetworkArg::Any),
+        "--in-flight, --heartbeats or --duplicates",
+        "with --network any",
+    )?;
+    let network = args.network.map(Network::from).or(bounds_network.then_some(Network::Bounded));
+    if let Some(network) = network.filter(|it| *it != config.network) {
         // As without other flags, the bounded network takes the "any" of the file as once.
         if network == Network::Bounded {
             config.bounds.limit_free_actions(1);
@@ -75,6 +83,7 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
         "--recovery sample",
         "without --driver",
     )?;
+    let peers = usize::try_from(flags.servers.saturating_sub(1)).unwrap_or(0);
     let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect();
     config.bounds = Bounds {
         max_term: flags.terms,
@@ -89,16 +98,20 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
             .iter()
             .map(|it| Members { voters: ids(&it.voters), learners: ids(&it.learners) })
             .collect(),
+        heartbeats: own.heartbeats.unwrap_or(config.bounds.heartbeats),
+        duplicates: own.duplicates.unwrap_or(config.bounds.duplicates),
         // A candidate must be able to ask everybody at once.
-        in_flight: config
-            .bounds
-            .in_flight
-            .max(usize::try_from(flags.servers.saturating_sub(1)).unwrap_or(0)),
-        ..config.bounds
+        in_flight: own.in_flight.unwrap_or(config.bounds.in_flight.max(peers)),
     };
-    config.settings.servers = flags.servers;
-    config.settings.stability.check_quorum = flags.check_quorum;
-    config.settings.stability.pre_vote |= args.own.pre_vote;
+    let settings = &mut config.settings;
+    settings.servers = flags.servers;
+    settings.spares = own.spares.unwrap_or(settings.spares);
+    settings.limits.batch = own.batch.unwrap_or(settings.limits.batch);
+    settings.limits.window = own.window.unwrap_or(settings.limits.window);
+    settings.disk = own.disk.map_or(settings.disk, Into::into);
+    settings.apply = own.apply.map_or(settings.apply, Into::into);
+    settings.stability.check_quorum = flags.check_quorum;
+    settings.stability.pre_vote |= own.pre_vote;
     config.recover = flags.recovery == Recovery::All;
     // What the file says it tests and omits was true of its own bounds.
     if *config != before {

@@ -2,16 +2,19 @@
 
 use std::path::PathBuf;
 
+use raft_checker::cluster::Cluster;
 use raft_checker::runs::explanation;
 use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::text::printable;
+use raft_core::{Index, NodeId};
 use raft_driver::{Run, Style};
 use raft_hunt::Finding;
 use raft_support::html;
 use raft_support::text_width::{WIDTH, wrap_to};
 use raft_view::diagram::{self, Theme};
+use raft_view::notation::describe_envelope;
 use raft_view::run;
 use raft_view::server_state::ServerState;
 use raft_view::{log_figure, table};
@@ -61,24 +64,38 @@ pub(crate) struct Drawing<'t> {
     /// The servers before the first step, and after each.
     states: Vec<Vec<ServerState>>,
     explanation: String,
+    /// The places in the logs that violate the user's invariant after the last step.
+    violating: Vec<(NodeId, Index)>,
     /// The run, if it is one of raft-core.
     replay: Option<&'t Replay>,
 }
 
 impl<'t> Drawing<'t> {
     pub(crate) fn of_replay(replay: &'t Replay, title: &'t str) -> Drawing<'t> {
-        let clusters =
-            std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after));
         let states =
-            clusters.map(|cluster| cluster.servers.iter().map(ServerState::of).collect()).collect();
+            clusters(replay).map(|it| it.servers.iter().map(ServerState::of).collect()).collect();
         let explanation = explanation::explain(replay, WIDTH);
-        Drawing { title, run: replay.into(), states, explanation, replay: Some(replay) }
+        Drawing {
+            title,
+            run: replay.into(),
+            states,
+            explanation,
+            violating: Vec::new(),
+            replay: Some(replay),
+        }
     }
 
     pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
         let explanation = run.explanation(Style::default());
         let run = &run.with_attempt(STEPS_OF_ATTEMPT);
-        Drawing { title, run: run.into(), states: run.states(), explanation, replay: None }
+        Drawing {
+            title,
+            run: run.into(),
+            states: run.states(),
+            explanation,
+            violating: Vec::new(),
+            replay: None,
+        }
     }
 
     pub(crate) fn of_finding(finding: &Finding, title: &'t str) -> Drawing<'t> {
@@ -93,8 +110,13 @@ impl<'t> Drawing<'t> {
     }
 
     /// Shows the violation of a user's invariant, instead of the built-in properties.
-    pub(crate) fn with_violation(self, run: run::Run, explanation: String) -> Drawing<'t> {
-        Drawing { run, explanation, ..self }
+    pub(crate) fn with_violation(
+        self,
+        run: run::Run,
+        explanation: String,
+        violating: Vec<(NodeId, Index)>,
+    ) -> Drawing<'t> {
+        Drawing { run, explanation, violating, ..self }
     }
 
     /// Adds to the explanation what was not judged, if anything.
@@ -126,15 +148,31 @@ impl<'t> Drawing<'t> {
             "title": printable(self.title),
             "explanation": self.explanation,
             "states": self.states,
+            "violating": self.violating,
+            "messages": self.replay.map(|it| clusters(it).map(in_flight).collect::<Vec<_>>()),
             "rows": table::rows(&self.run, false),
         });
         let body = format!(
             include_str!("drawing/page.html"),
             picture = diagram::svg(self.run.clone(), "", Theme::Auto),
+            legend = include_str!("drawing/legend.html"),
             run = html::script_data(&run),
         );
         let style = [include_str!("stepper/page.css"), &log_figure::style()].concat();
         let script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat();
         html::page("raftcheck replay", &style, &body, &script)
     }
+}
+
+/// Returns the cluster before the first step, and after each.
+fn clusters(replay: &Replay) -> impl Iterator<Item = &Cluster> {
+    std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after))
+}
+
+fn in_flight(cluster: &Cluster) -> Vec<(String, usize)> {
+    cluster
+        .network
+        .iter()
+        .map(|(envelope, copies)| (describe_envelope(envelope), *copies))
+        .collect()
 }

@@ -33,6 +33,7 @@ mod mutants_by_steps;
 mod prove;
 mod replay;
 mod scripts;
+mod settings_as_flags;
 mod skeleton;
 mod statement;
 mod stepper;

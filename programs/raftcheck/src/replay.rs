@@ -68,26 +68,23 @@ fn on_raft_core(
     };
     let (subject, registry) = (Subject::of(text).unwrap_or_default(), raft_checker::mutants::all());
     let mutant = subject.mutant.map(|id| mutants::find(&registry, &id)).transpose()?;
-    let replay = queries::replay(&trace, mutant)
+    let mut replay = queries::replay(&trace, mutant)
         .map_err(|source| Failure::NotReplayed { path: path(), source })?;
     if let Some(text) = subject.invariant {
         let invariant =
             Query::parse(query::Kind::Invariant, &text, trace.settings.servers).map_err(
                 |mistake| Failure::Query { source_name: "the trace's invariant", text, mistake },
             )?;
-        if let Some(values) =
-            invariant.values_after(&trace, mutant.map_or(&Paper as &dyn Protocol, |it| it))
-        {
+        let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
+        if let Some(evidence) = invariant.first_evidence(&trace, protocol) {
+            replay.steps.truncate(evidence.step);
             let headline = wrap(&format!("The invariant `{}` is VIOLATED.", invariant.text), "");
-            let (run, verdict) = (
-                queries::violating(&replay),
-                format!("{headline}\n{}", queries::values(&replay, &values)),
-            );
-            out.print(&format!(
-                "{}\n{verdict}",
-                table(run.clone(), args.table.width(), out.has_colours())
-            ));
-            Drawing::of_replay(&replay, &trace.about).with_violation(run, verdict).write(files)?;
+            let verdict = format!("{headline}\n{}", queries::values(&replay, &evidence.values));
+            let run = queries::violating(&replay);
+            let table = table(run.clone(), args.table.width(), out.has_colours());
+            out.print(&format!("{table}\n{verdict}{}", queries::no_op_legend(&replay)));
+            let drawing = Drawing::of_replay(&replay, &trace.about);
+            drawing.with_violation(run, verdict, evidence.entries).write(files)?;
             return Ok(Exit::Violated);
         }
     }

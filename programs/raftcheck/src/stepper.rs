@@ -32,11 +32,12 @@ const MOST_BYTES_DISCARDED: usize = 64 * MOST_BYTES;
 
 pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit, Failure> {
     let catalog = Catalog::open(folder)?;
-    let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::all()?);
+    let mut api = Api::new(catalog.all_with_queries(), scenario::catalog::all()?);
     if let Some(name) = &args.config {
-        match (catalog.find(name), scenario::catalog::open(name)) {
+        let named = catalog.choose_with_queries(std::slice::from_ref(name), None);
+        match (named, scenario::catalog::open(name)) {
             (Err(_), Ok(scenario)) => api.begin_with_scenario(scenario),
-            (config, _) => api.begin_with_configuration(&config?),
+            (named, _) => named?.into_iter().for_each(|it| api.begin_with_configuration(it)),
         }
     }
     if let Some(name) = &args.scenario {

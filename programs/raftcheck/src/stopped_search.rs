@@ -9,6 +9,9 @@ use raft_view::verdict::{Network, Report};
 
 use crate::args::ScaleArgs;
 
+const SIMULATION: &str =
+    "To look for violations within these bounds without a proof, use --strategy simulation.";
+
 /// Says what to lower and how to resume, for the first search that was stopped.
 pub(crate) fn advice(reports: &[Report], configs: &[BoundedConfig], scale: &ScaleArgs) -> String {
     let stopped = reports.iter().zip(configs).find_map(|(report, config)| {
@@ -31,11 +34,11 @@ pub(crate) fn advice(reports: &[Report], configs: &[BoundedConfig], scale: &Scal
         }
     };
     let memory = (reason == StopReason::MemoryLimit)
-        .then(|| "To allow more memory, use --memory-limit SIZE.".to_owned());
+        .then(|| "To allow more memory, use --memory-limit SIZE, and raise any ulimit.".to_owned());
     smaller(config)
         .into_iter()
         .chain(memory)
-        .chain([resume])
+        .chain([resume, SIMULATION.to_owned()])
         .map(|it| wrap(&it, "    ") + "\n")
         .collect()
 }

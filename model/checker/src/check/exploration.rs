@@ -1,7 +1,8 @@
-//! The search of a task over each of the two networks, and the search for a shortest run.
+//! The search of a task over each of the two networks, its simulation, and the search for a shortest run.
 
 use std::sync::Arc;
 
+use itertools::Itertools as _;
 use raft_core::Rule;
 use raft_explore::any_network::{self, Kept, Scale, SearchError};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
@@ -10,6 +11,7 @@ use raft_explore::bounded_network::{Counts, stateright};
 use raft_explore::control::Control;
 use raft_explore::{Findings, System as _};
 use raft_trace::Action;
+use raft_view::properties::PropertySet;
 use raft_view::verdict::Network;
 
 use super::task::{Options, Strategy, Task};
@@ -20,6 +22,9 @@ use crate::bounded_cluster::{
 };
 use crate::cluster::server::Server;
 use crate::fingerprint::fingerprint;
+use crate::query::goals::Goals;
+use crate::query::{Kind, Query};
+use crate::simulation::{Simulated, Simulation};
 
 /// A receiver of the local transitions of an exploration that has come to its end: one of each class
 /// that differs only by a renaming of the servers.
@@ -46,6 +51,8 @@ pub(super) struct Explored {
     /// Whether a property is broken. `run` may still be none, if the limits left no time to find it.
     pub(super) violated: bool,
     pub(super) run: Option<FoundRun>,
+    /// Further runs that may decide a query.
+    pub(super) other_runs: Vec<Vec<Action>>,
     pub(super) complete: bool,
     /// The part of a server that grows without end.
     pub(super) growing_counter: Option<String>,
@@ -59,9 +66,62 @@ pub(super) fn explore(
     control: &Control,
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
-    match options.network.unwrap_or(task.config.network) {
-        Network::Any => over_any_network(task, options, scale, control, look),
-        Network::Bounded => Ok(over_bounded_network(task, options, control, look)),
+    let network = options.network.unwrap_or(task.config.network);
+    let mut search = || match (options.strategy.simulation_seed(), network) {
+        (Some(seed), _) => Ok(by_simulation(task, network, seed, options.threads, control)),
+        (None, Network::Any) => over_any_network(task, options, scale, control, look),
+        (None, Network::Bounded) => Ok(over_bounded_network(task, options, control, look)),
+    };
+    // A checkpoint or another process would take a state whose evaluation was cancelled for one that was checked.
+    if task.queries.is_empty() || scale.checkpoints.is_some() || scale.hosts.is_some() {
+        return search();
+    }
+    let mut explored = task.cancellation.during(control, search)?;
+    explored.complete &= !task.cancellation.has_happened();
+    Ok(explored)
+}
+
+fn by_simulation(
+    task: &Task<'_>,
+    network: Network,
+    seed: u64,
+    threads: usize,
+    control: &Control,
+) -> Explored {
+    let mut config = task.config.clone();
+    match (network, config.network) {
+        (Network::Any, _) => config.bounds = config.bounds.for_any_network(),
+        (Network::Bounded, Network::Any) => config.bounds.limit_free_actions(1),
+        (Network::Bounded, Network::Bounded) => {}
+    }
+    // Every query needs a run. The invariants come first, so that they have the same bits as in other searches.
+    let (invariants, reachable): (Vec<_>, Vec<_>) =
+        task.queries.iter().partition(|it| it.kind == Kind::Invariant);
+    let targets = |all: &[&Query]| all.iter().map(|it| it.goal.clone()).collect_vec();
+    let goals = Goals::new([targets(&invariants), targets(&reachable)].concat(), Vec::new());
+    let examples = goals.targets() & !Goals::new(targets(&invariants), Vec::new()).targets();
+    let within = Task { config: &config, ..task.clone() };
+    let system = &within.system_with_goals(Network::Bounded, task.protocol(), goals);
+    let Simulated { steps, mut findings, runs } =
+        Simulation { system, examples, control }.run(seed, threads);
+    findings.broken &= !examples;
+    let script = actions(&config, &*task.protocol(), Vec::new());
+    let runs =
+        runs.into_iter().map(|(bit, run)| (bit, [script.clone(), run].concat())).collect_vec();
+    let run = runs.iter().find(|(bit, _)| bit & PropertySet::all().bits() != 0);
+    Explored {
+        network,
+        counts: Counts { distinct: steps, orbit: steps, transitions: steps, ..Counts::default() },
+        kept: None,
+        local_transitions: 0,
+        findings,
+        blocked: 0,
+        rules_asked: None,
+        violated: findings.broken != 0,
+        run: run.cloned().map(|(broken, actions)| FoundRun { actions, broken, shortest: false }),
+        other_runs: runs.into_iter().map(|(_, run)| run).collect(),
+        complete: false,
+        growing_counter: None,
     }
 }
 
@@ -131,6 +191,7 @@ fn over_any_network(
         rules_asked,
         violated: outcome.findings.broken & system.ends_search() != 0,
         run,
+        other_runs: Vec::new(),
         complete: outcome.complete,
         growing_counter: system.growing_counter().map(str::to_owned),
     })
@@ -185,6 +246,7 @@ fn over_bounded_network(
         rules_asked: Some(rules.asked()),
         violated,
         run,
+        other_runs: Vec::new(),
         complete,
         growing_counter: None,
     }

@@ -4,16 +4,18 @@ mod exploration;
 mod query_reports;
 mod task;
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
+use raft_core::Paper;
 use raft_explore::any_network::{Scale, SearchError};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
-use raft_explore::bounded_network::stateright;
 use raft_explore::control::{Control, StopReason};
 use raft_trace::{Action, ClusterTrace};
 use raft_view::bounds::ANY;
 use raft_view::properties::{Property, PropertySet, Witness};
+use raft_view::protocol::Protocol;
 use raft_view::verdict::Network;
 pub use raft_view::verdict::{Report, Verdict, Violation};
 
@@ -34,6 +36,10 @@ pub struct Checked {
     pub queries: Vec<QueryReport>,
     /// A sentence for each reduction that was switched off, because it would be unsound for the queries.
     pub lost_reductions: Vec<String>,
+    /// Whether the servers of a complete search did the same with the mutant as they do without it.
+    pub is_mutant_idle: bool,
+    /// The number of lines of the script that were skipped, because the mutant has made them impossible.
+    pub lines_skipped_by_mutant: usize,
 }
 
 /// Checks a task, and shows what its servers did. A `scale` other than the default is only for any network.
@@ -53,7 +59,25 @@ pub fn check_task(
     look: &mut Look<'_>,
 ) -> Result<Checked, SearchError> {
     let started = Instant::now();
-    let explored = explore(task, options, scale, control, look)?;
+    let task = &Task { cancellation: Arc::default(), ..task.clone() };
+    let scripts = task
+        .mutant
+        .as_deref()
+        .map(|mutant| [&Paper as &dyn Protocol, mutant].map(|it| task.config.script().start(it)));
+    let mut is_mutant_idle = false;
+    let explored = explore(task, options, scale, control, &mut |transitions| {
+        let Some((mutant, [usual, own])) = task.mutant.as_deref().zip(scripts.as_ref()) else {
+            return look(transitions);
+        };
+        let all = transitions.collect_vec();
+        is_mutant_idle = usual.cluster == own.cluster
+            && all.iter().all(|(server, action)| {
+                server.acts_as_usual(&task.config.settings, mutant, action)
+            });
+        look(&mut all.into_iter());
+    })?;
+    let lines_skipped_by_mutant =
+        scripts.map_or(0, |[usual, own]| usual.actions.len().saturating_sub(own.actions.len()));
     let mut queries = query_reports::reports(task, &explored);
     let (symmetry, lost_reductions) =
         query_reports::lost_reductions(task, options, explored.network);
@@ -68,7 +92,7 @@ pub fn check_task(
             query_reports::add_run(query, task, options, control);
         }
     }
-    Ok(Checked { report, queries, lost_reductions })
+    Ok(Checked { report, queries, lost_reductions, is_mutant_idle, lines_skipped_by_mutant })
 }
 
 /// Checks one configuration under the paper's rules.
@@ -167,6 +191,7 @@ fn report(
         collision_odds: match network {
             // Its states are compared as they are.
             Network::Any => 0.0,
+            Network::Bounded if options.strategy.simulation_seed().is_some() => 0.0,
             Network::Bounded => collision_odds(counts.distinct),
         },
         witnesses: witnessed.iter().collect(),
@@ -192,8 +217,7 @@ fn why_incomplete(growing: Option<&str>, options: Options, control: &Control) ->
         // Reports hold static texts, so this one is leaked, once for a check.
         return format!("{counter} grows without bound; {advice}").leak();
     }
-    let is_simulation =
-        matches!(options.strategy, Strategy::Stateright(stateright::Strategy::Simulation { .. }));
+    let is_simulation = options.strategy.simulation_seed().is_some();
     match control.stopped() {
         Some(StopReason::Interrupted) => StopReason::Interrupted.sentence(),
         _ if is_simulation => "a simulation only samples the state space",

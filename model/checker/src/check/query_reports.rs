@@ -11,8 +11,11 @@ use serde::Serialize;
 use super::exploration::{Explored, explore};
 use super::task::{Options, Task};
 use crate::cluster::Cluster;
+use crate::config::BoundedConfig;
+use crate::query::formula::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
 use crate::query::{Kind, Query};
+use crate::trivial_queries::fixed_by_settings;
 
 /// The result for a query. The names of the fields are those of the JSON report.
 #[derive(Clone, Debug, Serialize)]
@@ -27,6 +30,8 @@ pub struct QueryReport {
     pub verdict: Verdict,
     /// Why it is vacuous.
     pub reason: Option<String>,
+    /// Sentences on settings that limit what the verdict shows, each with the flag that changes them.
+    pub notes: Vec<String>,
     /// The values that decide it at the end of the run.
     pub values: Vec<String>,
     /// The file with the run. The code that writes the file fills it in.
@@ -44,6 +49,8 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
     let report = |query: &Query| {
         let (run, values) = deciding_run(task, query, explored).unzip();
         let (goal, is_exhaustive) = (&query.goal, explored.complete && !explored.violated);
+        let exclusion = horizon.excludes(goal, true).map(|it| format!("{it} (see {})", it.flag));
+        let is_excluded = exclusion.is_some();
         let (verdict, reason) = match query.kind {
             Kind::Invariant if run.is_some() || explored.findings.broken & goals.bit(goal) != 0 => {
                 (Verdict::Violated, None)
@@ -51,20 +58,37 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
             Kind::Reachable if run.is_some() || was_true(goal) => (Verdict::Holds, None),
             _ if !is_exhaustive => (Verdict::Incomplete, None),
             Kind::Invariant => {
-                let reason =
-                    horizon.excludes(goal, true).or_else(|| failed_premise(goal, was_true));
+                let reason = exclusion.or_else(|| failed_premise(goal, was_true));
                 (if reason.is_some() { Verdict::Vacuous } else { Verdict::Holds }, reason)
             }
             Kind::Reachable => {
                 let otherwise = "no state within the bounds satisfies the query".to_owned();
-                (Verdict::Vacuous, horizon.excludes(goal, true).or(Some(otherwise)))
+                (Verdict::Vacuous, exclusion.or(Some(otherwise)))
             }
+        };
+        let notes = match (query.kind, verdict) {
+            (_, Verdict::Violated) => likely_mistake(query, config).into_iter().collect(),
+            (Kind::Reachable, Verdict::Holds) => Vec::new(),
+            (_, Verdict::Vacuous) if is_excluded => Vec::new(),
+            _ => fixed_by_settings(&query.footprint, config, &start)
+                .iter()
+                .map(|it| format!("With these settings, {}. Try {}.", it.what, it.flag))
+                .collect(),
         };
         let (config, query, values) =
             (config.name.clone(), query.clone(), values.unwrap_or_default());
-        QueryReport { config, query, verdict, reason, values, trace: None, run }
+        QueryReport { config, query, verdict, reason, notes, values, trace: None, run }
     };
     task.queries.iter().map(report).collect()
+}
+
+/// Returns a likely reason why correct servers violate an invariant.
+fn likely_mistake(query: &Query, config: &BoundedConfig) -> Option<String> {
+    let has_non_voters = config.bounds.changes > 0 || config.settings.spares > 0;
+    (query.footprint.sees(Aspect::Majority) && has_non_voters).then(|| {
+        "`majority` counts all servers, also those that do not vote. For the voters of s, write `quorum v of s: ...`."
+            .to_owned()
+    })
 }
 
 /// Finds the run for a query that is decided and has none yet, by a search that stops at its goal.
@@ -90,19 +114,26 @@ pub(super) fn add_run(
     }
 }
 
-/// Returns the run of a search, if its replay on the plain cluster decides the query.
+/// Returns a run of a search up to its first state that decides the query, when it is replayed on the plain cluster.
+/// That state may be within the script.
 fn deciding_run(
     task: &Task<'_>,
     query: &Query,
     explored: &Explored,
 ) -> Option<(ClusterTrace, Vec<String>)> {
     let verb = if query.kind == Kind::Invariant { "violates" } else { "reaches" };
-    let run = ClusterTrace {
-        settings: task.config.settings.clone(),
-        about: format!("{} {verb} `{}`", task.config.name, query.text),
-        actions: explored.run.as_ref()?.actions.clone(),
-    };
-    query.values_after(&run, &*task.protocol()).map(|values| (run, values))
+    let subject = query.name.clone().unwrap_or_else(|| format!("`{}`", query.text));
+    let mut runs = explored.run.iter().map(|it| &it.actions).chain(&explored.other_runs);
+    runs.find_map(|actions| {
+        let mut run = ClusterTrace {
+            settings: task.config.settings.clone(),
+            about: format!("{} {verb} {subject}", task.config.name),
+            actions: actions.clone(),
+        };
+        let evidence = query.first_evidence(&run, &*task.protocol())?;
+        run.actions.truncate(evidence.step);
+        Some((run, evidence.values))
+    })
 }
 
 /// Returns whether any symmetry is left, and a sentence for each reduction that a task gives up.
@@ -111,6 +142,9 @@ pub(super) fn lost_reductions(
     options: Options,
     network: Network,
 ) -> (bool, Vec<String>) {
+    if options.strategy.simulation_seed().is_some() {
+        return (false, Vec::new());
+    }
     let [usual, own] =
         [&Task::without_queries(task.config), task].map(|it| it.system(network, it.protocol()));
     let (before, left) = (usual.renamings().len(), own.renamings().len());

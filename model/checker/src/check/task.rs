@@ -11,14 +11,28 @@ use raft_view::verdict::Network;
 use crate::bounded_cluster::BoundedCluster;
 use crate::config::{BoundedConfig, QueriedConfig};
 use crate::query::Query;
+use crate::query::cancellation::Cancellation;
+use crate::query::goals::Goals;
 
 /// The way to go through the states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
     /// A breadth-first search, level by level.
     Level,
-    /// One of stateright's strategies.
+    /// One of stateright's exhaustive strategies. In place of its simulation, a check makes its own random runs, over
+    /// either network.
     Stateright(stateright::Strategy),
+}
+
+impl Strategy {
+    /// Returns the seed, if it is a simulation.
+    #[doc(hidden)]
+    pub fn simulation_seed(self) -> Option<u64> {
+        match self {
+            Strategy::Stateright(stateright::Strategy::Simulation { seed }) => Some(seed),
+            _ => None,
+        }
+    }
 }
 
 /// The options of a check.
@@ -46,6 +60,7 @@ pub struct Task<'a> {
     pub skipped: PropertySet,
     /// What the servers run instead of the paper's rules.
     pub mutant: Option<SharedProtocol>,
+    pub(super) cancellation: Arc<Cancellation>,
 }
 
 impl<'a> Task<'a> {
@@ -55,7 +70,8 @@ impl<'a> Task<'a> {
     }
 
     pub(super) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
-        Task { config, queries: &[], skipped: PropertySet::default(), mutant: None }
+        let (skipped, cancellation) = Default::default();
+        Task { config, queries: &[], skipped, mutant: None, cancellation }
     }
 
     pub(super) fn protocol(&self) -> SharedProtocol {
@@ -64,12 +80,22 @@ impl<'a> Task<'a> {
 
     /// Returns the system whose servers run `rules`, unless there is a mutant.
     pub(super) fn system(&self, network: Network, rules: SharedProtocol) -> BoundedCluster {
+        self.system_with_goals(network, rules, Query::goals(self.queries))
+    }
+
+    pub(super) fn system_with_goals(
+        &self,
+        network: Network,
+        rules: SharedProtocol,
+        goals: Goals,
+    ) -> BoundedCluster {
         let system = BoundedCluster::running(
             self.config.clone(),
             network,
             self.mutant.clone().unwrap_or(rules),
         );
-        let system = system.with_queries(self.queries).skipping(self.skipped);
+        let goals = goals.cancelled_by(&self.cancellation);
+        let system = system.with_queries(self.queries, goals).skipping(self.skipped);
         // A mutant may restart with something else than its disk holds.
         if self.mutant.is_some() { system.with_restarts_apart() } else { system }
     }

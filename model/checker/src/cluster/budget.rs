@@ -168,6 +168,11 @@ impl Bounds {
         }
     }
 
+    /// Returns the bounds for single runs over any network, in which messages and heartbeats hardly count.
+    pub(crate) fn for_any_network(&self) -> Bounds {
+        Bounds { heartbeats: u8::MAX, duplicates: u8::MAX, in_flight: usize::MAX, ..self.clone() }
+    }
+
     /// Decides whether an action is still within the budgets.
     pub(crate) fn allow(&self, mut used: Used, action: &Action) -> bool {
         self.budget(&mut used, action).is_none_or(|(counter, bound)| *counter < bound)

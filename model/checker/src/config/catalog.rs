@@ -93,6 +93,12 @@ impl Catalog {
         &self.configs
     }
 
+    /// Returns the same with their queries.
+    #[doc(hidden)]
+    pub fn all_with_queries(&self) -> Vec<QueriedConfig> {
+        self.matching(|_| true)
+    }
+
     /// Returns the configurations of a tier.
     pub fn tier(&self, tier: Tier) -> Vec<BoundedConfig> {
         self.configs.iter().filter(|config| config.tier == tier).cloned().collect()

@@ -14,3 +14,4 @@ pub use catalog::Catalog;
 pub(crate) use file::Stability;
 pub use file::{ConfigErrors, QueriedConfig};
 pub use raft_view::verdict::Network;
+pub(crate) use recovering_toml::with_plain_spaces;

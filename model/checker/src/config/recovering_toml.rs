@@ -14,8 +14,7 @@ pub(super) const MOST_ERRORS: usize = 20;
 
 /// Returns the value without the keys that are wrong, and the first error of each line. All keys of `T` must be optional.
 pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake>) {
-    // Text that was copied from a web page has non-breaking spaces. Two blanks keep all offsets.
-    let blanks = text.replace('\u{a0}', "  ");
+    let blanks = with_plain_spaces(text);
     let (mut table, mut errors) = DeTable::parse_recoverable(&blanks);
     errors.truncate(MOST_ERRORS);
     let value = loop {
@@ -38,6 +37,15 @@ pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake
         Mistake { span, message: error.message().to_owned(), help }
     });
     (value, mistakes.unique_by(|it| text[..it.span.start].rfind('\n')).collect())
+}
+
+/// Replaces the non-breaking and other spaces that text from a web page has. A blank for each byte keeps all offsets.
+pub(crate) fn with_plain_spaces(text: &str) -> String {
+    let plain = |it: char| match it {
+        _ if it.is_whitespace() && !it.is_ascii() => std::iter::repeat_n(' ', it.len_utf8()),
+        _ => std::iter::repeat_n(it, 1),
+    };
+    text.chars().flat_map(plain).collect()
 }
 
 /// Removes the innermost key whose name or value contains a byte. Returns whether there was one.

@@ -1,61 +1,86 @@
-//! The meaning of a formula in a state.
+//! The meaning of a formula in a state, or in a step.
 
 use std::ops::Range;
 
-use raft_core::{Entry, Membership, NodeId, Role};
+use raft_core::{Entry, Log, Membership, NodeId, Payload, Role};
 use raft_view::history::History;
 
+use super::cancellation::Cancellation;
 use super::formula::{
-    Domain, Field, Formula, MOST_VARIABLES, Number, Operand, Place, Quantifier, Seat, Sequence,
-    Server, Status,
+    Domain, EntryKind, Field, Formula, MOST_VARIABLES, Name, Number, Operand, Place, Quantifier,
+    Seat, Sequence, Server, Status, Variable,
 };
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
 use crate::viewed_server::ViewedServer;
 
-/// A state of a cluster, and the values of the variables in scope.
+/// The quantifiers that an evaluation enters before it can be cancelled. Short evaluations always end, so that a
+/// stopped search can still build its counterexample.
+const UNCANCELLED_QUANTIFIERS: u64 = 10_000;
+
+/// A state of a cluster, the state before it, and the values of the variables in scope.
 pub(crate) struct State<'s> {
     /// All servers, n1 first.
     servers: &'s [&'s ViewedServer],
     history: &'s History,
+    old_servers: &'s [&'s ViewedServer],
+    old_history: &'s History,
     reads: Reads,
-    /// The end of the longest log.
+    /// The end of the longest log, in either state.
     last_index: usize,
-    /// By slot: an index, or a server's place in `servers`.
+    /// By slot: an index, a term, or a server's place in `servers`.
     pub(super) variables: [usize; MOST_VARIABLES],
+    quantifiers_entered: u64,
+    cancellation: Option<&'s Cancellation>,
+    is_cancelled: bool,
 }
 
 impl<'s> State<'s> {
+    /// The state before it is the same one.
     pub(crate) fn new(
         servers: &'s [&'s ViewedServer],
         history: &'s History,
         reads: Reads,
     ) -> State<'s> {
-        let last_index =
-            servers.iter().map(|it| it.view.log.len()).fold(history.decided.len(), usize::max);
-        State { servers, history, reads, last_index, variables: [0; MOST_VARIABLES] }
+        State {
+            servers,
+            history,
+            old_servers: servers,
+            old_history: history,
+            reads,
+            last_index: last_index(servers, history),
+            variables: [0; MOST_VARIABLES],
+            quantifiers_entered: 0,
+            cancellation: None,
+            is_cancelled: false,
+        }
+    }
+
+    /// Sets the state before it.
+    pub(crate) fn after(self, servers: &'s [&'s ViewedServer], history: &'s History) -> State<'s> {
+        let last_index = self.last_index.max(last_index(servers, history));
+        State { old_servers: servers, old_history: history, last_index, ..self }
+    }
+
+    pub(super) fn cancelled_by(self, cancellation: &'s Cancellation) -> State<'s> {
+        State { cancellation: Some(cancellation), ..self }
+    }
+
+    /// Returns whether an evaluation was cut short. Its result and all later ones mean nothing.
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.is_cancelled
     }
 
     pub(crate) fn satisfies(&mut self, formula: &Formula) -> bool {
         match formula {
+            Formula::Step(inner) => self.satisfies(inner),
             Formula::Not(inner) => !self.satisfies(inner),
             Formula::And(parts) => parts.iter().all(|it| self.satisfies(it)),
             Formula::Or(parts) => parts.iter().any(|it| self.satisfies(it)),
             Formula::Implies(parts, _) => !self.satisfies(&parts[0]) || self.satisfies(&parts[1]),
             Formula::Quantified(quantifier, variable, body) => {
-                let mut values = self.domain(variable.domain);
-                let mut holds = |value| {
-                    self.variables[variable.slot] = value;
-                    self.satisfies(body)
-                };
-                match quantifier {
-                    Quantifier::All => values.all(holds),
-                    Quantifier::Any => values.any(holds),
-                    Quantifier::Majority => {
-                        values.len() < 2 * values.filter(|it| holds(*it)).count()
-                    }
-                }
+                self.quantified(*quantifier, variable, body)
             }
             Formula::Is(server, status, term) => {
                 let is_current =
@@ -71,6 +96,7 @@ impl<'s> State<'s> {
                 .number(a)
                 .is_some_and(|a| self.number(b).is_some_and(|b| comparison.holds(a, b))),
             Formula::Filled(place) => self.entry(place).is_some(),
+            Formula::OfKind(place, kind) => self.entry(place).is_some_and(|it| is_of(it, *kind)),
             Formula::Entries(place, are_equal, operand) => {
                 let other = match operand {
                     Operand::Literal(entry) => Some(entry),
@@ -83,29 +109,89 @@ impl<'s> State<'s> {
         }
     }
 
+    fn quantified(&mut self, quantifier: Quantifier, variable: &Variable, body: &Formula) -> bool {
+        self.quantifiers_entered += 1;
+        if self.quantifiers_entered > UNCANCELLED_QUANTIFIERS
+            && self.cancellation.is_some_and(Cancellation::ends_evaluation)
+        {
+            self.is_cancelled = true;
+            return false;
+        }
+        let mut values = self.domain(variable.domain);
+        let mut holds = |value| {
+            self.variables[variable.slot] = value;
+            self.satisfies(body)
+        };
+        match quantifier {
+            Quantifier::All => values.all(holds),
+            Quantifier::Any => values.any(holds),
+            Quantifier::Majority => values.len() < 2 * values.filter(|it| holds(*it)).count(),
+            Quantifier::Quorum(of) => {
+                let agreeing: u64 = values.filter(|it| holds(*it)).map(|it| 1 << it).sum();
+                self.is_quorum(of, |id| agreeing >> place(id) & 1 == 1)
+            }
+        }
+    }
+
+    fn is_quorum(&self, of: Server, agrees: impl Fn(NodeId) -> bool) -> bool {
+        if let Some(membership) = self.membership(of) {
+            return membership.has_majority(agrees);
+        }
+        let ids = self.servers.iter().map(|it| it.server.id);
+        Membership::of_voters(ids.filter(|id| self.is_founder(*id)).collect()).has_majority(agrees)
+    }
+
+    fn is_founder(&self, id: NodeId) -> bool {
+        self.history.founders.is_empty() || self.history.founders.contains(&id)
+    }
+
     pub(super) fn domain(&self, domain: Domain) -> Range<usize> {
+        let both = || self.servers.iter().chain(self.old_servers);
         match domain {
             Domain::Servers => 0..self.servers.len(),
-            Domain::Indexes => 1..1 + self.last_index,
+            Domain::Indexes { with_disks: false } => 1..1 + self.last_index,
+            Domain::Indexes { with_disks: true } => {
+                1..1 + both().map(|it| it.view.durable.len()).fold(self.last_index, usize::max)
+            }
+            Domain::Terms => {
+                let terms = both().flat_map(|ViewedServer { view, .. }| {
+                    let of_entry = view.log.last().map(|it| it.term);
+                    [view.term, view.disk_term].into_iter().chain(of_entry)
+                });
+                0..terms.max().and_then(|it| usize::try_from(it.0).ok()).unwrap_or(0) + 1
+            }
         }
     }
 
     fn server(&self, server: Server) -> &'s ViewedServer {
-        match server {
-            Server::Named(id) => self.servers[place(id)],
-            Server::Variable(slot) => self.servers[self.variables[slot]],
+        let servers = if server.is_old { self.old_servers } else { self.servers };
+        match server.name {
+            Name::Id(id) => servers[place(id)],
+            Name::Variable(slot) => servers[self.variables[slot]],
         }
     }
 
     pub(super) fn id(&self, server: Server) -> NodeId {
-        match server {
-            Server::Named(id) => id,
-            Server::Variable(_) => self.server(server).server.id,
+        match server.name {
+            Name::Id(id) => id,
+            Name::Variable(_) => self.server(server).server.id,
         }
     }
 
+    /// Returns a log from index 1 on, with the entries of its snapshot.
+    fn entries(&self, server: Server) -> &'s [Entry] {
+        let view = &self.server(server).view;
+        if server.is_disk { &view.durable } else { &view.log }
+    }
+
+    fn log(&self, server: Server) -> &'s Log {
+        let whole = &self.server(server).server;
+        if server.is_disk { &whole.disk.log } else { whole.log() }
+    }
+
     pub(super) fn has_status(&self, server: Server, status: Status) -> bool {
-        let role = self.server(server).server.node().map(|it| &it.role);
+        let process = self.server(server).server.process.as_ref();
+        let role = process.map(|it| &it.node.role);
         match status {
             Status::Up => role.is_some(),
             Status::Down => role.is_none(),
@@ -114,6 +200,7 @@ impl<'s> State<'s> {
             Status::Candidate => matches!(role, Some(Role::Candidate { .. })),
             Status::Leader => matches!(role, Some(Role::Leader(_))),
             Status::Joint => self.membership(server).is_some_and(|it| !it.old_voters.is_empty()),
+            Status::Storing => process.is_some_and(|it| it.storing.is_some()),
         }
     }
 
@@ -126,18 +213,17 @@ impl<'s> State<'s> {
 
     /// Returns the seat of a server in the latest membership of another.
     pub(super) fn seat(&self, server: Server, other: Server) -> Option<Seat> {
-        let (id, founders) = (self.id(server), &self.history.founders);
-        let is_founder = |id| founders.is_empty() || founders.contains(&id);
+        let id = self.id(server);
         match self.membership(other) {
             Some(it) if it.voters.contains(&id) || it.old_voters.contains(&id) => Some(Seat::Voter),
             Some(it) => it.learners.contains(&id).then_some(Seat::Learner),
-            None => (is_founder(id) && is_founder(self.id(other))).then_some(Seat::Voter),
+            None => (self.is_founder(id) && self.is_founder(self.id(other))).then_some(Seat::Voter),
         }
     }
 
     pub(super) fn vote(&self, server: Server) -> Option<NodeId> {
-        let server = &self.server(server).server;
-        server.node().map_or(server.disk.voted_for, |it| it.voted_for)
+        let whole = &self.server(server).server;
+        whole.node().filter(|_| !server.is_disk).map_or(whole.disk.voted_for, |it| it.voted_for)
     }
 
     /// Returns none for the term of an entry that does not exist.
@@ -156,9 +242,7 @@ impl<'s> State<'s> {
             Number::Literal(value) => *value,
             Number::Variable(slot) => self.variables[*slot] as u64,
             Number::Of(server, field) => self.field(*server, *field),
-            Number::TermAt(server, index) => {
-                self.server(*server).view.log.get(self.offset(index)?)?.term.0
-            }
+            Number::TermAt(server, index) => self.entries(*server).get(self.offset(index)?)?.term.0,
             Number::Plus(number, amount) => {
                 return Some(self.number(number)?.saturating_add(*amount));
             }
@@ -166,15 +250,17 @@ impl<'s> State<'s> {
         Some(i64::try_from(value).unwrap_or(i64::MAX))
     }
 
-    fn field(&self, server: Server, field: Field) -> u64 {
-        let ViewedServer { server, view } = self.server(server);
+    fn field(&self, meant: Server, field: Field) -> u64 {
+        let ViewedServer { server, view } = self.server(meant);
         let progress = |follower| leadership(server.node()?)?.followers.get(&self.id(follower));
         match field {
+            Field::Term if meant.is_disk => view.disk_term.0,
             Field::Term => server.current_term().0,
             Field::Commit => view.commit.0,
             Field::Applied => server.applied().0,
-            Field::Last => server.log().last_index().0,
-            Field::Snapshot => server.log().base().index.0,
+            Field::Last => self.log(meant).last_index().0,
+            Field::Snapshot => self.log(meant).base().index.0,
+            Field::Writes => server.process.as_ref().map_or(0, |it| it.writes.len() as u64),
             // Where there is no progress, these are the initial values of Ongaro's TLA+ specification.
             Field::Match(follower) => progress(follower).map_or(0, |it| it.match_index.0),
             Field::Next(follower) => progress(follower).map_or(1, |it| it.next_index.0),
@@ -184,17 +270,32 @@ impl<'s> State<'s> {
     pub(super) fn entry(&self, Place(sequence, index): &Place) -> Option<&'s Entry> {
         let offset = self.offset(index)?;
         match *sequence {
-            Sequence::Log(server) => self.server(server).view.log.get(offset),
+            Sequence::Log(server) => self.entries(server).get(offset),
             Sequence::Committed(server) => {
                 let view = &self.server(server).view;
                 view.log.get(offset).filter(|_| (offset as u64) < view.commit.0)
             }
             Sequence::Applied(server) => self.server(server).server.state_machine.get(offset),
             Sequence::Decided => self.history.decided.get(offset).map(|it| &it.entry),
+            Sequence::OldDecided => self.old_history.decided.get(offset).map(|it| &it.entry),
         }
     }
 
     fn offset(&self, index: &Number) -> Option<usize> {
         usize::try_from(self.number(index)?).ok()?.checked_sub(1)
+    }
+}
+
+fn last_index(servers: &[&ViewedServer], history: &History) -> usize {
+    servers.iter().map(|it| it.view.log.len()).fold(history.decided.len(), usize::max)
+}
+
+fn is_of(entry: &Entry, kind: EntryKind) -> bool {
+    match (&entry.payload, kind) {
+        (Payload::Membership(it), EntryKind::Joint) => it.is_joint(),
+        (Payload::Membership(_), EntryKind::Membership)
+        | (Payload::Command(_), EntryKind::Command)
+        | (Payload::Noop, EntryKind::Noop) => true,
+        _ => false,
     }
 }

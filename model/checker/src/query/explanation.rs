@@ -1,6 +1,7 @@
-//! The values that make a formula true or false in a state.
+//! The values that make a formula true or false in a state. Each is written as a predicate that is true there.
 
 use itertools::Itertools as _;
+use raft_core::{Index, NodeId};
 use raft_view::notation::describe_entry;
 
 use super::evaluation::State;
@@ -11,23 +12,38 @@ use super::formula::{
 /// The most values that are shown.
 const MOST_VALUES: usize = 16;
 
-/// Returns facts such as `s = n2` and `n2 commit = 1`.
-pub(super) fn values(state: State<'_>, formula: &Formula) -> Vec<String> {
-    let mut explanation = Explanation { state, facts: Vec::new() };
+/// Where and why a run decides a query.
+#[derive(Clone, Debug)]
+pub struct Evidence {
+    /// The number of steps before the deciding state.
+    pub step: usize,
+    /// Facts such as `s = n2` and `n2 commit = 1`.
+    pub values: Vec<String>,
+    /// The places in the servers' logs that the query reads there, with or without an entry.
+    pub entries: Vec<(NodeId, Index)>,
+}
+
+pub(super) fn evidence(state: State<'_>, formula: &Formula, step: usize) -> Evidence {
+    let mut explanation = Explanation { state, facts: Vec::new(), entries: Vec::new() };
     explanation.formula(formula);
-    explanation.facts.into_iter().unique().take(MOST_VALUES).collect()
+    Evidence {
+        step,
+        values: explanation.facts.into_iter().unique().take(MOST_VALUES).collect(),
+        entries: explanation.entries.into_iter().unique().collect(),
+    }
 }
 
 struct Explanation<'s> {
     state: State<'s>,
     facts: Vec<String>,
+    entries: Vec<(NodeId, Index)>,
 }
 
 impl Explanation<'_> {
     fn formula(&mut self, formula: &Formula) {
         let holds = self.state.satisfies(formula);
         match formula {
-            Formula::Not(inner) => self.formula(inner),
+            Formula::Step(inner) | Formula::Not(inner) => self.formula(inner),
             Formula::And(parts) | Formula::Or(parts) => {
                 for part in parts {
                     if self.state.satisfies(part) == holds {
@@ -46,9 +62,9 @@ impl Explanation<'_> {
                     } else if self.state.satisfies(body) == holds {
                         let value = match variable.domain {
                             Domain::Servers => {
-                                self.state.id(Server::Variable(variable.slot)).to_string()
+                                self.state.id(Server::variable(variable.slot)).to_string()
                             }
-                            Domain::Indexes => value.to_string(),
+                            Domain::Indexes { .. } | Domain::Terms => value.to_string(),
                         };
                         self.facts.extend(
                             (!variable.name.is_empty())
@@ -77,13 +93,13 @@ impl Explanation<'_> {
                 self.facts.push(format!(
                     "{} is {not}{seat} in {}",
                     self.state.id(*server),
-                    self.state.id(*other)
+                    self.name(*other)
                 ));
             }
             Formula::VotedFor(server, _) => {
                 let vote =
                     self.state.vote(*server).map_or("nobody".to_owned(), |it| it.to_string());
-                self.facts.push(format!("{} voted for {vote}", self.state.id(*server)));
+                self.facts.push(format!("{} voted for {vote}", self.name(*server)));
             }
             Formula::Numbers(a, _, b) => {
                 self.number(a);
@@ -93,28 +109,34 @@ impl Explanation<'_> {
                 self.entry(a);
                 self.entry(b);
             }
-            Formula::Filled(place) | Formula::Entries(place, ..) => self.entry(place),
+            Formula::Filled(place) | Formula::OfKind(place, _) | Formula::Entries(place, ..) => {
+                self.entry(place);
+            }
             Formula::ReadServed => self.facts.push(format!("{not}read served")),
             Formula::StaleReadServed => self.facts.push(format!("{not}stale read served")),
             _ => {}
         }
     }
 
-    fn status(&mut self, server: Server, status: Status) {
-        let not = if self.state.has_status(server, status) { "" } else { "not " };
-        self.facts.push(format!("{} is {not}{status:?}", self.state.id(server)).to_lowercase());
+    fn name(&self, server: Server) -> String {
+        let old = if server.is_old { "old " } else { "" };
+        let disk = if server.is_disk { " disk" } else { "" };
+        format!("{old}{}{disk}", self.state.id(server))
     }
 
-    /// Also returns the value.
-    fn number(&mut self, number: &Number) -> String {
-        let value = self.state.number(number).map_or("nothing".to_owned(), |it| it.to_string());
+    fn status(&mut self, server: Server, status: Status) {
+        let not = if self.state.has_status(server, status) { "" } else { "not " };
+        self.facts.push(format!("{} is {not}{status:?}", self.name(server)).to_lowercase());
+    }
+
+    fn number(&mut self, number: &Number) {
         let (server, name) = match number {
-            Number::Literal(_) | Number::Variable(_) => return value,
-            Number::Plus(inner, _) => {
-                self.number(inner);
-                return value;
+            Number::Literal(_) | Number::Variable(_) => return,
+            Number::Plus(inner, _) => return self.number(inner),
+            Number::TermAt(server, index) => {
+                let Some(index) = self.index(Some(*server), index) else { return };
+                (server, format!("term at {index}"))
             }
-            Number::TermAt(server, index) => (server, format!("term at {}", self.number(index))),
             Number::Of(server, Field::Match(other)) => {
                 (server, format!("match {}", self.state.id(*other)))
             }
@@ -124,24 +146,33 @@ impl Explanation<'_> {
             Number::Of(server, field) => (server, format!("{field:?}").to_lowercase()),
         };
         // This explains a volatile value that has dropped to zero.
-        if self.state.has_status(*server, Status::Down) {
+        if !server.is_disk && self.state.has_status(*server, Status::Down) {
             self.status(*server, Status::Down);
         }
-        self.facts.push(format!("{} {name} = {value}", self.state.id(*server)));
-        value
+        let value = self.state.number(number).map_or("nothing".to_owned(), |it| it.to_string());
+        self.facts.push(format!("{} {name} = {value}", self.name(*server)));
+    }
+
+    /// Explains an index into the log of a server, and notes that place. Returns none for a number that is no index.
+    fn index(&mut self, server: Option<Server>, index: &Number) -> Option<Index> {
+        self.number(index);
+        let index =
+            u64::try_from(self.state.number(index)?).ok().filter(|it| *it > 0).map(Index)?;
+        self.entries.extend(server.map(|it| (self.state.id(it), index)));
+        Some(index)
     }
 
     fn entry(&mut self, place: &Place) {
-        let sequence = match place.0 {
-            Sequence::Log(server) => format!("{} at", self.state.id(server)),
-            Sequence::Committed(server) => format!("{} committed", self.state.id(server)),
-            Sequence::Applied(server) => format!("{} applied", self.state.id(server)),
-            Sequence::Decided => "committed".to_owned(),
+        let (server, word) = match place.0 {
+            Sequence::Log(server) => (Some(server), "at"),
+            Sequence::Committed(server) => (Some(server), "committed"),
+            Sequence::Applied(server) => (Some(server), "applied"),
+            Sequence::Decided => (None, "committed"),
+            Sequence::OldDecided => (None, "old committed"),
         };
-        let (index, entry) = (self.number(&place.1), self.state.entry(place));
-        self.facts.push(format!(
-            "{sequence} {index} = {}",
-            entry.map_or("nothing".to_owned(), describe_entry)
-        ));
+        let Some(index) = self.index(server, &place.1) else { return };
+        let server = server.map(|it| self.name(it) + " ").unwrap_or_default();
+        let entry = self.state.entry(place).map_or("nothing".to_owned(), describe_entry);
+        self.facts.push(format!("{server}{word} {index} = {entry}"));
     }
 }

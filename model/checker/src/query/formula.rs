@@ -10,6 +10,8 @@ pub(crate) const MOST_VARIABLES: usize = 6;
 /// A statement that is true or false in a state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Formula {
+    /// An action property: a whole predicate that also reads the state before a step.
+    Step(Box<Formula>),
     Not(Box<Formula>),
     And(Vec<Formula>),
     Or(Vec<Formula>),
@@ -25,6 +27,8 @@ pub(crate) enum Formula {
     Numbers(Number, Comparison, Number),
     /// There is an entry in this place.
     Filled(Place),
+    /// The entry in this place exists and is of this kind.
+    OfKind(Place, EntryKind),
     /// Both entries exist, and whether they are equal is as given.
     Entries(Place, bool, Operand),
     ReadServed,
@@ -36,6 +40,8 @@ pub(crate) enum Quantifier {
     All,
     Any,
     Majority,
+    /// A majority of the voters in a server's latest membership; of the old and the new ones, if that is joint.
+    Quorum(Server),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,12 +56,30 @@ pub(crate) struct Variable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Domain {
     Servers,
-    Indexes,
+    /// From 1 to the end of the longest log. The logs on disks count only in a query that reads them.
+    Indexes {
+        with_disks: bool,
+    },
+    /// From 0 to the highest term.
+    Terms,
+}
+
+/// The domain of an index variable while its body is parsed.
+pub(crate) const INDEXES: Domain = Domain::Indexes { with_disks: false };
+
+/// A server, and which of its states is meant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Server {
+    pub(crate) name: Name,
+    /// Whether it is the state before the step.
+    pub(crate) is_old: bool,
+    /// Whether it is what its disk has.
+    pub(crate) is_disk: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Server {
-    Named(NodeId),
+pub(crate) enum Name {
+    Id(NodeId),
     Variable(usize),
 }
 
@@ -68,6 +92,17 @@ pub(crate) enum Status {
     Candidate,
     Leader,
     /// Its latest membership is a joint configuration.
+    Joint,
+    /// It is storing a snapshot.
+    Storing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EntryKind {
+    Noop,
+    Command,
+    Membership,
+    /// A membership that is a joint configuration.
     Joint,
 }
 
@@ -95,6 +130,8 @@ pub(crate) enum Field {
     Applied,
     Last,
     Snapshot,
+    /// The number of its writes that are not durable yet.
+    Writes,
     Match(Server),
     Next(Server),
 }
@@ -111,6 +148,8 @@ pub(crate) enum Sequence {
     Applied(Server),
     /// What any leader has committed or any server has applied so far.
     Decided,
+    /// The same, before the step.
+    OldDecided,
 }
 
 /// What an entry is compared with.
@@ -142,14 +181,75 @@ pub enum Comparison {
 pub(crate) struct Footprint {
     /// The servers that it names.
     pub(crate) named: BTreeSet<NodeId>,
-    /// Whether it can tell a server that is down from one that has just restarted.
-    pub(crate) sees_restarts: bool,
-    pub(crate) sees_reads: bool,
+    pub(crate) aspects: BTreeSet<Aspect>,
+}
+
+/// Something that a formula observes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Aspect {
+    /// The difference between a server that is down and one that has just restarted.
+    Restarts,
+    /// The state before a step.
+    Steps,
+    Crashes,
+    Reads,
+    Applying,
+    Disks,
+    Snapshots,
+    Storing,
+    PreVotes,
+    Memberships,
+    Commands,
+    /// A majority of all servers, members or not.
+    Majority,
+}
+
+impl Footprint {
+    pub(crate) fn sees(&self, aspect: Aspect) -> bool {
+        self.aspects.contains(&aspect)
+    }
 }
 
 impl Formula {
     pub(crate) fn negated(self) -> Formula {
         Formula::Not(Box::new(self))
+    }
+
+    pub(crate) fn is_about_steps(&self) -> bool {
+        match self {
+            Formula::Step(_) => true,
+            Formula::Not(inner) => inner.is_about_steps(),
+            Formula::And(parts) => parts.iter().any(Formula::is_about_steps),
+            _ => false,
+        }
+    }
+}
+
+impl Number {
+    /// Returns it without the constants that are added.
+    pub(crate) fn base(&self) -> &Number {
+        if let Number::Plus(inner, _) = self { inner.base() } else { self }
+    }
+
+    /// Returns whether it is a term or an index, if that is known.
+    pub(crate) fn domain(&self, scope: &[Variable]) -> Option<Domain> {
+        match self {
+            Number::Literal(_) | Number::Of(_, Field::Writes) => None,
+            Number::Variable(slot) => Some(scope[*slot].domain),
+            Number::Of(_, Field::Term) | Number::TermAt(..) => Some(Domain::Terms),
+            Number::Of(..) => Some(INDEXES),
+            Number::Plus(inner, _) => inner.domain(scope),
+        }
+    }
+}
+
+impl Server {
+    pub(crate) fn named(id: NodeId) -> Server {
+        Server { name: Name::Id(id), is_old: false, is_disk: false }
+    }
+
+    pub(crate) fn variable(slot: usize) -> Server {
+        Server { name: Name::Variable(slot), is_old: false, is_disk: false }
     }
 }
 

@@ -1,10 +1,12 @@
 //! The formulas that a search evaluates in each state, as bits of its findings above those of the built-in properties.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raft_explore::Findings;
 use raft_view::properties::Property;
 
+use super::cancellation::Cancellation;
 use super::evaluation::State;
 use super::formula::Formula;
 
@@ -20,6 +22,8 @@ pub(crate) struct Goals {
     witnesses: Vec<Formula>,
     /// The witnesses that were true in some state, and need no further evaluation.
     seen: AtomicU64,
+    has_action_property: bool,
+    cancellation: Arc<Cancellation>,
 }
 
 fn bits(formulas: &[Formula]) -> impl Iterator<Item = (u64, &Formula)> {
@@ -32,22 +36,42 @@ impl Goals {
             targets.len().max(witnesses.len()) <= MOST_GOALS,
             "there are too many queries for one search"
         );
-        Goals { targets, witnesses, seen: AtomicU64::new(0) }
+        let has_action_property = targets.iter().chain(&witnesses).any(Formula::is_about_steps);
+        Goals { targets, witnesses, has_action_property, ..Goals::default() }
+    }
+
+    pub(crate) fn cancelled_by(self, cancellation: &Arc<Cancellation>) -> Goals {
+        Goals { cancellation: Arc::clone(cancellation), ..self }
+    }
+
+    pub(crate) fn has_action_property(&self) -> bool {
+        self.has_action_property
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.targets.is_empty() && self.witnesses.is_empty()
     }
 
-    /// Evaluates them in a reachable state.
-    pub(crate) fn findings(&self, mut state: State<'_>) -> Findings {
+    /// Evaluates them in a reachable state. For an action property, that is a step which changes nothing.
+    pub(crate) fn findings(&self, state: State<'_>) -> Findings {
+        self.evaluate(state, |_| true)
+    }
+
+    /// Evaluates the action properties in a step between reachable states.
+    pub(crate) fn step_findings(&self, step: State<'_>) -> Findings {
+        self.evaluate(step, Formula::is_about_steps)
+    }
+
+    fn evaluate(&self, state: State<'_>, applies: impl Fn(&Formula) -> bool) -> Findings {
+        let mut state = state.cancelled_by(&self.cancellation);
+        let mut is_true = |it| applies(it) && state.satisfies(it) && !state.is_cancelled();
         let mut witnessed = self.seen.load(Relaxed);
         for (bit, formula) in bits(&self.witnesses) {
-            if witnessed & bit == 0 && state.satisfies(formula) {
+            if witnessed & bit == 0 && is_true(formula) {
                 witnessed = self.seen.fetch_or(bit, Relaxed) | bit;
             }
         }
-        let reached = bits(&self.targets).filter(|(_, it)| state.satisfies(it));
+        let reached = bits(&self.targets).filter(|(_, it)| is_true(it));
         Findings { broken: reached.map(|(bit, _)| bit).sum(), witnessed }
     }
 

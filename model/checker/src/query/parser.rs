@@ -1,11 +1,14 @@
 //! Parses predicates by recursive descent.
 
-use raft_core::{Bytes, Entry, NodeId, Payload, Term};
+use std::ops::Range;
+
+use raft_core::{Entry, NodeId};
 
 use super::formula::{
-    Comparison, Domain, Field, Footprint, Formula, MOST_VARIABLES, Number, Operand, Place,
-    Quantifier, Seat, Sequence, Server, Status, Variable,
+    Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, MOST_VARIABLES,
+    Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status, Variable,
 };
+use super::notation;
 use super::tokens::Tokens;
 use crate::mistake::Mistake;
 
@@ -27,30 +30,24 @@ const BEGINNINGS: [&str; 10] = [
 ];
 const CLAIMS: [&str; 8] = ["leads", "campaigns", "voted", "is", "at", "committed", "=", "!="];
 const FIELDS: [&str; 7] = ["term", "commit", "applied", "last", "snapshot", "match", "next"];
-const STATUSES: [&str; 9] =
-    ["up", "down", "follower", "precandidate", "candidate", "leader", "voter", "learner", "joint"];
+/// Words that can also name variables, because released queries may do that.
+const UNRESERVED_BEGINNINGS: [&str; 2] = ["old", "quorum"];
+const UNRESERVED_FIELDS: [&str; 2] = ["disk", "writes"];
+const ON_DISK: [&str; 5] = ["term", "last", "snapshot", "voted", "at"];
+const STATUSES: [&str; 11] = [
+    "up",
+    "down",
+    "follower",
+    "precandidate",
+    "pre-candidate",
+    "candidate",
+    "leader",
+    "voter",
+    "learner",
+    "joint",
+    "storing",
+];
 const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
-
-/// Parses an entry: its command in small letters, or `-` for a leader's blank entry, and its term.
-///
-/// # Errors
-///
-/// The mistake, if it is something else.
-pub fn entry(text: &str) -> Result<Entry, String> {
-    let command = text.trim_end_matches(|letter: char| letter.is_ascii_digit());
-    let is_command = command == "-"
-        || !command.is_empty() && command.bytes().all(|letter| letter.is_ascii_lowercase());
-    match text[command.len()..].parse() {
-        Ok(term) if is_command => {
-            let payload = match command {
-                "-" => Payload::Noop,
-                command => Payload::Command(Bytes::from(command)),
-            };
-            Ok(Entry { term: Term(term), payload })
-        }
-        _ => Err(format!("{text:?} is not an entry, such as x2 or -2")),
-    }
-}
 
 /// Returns the number in a server's name.
 pub(crate) fn server_number(name: &str) -> Option<u64> {
@@ -60,7 +57,7 @@ pub(crate) fn server_number(name: &str) -> Option<u64> {
 pub(crate) struct Parser<'a> {
     pub(crate) tokens: Tokens<'a>,
     /// That of everything that was parsed.
-    pub(super) footprint: Footprint,
+    pub(crate) footprint: Footprint,
     servers: u64,
     scope: Vec<Variable>,
     depth: usize,
@@ -79,7 +76,14 @@ impl<'a> Parser<'a> {
         })
     }
 
-    pub(crate) fn predicate(&mut self) -> Parsed {
+    /// Parses a predicate that is no part of another one.
+    pub(crate) fn whole_predicate(&mut self) -> Parsed {
+        let formula = self.predicate()?;
+        let is_action = self.footprint.sees(Aspect::Steps);
+        Ok(if is_action { Formula::Step(Box::new(formula)) } else { formula })
+    }
+
+    fn predicate(&mut self) -> Parsed {
         let start = self.tokens.span().start;
         let premise =
             self.joined("or", Formula::Or, |it| it.joined("and", Formula::And, Self::simple))?;
@@ -118,10 +122,14 @@ impl<'a> Parser<'a> {
         if self.server_follows() {
             return self.server().and_then(|it| self.claim(it));
         }
-        if self.tokens.peek().parse::<u64>().is_ok() || self.variable(Domain::Indexes).is_some() {
-            return self.number().and_then(|it| self.comparison(it));
+        if self.tokens.peek().parse::<u64>().is_ok() || self.number_variable().is_some() {
+            let start = self.tokens.span().start;
+            return self.number().and_then(|it| self.comparison(it, start));
         }
-        match self.tokens.one_of(&[&["n1"][..], &BEGINNINGS].concat())? {
+        if let Some(sequence) = self.decided() {
+            return self.entries(sequence);
+        }
+        match self.tokens.one_of(&[&["n1"][..], &BEGINNINGS, &UNRESERVED_BEGINNINGS].concat())? {
             "not" => self.nested(Self::simple).map(Formula::negated),
             "(" => {
                 let inside = self.nested(Self::predicate)?;
@@ -130,11 +138,15 @@ impl<'a> Parser<'a> {
             "forall" => self.quantified(Quantifier::All),
             "exists" => self.quantified(Quantifier::Any),
             "anybody" => self.claim_of(Quantifier::Any),
-            "majority" => self.claim_of(Quantifier::Majority),
+            "majority" => {
+                self.sees(&[Aspect::Majority]);
+                self.claim_of(Quantifier::Majority)
+            }
             "everybody" => self.claim_of(Quantifier::All),
-            "committed" => self.entries(Sequence::Decided),
+            "quorum" => self.quorum(),
+            "old" => Err(self.tokens.expected("a server or `committed`, which must follow `old`")),
             word => {
-                self.footprint.sees_reads = true;
+                self.sees(&[Aspect::Reads]);
                 let is_stale = word == "stale";
                 if is_stale {
                     self.tokens.one_of(&["read"])?;
@@ -149,20 +161,14 @@ impl<'a> Parser<'a> {
         let advise = |it: Mistake| {
             it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
         };
-        let domain = match self.tokens.one_of(&["server", "index"]).map_err(advise)? {
+        let domain = match self.tokens.one_of(&["server", "index", "term"]).map_err(advise)? {
             "server" => Domain::Servers,
-            _ => Domain::Indexes,
+            "index" => INDEXES,
+            _ => Domain::Terms,
         };
         let outer = self.scope.len();
         loop {
-            let name = self.tokens.peek();
-            let is_taken = [&BEGINNINGS[..], &CLAIMS, &FIELDS, &CONNECTIVES, &["nobody"]]
-                .concat()
-                .contains(&name)
-                || self.scope.iter().any(|it| it.name == name);
-            if is_taken || name.is_empty() || !name.chars().all(char::is_alphabetic) {
-                return Err(self.tokens.expected("an unused name of letters only, such as s or i"));
-            }
+            let name = self.unused_name()?;
             self.declare(name, domain)?;
             self.tokens.accept(name);
             if self.tokens.one_of(&[",", ":"])? == ":" {
@@ -173,10 +179,32 @@ impl<'a> Parser<'a> {
         }
     }
 
+    fn quorum(&mut self) -> Parsed {
+        let advise = |it: Mistake| it.with_help("for example: `quorum v of n1: v last >= 1`");
+        let (slot, name) = (self.scope.len(), self.unused_name().map_err(advise)?);
+        self.tokens.accept(name);
+        self.tokens.one_of(&["of"]).map_err(advise)?;
+        let of = self.server()?;
+        self.tokens.one_of(&[":"]).map_err(advise)?;
+        self.declare(name, Domain::Servers)?;
+        self.sees(&[Aspect::Restarts]);
+        self.nested(Self::predicate).map(|body| self.close(slot, Quantifier::Quorum(of), body))
+    }
+
+    fn unused_name(&self) -> Parsed<&'a str> {
+        let name = self.tokens.peek();
+        let reserved = [&BEGINNINGS[..], &CLAIMS, &FIELDS, &CONNECTIVES, &["nobody"]].concat();
+        let is_taken = reserved.contains(&name) || self.is_declared(name);
+        if is_taken || name.is_empty() || !name.chars().all(char::is_alphabetic) {
+            return Err(self.tokens.expected("an unused name of letters only, such as s or i"));
+        }
+        Ok(name)
+    }
+
     fn claim_of(&mut self, quantifier: Quantifier) -> Parsed {
         let slot = self.scope.len();
         self.declare("", Domain::Servers)?;
-        self.claim(Server::Variable(slot)).map(|body| self.close(slot, quantifier, body))
+        self.claim(Server::variable(slot)).map(|body| self.close(slot, quantifier, body))
     }
 
     fn declare(&mut self, name: &str, domain: Domain) -> Parsed<()> {
@@ -192,18 +220,42 @@ impl<'a> Parser<'a> {
 
     /// Ends the scope of the variables from this slot on.
     fn close(&mut self, slot: usize, quantifier: Quantifier, body: Formula) -> Formula {
-        self.scope
-            .drain(slot..)
-            .rfold(body, |body, it| Formula::Quantified(quantifier, it, Box::new(body)))
+        let with_disks = self.footprint.sees(Aspect::Disks);
+        self.scope.drain(slot..).rfold(body, |body, mut variable| {
+            if variable.domain == INDEXES {
+                variable.domain = Domain::Indexes { with_disks };
+            }
+            Formula::Quantified(quantifier, variable, Box::new(body))
+        })
+    }
+
+    fn sees(&mut self, aspects: &[Aspect]) {
+        self.footprint.aspects.extend(aspects);
+    }
+
+    /// Takes one of these words about a server, or `disk` and one of them about its disk.
+    fn word_about(&mut self, server: Server, words: &[&str]) -> Parsed<(Server, &'a str)> {
+        let word = self.tokens.one_of(words)?;
+        if word != "disk" {
+            return Ok((server, word));
+        }
+        self.sees(&[Aspect::Disks]);
+        let on_disk: Vec<_> = ON_DISK.into_iter().filter(|it| words.contains(it)).collect();
+        Ok((Server { is_disk: true, ..server }, self.tokens.one_of(&on_disk)?))
     }
 
     fn claim(&mut self, server: Server) -> Parsed {
-        let word = self.tokens.one_of(&[&CLAIMS[..], &FIELDS].concat())?;
+        let start = self.tokens.span().start;
+        let words = [&CLAIMS[..], &FIELDS, &UNRESERVED_FIELDS].concat();
+        let (server, word) = self.word_about(server, &words)?;
         let is_number = self.tokens.peek().starts_with(['=', '!', '<', '>', '+', '-']);
         match word {
             "leads" => self.status(server, "leader"),
             "campaigns" => self.status(server, "candidate"),
-            "is" => self.tokens.one_of(&STATUSES).and_then(|it| self.status(server, it)),
+            "is" => self.possibly_negated(|it| match notation::role_and_term(&mut it.tokens) {
+                Some((role, term)) => it.whole_state(server, role, term),
+                None => it.tokens.one_of(&STATUSES).and_then(|word| it.status(server, word)),
+            }),
             "voted" => {
                 self.tokens.one_of(&["for"])?;
                 let has_voted = !self.tokens.accept("nobody");
@@ -218,22 +270,40 @@ impl<'a> Parser<'a> {
             _ => self
                 .field(server, word)
                 .and_then(|it| self.offset(it))
-                .and_then(|it| self.comparison(it)),
+                .and_then(|it| self.comparison(it, start)),
         }
     }
 
+    fn possibly_negated(&mut self, parse: impl FnOnce(&mut Self) -> Parsed) -> Parsed {
+        if self.tokens.accept("not") { parse(self).map(Formula::negated) } else { parse(self) }
+    }
+
+    /// Parses the rest of a state such as `L2 v1 [-1 a1] c1`.
+    fn whole_state(&mut self, server: Server, role: Status, term: u64) -> Parsed {
+        self.sees(&[Aspect::Restarts]);
+        let mut claims = vec![Formula::Is(server, role, Some(Number::Literal(term)))];
+        let span = self.tokens.span();
+        if let Some(candidate) = notation::vote(&mut self.tokens) {
+            claims.push(Formula::VotedFor(server, Some(self.numbered_server(candidate, span)?)));
+        }
+        claims.extend(notation::log_and_progress(&mut self.tokens, server)?);
+        Ok(Formula::And(claims))
+    }
+
     fn status(&mut self, server: Server, word: &str) -> Parsed {
-        self.footprint.sees_restarts |= !matches!(word, "leader" | "candidate" | "precandidate");
+        use Aspect::{Crashes, Memberships, PreVotes, Restarts, Storing};
         let is_qualified = self.tokens.accept("in");
-        let status = match word {
-            "up" => Status::Up,
-            "down" => Status::Down,
-            "follower" => Status::Follower,
-            "precandidate" => Status::PreCandidate,
-            "candidate" => Status::Candidate,
-            "leader" => Status::Leader,
-            "joint" => Status::Joint,
+        let (status, aspects): (_, &[_]) = match word {
+            "up" => (Status::Up, &[Restarts, Crashes]),
+            "down" => (Status::Down, &[Restarts, Crashes]),
+            "follower" => (Status::Follower, &[Restarts]),
+            "precandidate" | "pre-candidate" => (Status::PreCandidate, &[PreVotes]),
+            "candidate" => (Status::Candidate, &[]),
+            "leader" => (Status::Leader, &[]),
+            "joint" => (Status::Joint, &[Restarts, Memberships]),
+            "storing" => (Status::Storing, &[Storing]),
             _ => {
+                self.sees(&[Restarts, Memberships]);
                 let seat = if word == "voter" { Seat::Voter } else { Seat::Learner };
                 return Ok(Formula::Member(
                     server,
@@ -242,32 +312,53 @@ impl<'a> Parser<'a> {
                 ));
             }
         };
-        Ok(Formula::Is(server, status, is_qualified.then(|| self.number()).transpose()?))
+        self.sees(aspects);
+        let term = is_qualified.then(|| self.number_in(Domain::Terms));
+        Ok(Formula::Is(server, status, term.transpose()?))
     }
 
     fn sequence(&mut self, server: Server, word: &str) -> Sequence {
-        self.footprint.sees_restarts |= word != "at";
         match word {
             "at" => Sequence::Log(server),
-            "committed" => Sequence::Committed(server),
-            _ => Sequence::Applied(server),
+            "committed" => {
+                self.sees(&[Aspect::Restarts]);
+                Sequence::Committed(server)
+            }
+            _ => {
+                self.sees(&[Aspect::Restarts, Aspect::Applying]);
+                Sequence::Applied(server)
+            }
         }
+    }
+
+    /// Takes `committed` or `old committed`, if that follows.
+    fn decided(&mut self) -> Option<Sequence> {
+        let is_old = self.tokens.peek_second() == "committed" && self.old();
+        let sequence = if is_old { Sequence::OldDecided } else { Sequence::Decided };
+        self.tokens.accept("committed").then_some(sequence)
     }
 
     fn entries(&mut self, sequence: Sequence) -> Parsed {
         let place = Place(sequence, self.index()?);
+        if self.tokens.accept("is") {
+            return self.possibly_negated(|it| Ok(Formula::OfKind(place, it.entry_kind()?)));
+        }
         let are_equal = self.tokens.accept("=");
         if !are_equal && !self.tokens.accept("!=") {
             return Ok(Formula::Filled(place));
         }
+        if self.keyword("nothing") {
+            return Ok(is_nothing(place, are_equal));
+        }
         // Alone, `n2` is the command `n` of term 2.
         let is_last =
             ["", ")"].iter().chain(&CONNECTIVES).any(|it| *it == self.tokens.peek_second());
-        let sequence = if self.tokens.accept("committed") {
-            Sequence::Decided
+        let sequence = if let Some(sequence) = self.decided() {
+            sequence
         } else if self.server_follows() && !is_last {
+            let server = self.server()?;
             let (server, word) =
-                (self.server()?, self.tokens.one_of(&["at", "committed", "applied"])?);
+                self.word_about(server, &["at", "committed", "applied", "disk"])?;
             self.sequence(server, word)
         } else {
             return Ok(Formula::Entries(place, are_equal, Operand::Literal(self.entry()?)));
@@ -275,13 +366,24 @@ impl<'a> Parser<'a> {
         Ok(Formula::Entries(place, are_equal, Operand::At(Place(sequence, self.index()?))))
     }
 
-    pub(crate) fn entry(&mut self) -> Parsed<Entry> {
-        self.tokens
-            .take(|it| entry(it).ok())
-            .ok_or_else(|| self.tokens.expected("an entry, such as x2 or -2"))
+    fn entry_kind(&mut self) -> Parsed<EntryKind> {
+        let (kind, aspects): (_, &[_]) =
+            match self.tokens.one_of(&["no-op", "command", "membership", "joint"])? {
+                "no-op" => (EntryKind::Noop, &[]),
+                "command" => (EntryKind::Command, &[Aspect::Commands]),
+                "membership" => (EntryKind::Membership, &[Aspect::Memberships]),
+                _ => (EntryKind::Joint, &[Aspect::Memberships]),
+            };
+        self.sees(aspects);
+        Ok(kind)
     }
 
-    fn comparison(&mut self, left: Number) -> Parsed {
+    pub(crate) fn entry(&mut self) -> Parsed<Entry> {
+        notation::any_entry(&mut self.tokens)
+    }
+
+    /// `start` is the place of `left` in the text.
+    fn comparison(&mut self, left: Number, start: usize) -> Parsed {
         let comparison = match self.tokens.one_of(&COMPARISONS)? {
             "=" => Comparison::Equal,
             "!=" => Comparison::Different,
@@ -290,22 +392,59 @@ impl<'a> Parser<'a> {
             ">" => Comparison::Greater,
             _ => Comparison::AtLeast,
         };
-        Ok(Formula::Numbers(left, comparison, self.number()?))
+        if let (Number::TermAt(server, index), Comparison::Equal | Comparison::Different) =
+            (&left, comparison)
+            && self.keyword("nothing")
+        {
+            let place = Place(Sequence::Log(*server), (**index).clone());
+            return Ok(is_nothing(place, comparison == Comparison::Equal));
+        }
+        let right = self.number()?;
+        for (number, other) in [(&left, &right), (&right, &left)] {
+            // In `s term at i <= i`, the variable is meant to range over the indexes.
+            let is_own_index =
+                matches!(other.base(), Number::TermAt(_, it) if it.base() == number.base());
+            if let Some(domain) = other.domain(&self.scope).filter(|_| !is_own_index) {
+                self.check_domain(number, domain, self.tokens.span_since(start))?;
+            }
+        }
+        Ok(Formula::Numbers(left, comparison, right))
+    }
+
+    /// Refuses a variable of another domain. It would range over the wrong numbers, and so make an invariant hold.
+    fn check_domain(&self, number: &Number, wanted: Domain, span: Range<usize>) -> Parsed<()> {
+        let Number::Variable(slot) = number.base() else { return Ok(()) };
+        let Variable { name, domain, .. } = &self.scope[*slot];
+        let (is, used_as, word) = match (*domain, wanted) {
+            (INDEXES, Domain::Terms) => ("an index", "a term", "term"),
+            (Domain::Terms, INDEXES) => ("a term", "an index", "index"),
+            _ => return Ok(()),
+        };
+        Err(Mistake::new(span, format!("`{name}` is {is}, but is used as {used_as}"))
+            .with_help(format!("declare it with `forall {word} {name}` or `exists {word} {name}`")))
     }
 
     fn index(&mut self) -> Parsed<Number> {
         if self.tokens.peek().parse() == Ok(0_u64) {
             return Err(self.tokens.expected("an index of 1 or more"));
         }
-        self.nested(Self::number)
+        self.number_in(INDEXES)
+    }
+
+    fn number_in(&mut self, domain: Domain) -> Parsed<Number> {
+        let start = self.tokens.span().start;
+        let number = self.nested(Self::number)?;
+        self.check_domain(&number, domain, self.tokens.span_since(start)).map(|()| number)
     }
 
     fn number(&mut self) -> Parsed<Number> {
         let number = if self.server_follows() {
-            let (server, word) = (self.server()?, self.tokens.one_of(&FIELDS)?);
+            let server = self.server()?;
+            let (server, word) =
+                self.word_about(server, &[&FIELDS[..], &UNRESERVED_FIELDS].concat())?;
             self.field(server, word)?
         } else {
-            let variable = self.variable(Domain::Indexes).map(Number::Variable);
+            let variable = self.number_variable().map(Number::Variable);
             let number = self.tokens.take(|it| it.parse().ok().map(Number::Literal).or(variable));
             number.ok_or_else(|| self.tokens.expected("a number"))?
         };
@@ -313,19 +452,20 @@ impl<'a> Parser<'a> {
     }
 
     fn field(&mut self, server: Server, word: &str) -> Parsed<Number> {
-        self.footprint.sees_restarts |= matches!(word, "commit" | "applied");
-        let field = match word {
+        let (field, aspects): (_, &[_]) = match word {
             "term" if self.tokens.accept("at") => {
                 return Ok(Number::TermAt(server, Box::new(self.index()?)));
             }
-            "term" => Field::Term,
-            "commit" => Field::Commit,
-            "applied" => Field::Applied,
-            "last" => Field::Last,
-            "snapshot" => Field::Snapshot,
-            "match" => Field::Match(self.server()?),
-            _ => Field::Next(self.server()?),
+            "term" => (Field::Term, &[]),
+            "commit" => (Field::Commit, &[Aspect::Restarts]),
+            "applied" => (Field::Applied, &[Aspect::Restarts, Aspect::Applying]),
+            "last" => (Field::Last, &[]),
+            "snapshot" => (Field::Snapshot, &[Aspect::Snapshots]),
+            "writes" => (Field::Writes, &[Aspect::Disks]),
+            "match" => (Field::Match(self.server()?), &[]),
+            _ => (Field::Next(self.server()?), &[]),
         };
+        self.sees(aspects);
         Ok(Number::Of(server, field))
     }
 
@@ -342,30 +482,64 @@ impl<'a> Parser<'a> {
         Ok(Number::Plus(Box::new(number), sign * i64::from(amount)))
     }
 
+    /// Takes a word, unless a variable has that name.
+    fn keyword(&mut self, word: &str) -> bool {
+        !self.is_declared(word) && self.tokens.accept(word)
+    }
+
+    fn old(&mut self) -> bool {
+        let is_old = self.keyword("old");
+        if is_old {
+            // A crash and its restart are two steps.
+            self.sees(&[Aspect::Steps, Aspect::Restarts]);
+        }
+        is_old
+    }
+
     fn server_follows(&self) -> bool {
-        server_number(self.tokens.peek()).is_some() || self.variable(Domain::Servers).is_some()
+        let is_old = self.tokens.peek() == "old" && !self.is_declared("old");
+        let word = if is_old { self.tokens.peek_second() } else { self.tokens.peek() };
+        server_number(word).is_some() || self.variable(word, Domain::Servers).is_some()
     }
 
     fn server(&mut self) -> Parsed<Server> {
-        let (variable, span, servers) =
-            (self.variable(Domain::Servers), self.tokens.span(), self.servers);
-        if let Some(slot) = self.tokens.take(|_| variable) {
-            return Ok(Server::Variable(slot));
-        }
-        match self.tokens.take(server_number) {
-            Some(number) if (1..=servers).contains(&number) => {
-                self.footprint.named.insert(NodeId(number));
-                Ok(Server::Named(NodeId(number)))
-            }
-            Some(_) => Err(Mistake::new(span, "there is no such server")
-                .with_help(format!("the servers are n1 to n{servers}"))),
-            None => Err(self.tokens.expected(&format!("a server, n1 to n{servers}"))),
-        }
+        let is_old = self.old();
+        let span = self.tokens.span();
+        let variable = self.variable(self.tokens.peek(), Domain::Servers);
+        let server = if let Some(slot) = self.tokens.take(|_| variable) {
+            Server::variable(slot)
+        } else if let Some(number) = self.tokens.take(server_number) {
+            self.numbered_server(number, span)?
+        } else {
+            return Err(self.tokens.expected(&format!("a server, n1 to n{}", self.servers)));
+        };
+        Ok(Server { is_old, ..server })
     }
 
-    /// Returns the slot of the variable that the next token names.
-    fn variable(&self, domain: Domain) -> Option<usize> {
-        let name = Some(self.tokens.peek()).filter(|it| !it.is_empty())?;
-        self.scope.iter().position(|it| it.name == name && it.domain == domain)
+    fn numbered_server(&mut self, number: u64, span: Range<usize>) -> Parsed<Server> {
+        if !(1..=self.servers).contains(&number) {
+            return Err(Mistake::new(span, "there is no such server")
+                .with_help(format!("the servers are n1 to n{}", self.servers)));
+        }
+        self.footprint.named.insert(NodeId(number));
+        Ok(Server::named(NodeId(number)))
     }
+
+    fn is_declared(&self, name: &str) -> bool {
+        self.scope.iter().any(|it| it.name == name)
+    }
+
+    /// Returns the slot of a variable.
+    fn variable(&self, name: &str, domain: Domain) -> Option<usize> {
+        self.scope.iter().position(|it| !name.is_empty() && it.name == name && it.domain == domain)
+    }
+
+    /// Returns the slot of the index or the term that the next token names.
+    fn number_variable(&self) -> Option<usize> {
+        [INDEXES, Domain::Terms].into_iter().find_map(|it| self.variable(self.tokens.peek(), it))
+    }
+}
+
+fn is_nothing(place: Place, is_so: bool) -> Formula {
+    if is_so { Formula::Filled(place).negated() } else { Formula::Filled(place) }
 }

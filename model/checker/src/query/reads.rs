@@ -1,12 +1,8 @@
 //! The history variables behind `read served` and `stale read served`.
 
 use raft_core::{Index, ReadId};
-use raft_trace::{Action, Settings};
 use raft_view::history::{Fact, History};
 use raft_view::properties::{Property, PropertySet};
-use raft_view::protocol::Protocol;
-
-use crate::cluster::Cluster;
 
 /// What the history of a run says about reads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,21 +35,4 @@ impl Reads {
             stale: history.reads.contains_key(&STALE),
         }
     }
-}
-
-/// Returns the cluster after a run from its first start, with the served reads in its history.
-pub(crate) fn after_run(
-    settings: &Settings,
-    protocol: &dyn Protocol,
-    actions: &[Action],
-) -> Cluster {
-    let mut cluster = Cluster::boot(settings, protocol);
-    for action in actions {
-        let server = action.server().and_then(|id| cluster.server(id)).cloned();
-        let step = server.and_then(|mut it| it.act(settings, protocol, action).ok());
-        if let (Some(step), Ok(seen)) = (step, cluster.act(settings, protocol, action)) {
-            Reads::of_step(&step.reaction.facts, seen.broken).add_to(&mut cluster.history);
-        }
-    }
-    cluster
 }

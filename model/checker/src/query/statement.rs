@@ -5,15 +5,14 @@ use raft_trace::ClusterTrace;
 use raft_view::protocol::Protocol;
 use serde::Serialize;
 
-use super::evaluation::State;
-use super::explanation::values;
+use super::explanation::Evidence;
 use super::formula::{Footprint, Formula};
 use super::goals::{Goals, MOST_GOALS};
 use super::parser::{CONNECTIVES, Parser};
-use super::reads::{Reads, after_run};
+use super::run_states::RunStates;
 use super::vacuity::premises;
+use crate::cluster::Cluster;
 use crate::mistake::Mistake;
-use crate::viewed_server::ViewedServer;
 
 /// What is claimed of a predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -31,8 +30,11 @@ pub enum Kind {
 pub struct Query {
     /// What is claimed.
     pub kind: Kind,
-    /// The predicate, in one line.
+    /// The predicate in one line, with its name if it has one.
     pub text: String,
+    /// The name that the text begins with, as in `log-matching: forall ..`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// What is true in the states that decide the claim: for an invariant, its negation.
     #[serde(skip)]
     pub(crate) goal: Formula,
@@ -56,12 +58,13 @@ impl Query {
                 false
             }
         };
-        let formula = parser.predicate()?;
+        let formula = parser.whole_predicate()?;
         parser.tokens.end(&CONNECTIVES)?;
         let goal = if is_negated { formula.negated() } else { formula };
         Ok(Query {
             kind,
             text: text.split_whitespace().join(" "),
+            name: parser.tokens.name.map(str::to_owned),
             goal,
             footprint: parser.footprint,
         })
@@ -77,19 +80,29 @@ impl Query {
         trace: &ClusterTrace,
         protocol: &dyn Protocol,
     ) -> Option<Vec<String>> {
-        let cluster = after_run(&trace.settings, protocol, &trace.actions);
-        let servers = cluster.servers.into_iter().map(ViewedServer::from).collect_vec();
-        let servers = servers.iter().collect_vec();
-        let mut state = State::new(&servers, &cluster.history, Reads::of(&cluster.history));
-        state.satisfies(&self.goal).then(|| values(state, &self.goal))
+        Some(states(trace, protocol).evidence(&self.goal, trace.actions.len())?.values)
+    }
+
+    /// Returns the first step of a run that violates the invariant or answers the reachability query.
+    #[doc(hidden)]
+    pub fn first_evidence(
+        &self,
+        trace: &ClusterTrace,
+        protocol: &dyn Protocol,
+    ) -> Option<Evidence> {
+        states(trace, protocol).first_evidence(&self.goal)
     }
 
     /// Returns the reason why one search cannot check all of these, if there is one.
     pub(crate) fn excess(queries: &[Query]) -> Option<String> {
         let count = queries.len().max(queries.iter().map(|it| it.witnesses().len()).sum());
-        (count > MOST_GOALS).then(|| {
-            format!("one search checks at most {MOST_GOALS} queries and {MOST_GOALS} premises")
-        })
+        if count > MOST_GOALS {
+            return Some(format!(
+                "one search checks at most {MOST_GOALS} queries and {MOST_GOALS} premises"
+            ));
+        }
+        let name = queries.iter().filter_map(|it| it.name.as_ref()).duplicates().next()?;
+        Some(format!("two queries are named {name}"))
     }
 
     pub(crate) fn goals(queries: &[Query]) -> Goals {
@@ -104,8 +117,7 @@ impl Query {
         let all = || queries.iter().map(|it| &it.footprint);
         Footprint {
             named: all().flat_map(|it| &it.named).copied().collect(),
-            sees_restarts: all().any(|it| it.sees_restarts),
-            sees_reads: all().any(|it| it.sees_reads),
+            aspects: all().flat_map(|it| &it.aspects).copied().collect(),
         }
     }
 
@@ -115,4 +127,11 @@ impl Query {
             Kind::Reachable => vec![self.goal.clone()],
         }
     }
+}
+
+fn states(
+    ClusterTrace { settings, actions, .. }: &ClusterTrace,
+    protocol: &dyn Protocol,
+) -> RunStates {
+    RunStates::of(Cluster::boot(settings, protocol), settings, protocol, actions)
 }

@@ -16,6 +16,8 @@ const MOST_QUOTED: usize = 30;
 /// A cursor over the words, numbers and signs of a text.
 pub(crate) struct Tokens<'a> {
     text: &'a str,
+    /// The name that a text such as `log-matching: forall ..` begins with. It is no token.
+    pub(super) name: Option<&'a str>,
     spans: Vec<Range<usize>>,
     taken: usize,
 }
@@ -30,24 +32,27 @@ impl<'a> Tokens<'a> {
                 Mistake::new(end..end, message).with_help("split the query, or use `forall`")
             );
         }
-        let (mut spans, mut start) = (Vec::new(), 0);
+        let label = text.split_once(':').map(|(label, _)| label).filter(|it| is_name(it.trim()));
+        let (mut spans, mut start) = (Vec::new(), label.map_or(0, |it| it.len() + 1));
         while let Some(first) = text[start..].chars().next() {
             let mut span = start..start + first.len_utf8();
             let rest = &text[span.end..];
             span.end += match first {
                 '<' | '>' | '!' if rest.starts_with('=') => 1,
                 '=' if rest.starts_with(['=', '>']) => return Err(foreign(text, start..start + 2)),
-                '(' | ')' | '=' | '<' | '>' | '+' | ',' | ':' => 0,
+                '(' | ')' | '[' | ']' | '=' | '<' | '>' | '+' | ',' | ':' => 0,
+                '{' => match rest.split_once('}') {
+                    Some((members, term)) => members.len() + 1 + digits(term),
+                    None => return Err(Mistake::new(span, "this `{` is not closed")),
+                },
                 _ if first.is_whitespace() => 0,
-                _ if first.is_alphanumeric() || first == '-' => {
-                    rest.find(|it: char| !it.is_alphanumeric() && it != '_').unwrap_or(rest.len())
-                }
+                _ if first.is_alphanumeric() || first == '-' => rest_of_word(first, rest),
                 _ => return Err(foreign(text, span)),
             };
             start = span.end;
             spans.extend((!first.is_whitespace()).then_some(span));
         }
-        Ok(Tokens { text, spans, taken: 0 })
+        Ok(Tokens { text, name: label.map(str::trim), spans, taken: 0 })
     }
 
     /// Returns the next token, which is empty at the end.
@@ -61,6 +66,11 @@ impl<'a> Tokens<'a> {
 
     pub(super) fn span(&self) -> Range<usize> {
         self.spans.get(self.taken).cloned().unwrap_or(self.text.len()..self.text.len())
+    }
+
+    /// Returns the place from a byte to the end of the last token that was taken.
+    pub(super) fn span_since(&self, start: usize) -> Range<usize> {
+        start..self.spans[..self.taken].last().map_or(start, |it| it.end.max(start))
     }
 
     /// Returns the text from a byte up to the next token, in one line.
@@ -106,6 +116,25 @@ impl<'a> Tokens<'a> {
     fn quoted(&self) -> Option<String> {
         Some(self.peek().chars().take(MOST_QUOTED).collect()).filter(|it: &String| !it.is_empty())
     }
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|it| it.is_alphanumeric() || "-_".contains(it))
+}
+
+fn digits(text: &str) -> usize {
+    text.bytes().take_while(u8::is_ascii_digit).count()
+}
+
+/// Returns the bytes that belong to a word. `no-op@2` is one word, and `i-1` is two.
+fn rest_of_word(first: char, rest: &str) -> usize {
+    let neighbours = [first].into_iter().chain(rest.chars()).chain([' ']).tuple_windows();
+    let goes_on = |&(before, it, after): &(char, char, char)| match it {
+        '-' => before.is_alphabetic() && after.is_alphabetic(),
+        '@' => after.is_ascii_digit(),
+        _ => it.is_alphanumeric() || it == '_',
+    };
+    neighbours.take_while(goes_on).map(|(_, it, _)| it.len_utf8()).sum()
 }
 
 fn foreign(text: &str, span: Range<usize>) -> Mistake {

@@ -1,12 +1,14 @@
 //! Why it may mean nothing that a search has not reached its goal: a premise was never true (antecedent failure, Beatty and
 //! Bryant 1994), or the bounds alone exclude the goal.
 
+use std::fmt;
+
 use raft_core::{Entry, Payload};
 use raft_trace::Settings;
 use raft_view::notation::describe_entry;
 
 use super::formula::{
-    Comparison, Field, Formula, Number, Operand, Place, Quantifier, Seat, Status,
+    Comparison, EntryKind, Field, Formula, Number, Operand, Place, Quantifier, Seat, Status,
 };
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, value};
@@ -18,6 +20,7 @@ pub(crate) fn premises(formula: &Formula) -> Vec<(&str, Formula)> {
         premises(inner).into_iter().map(|(text, it)| (text, context(it))).collect()
     };
     match formula {
+        Formula::Step(inner) => within(inner, &|it| Formula::Step(Box::new(it))),
         Formula::Not(inner) => premises(inner),
         Formula::And(parts) | Formula::Or(parts) => parts.iter().flat_map(premises).collect(),
         Formula::Implies(parts, text) => {
@@ -40,6 +43,19 @@ pub(crate) fn failed_premise(
 ) -> Option<String> {
     let failed = premises(formula).into_iter().find(|(_, it)| !was_true(it));
     failed.map(|(text, _)| format!("the premise `{text}` is never true"))
+}
+
+/// Something that a goal needs, and that the bounds do not allow.
+pub(crate) struct Exclusion {
+    event: String,
+    /// The flag of `raftcheck check` that can allow it.
+    pub(crate) flag: &'static str,
+}
+
+impl fmt::Display for Exclusion {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "the bounds allow no {}", self.event)
+    }
 }
 
 /// What bounds allow from a start on, overestimated.
@@ -78,9 +94,10 @@ impl<'a> Horizon<'a> {
     }
 
     /// Returns the reason why a formula has this truth value in no state, whatever Raft does.
-    pub(crate) fn excludes(&self, formula: &Formula, truth: bool) -> Option<String> {
+    pub(crate) fn excludes(&self, formula: &Formula, truth: bool) -> Option<Exclusion> {
         let of = |part| self.excludes(part, truth);
         match (formula, truth) {
+            (Formula::Step(inner), _) => of(inner),
             (Formula::Not(inner), _) => self.excludes(inner, !truth),
             (Formula::And(parts), true) | (Formula::Or(parts), false) => parts.iter().find_map(of),
             (Formula::And(parts) | Formula::Or(parts), _) => {
@@ -106,30 +123,47 @@ impl<'a> Horizon<'a> {
                 );
                 self.excludes(&is_in_term, true)
             }),
-            (Formula::Member(_, Seat::Learner, _), true) => {
-                no("learner", self.bounds.members.iter().all(|it| it.learners.is_empty()))
-            }
+            (Formula::Member(_, Seat::Learner, _), true) => no(
+                "learner",
+                "--members",
+                self.bounds.members.iter().all(|it| it.learners.is_empty()),
+            ),
             (Formula::Entries(place, true, Operand::Literal(entry)), true) => {
                 self.place(place).or(self.entry(entry))
             }
+            (Formula::OfKind(place, kind), true) => self.place(place).or(self.kind(*kind)),
             (Formula::Filled(place) | Formula::Entries(place, ..), true) => self.place(place),
             (Formula::ReadServed | Formula::StaleReadServed, true) => {
-                no("read", self.bounds.reads == 0)
+                no("read", "--reads", self.bounds.reads == 0)
             }
             _ => None,
         }
     }
 
-    fn status(&self, status: Status) -> Option<String> {
+    fn status(&self, status: Status) -> Option<Exclusion> {
         match status {
             Status::Down => no(
                 "crash",
+                "--crashes",
                 self.bounds.crashes == 0
                     && self.start.servers.iter().all(|it| it.process.is_some()),
             ),
-            Status::PreCandidate => no("pre-vote", !self.settings.stability.pre_vote),
-            Status::Joint => no("membership change", self.bounds.changes == 0),
+            Status::PreCandidate => no("pre-vote", "--pre-vote", !self.settings.stability.pre_vote),
+            Status::Joint => self.kind(EntryKind::Joint),
             _ => None,
+        }
+    }
+
+    fn kind(&self, kind: EntryKind) -> Option<Exclusion> {
+        let has_command = self.entries.iter().any(|it| matches!(it.payload, Payload::Command(_)));
+        match kind {
+            EntryKind::Noop => None,
+            EntryKind::Command => {
+                no("command", "--commands", self.bounds.proposals == 0 && !has_command)
+            }
+            EntryKind::Membership | EntryKind::Joint => {
+                no("membership change", "--members", self.bounds.changes == 0)
+            }
         }
     }
 
@@ -139,43 +173,50 @@ impl<'a> Horizon<'a> {
         number: &Number,
         limit: u64,
         is_wanted: impl Fn(u64) -> bool,
-    ) -> Option<String> {
+    ) -> Option<Exclusion> {
         let has_snapshots = self.bounds.snapshots > 0
             || self.start.servers.iter().any(|it| it.log().base().index.0 > 0);
-        let (most, what) = match number {
+        let (most, what, flag) = match number {
             Number::Of(_, Field::Term) | Number::TermAt(..) => {
-                (self.term, format!("term above {}", self.term))
+                (self.term, format!("term above {}", self.term), "--terms")
             }
-            Number::Of(_, Field::Snapshot) if !has_snapshots => (0, "snapshot".to_owned()),
+            Number::Of(_, Field::Snapshot) if !has_snapshots => {
+                (0, "snapshot".to_owned(), "--snapshots")
+            }
+            Number::Of(_, Field::Writes) => return None,
             Number::Of(_, field) => (
                 self.index.saturating_add(matches!(field, Field::Next(_)).into()),
                 format!("index above {}", self.index),
+                "--commands",
             ),
             _ => return None,
         };
         let is_wanted_beyond = is_wanted(limit) || is_wanted(u64::MAX);
-        no(&what, is_wanted_beyond && ![0, limit.min(most), most].into_iter().any(is_wanted))
+        no(&what, flag, is_wanted_beyond && ![0, limit.min(most), most].into_iter().any(is_wanted))
     }
 
-    fn place(&self, Place(_, index): &Place) -> Option<String> {
+    fn place(&self, Place(_, index): &Place) -> Option<Exclusion> {
         no(
             &format!("index above {}", self.index),
+            "--commands",
             matches!(index, Number::Literal(it) if *it > self.index),
         )
     }
 
-    fn entry(&self, entry: &Entry) -> Option<String> {
-        let is_proposed =
-            (0..self.bounds.proposals).any(|it| entry.payload == Payload::Command(value(it)));
-        let can_be_appended = (1..=self.term).contains(&entry.term.0)
-            && (entry.payload == Payload::Noop || is_proposed);
-        no(
-            &format!("entry {}", describe_entry(entry)),
-            !can_be_appended && !self.entries.contains(entry),
-        )
+    fn entry(&self, entry: &Entry) -> Option<Exclusion> {
+        let (can_be_made, flag) = match &entry.payload {
+            _ if !(1..=self.term).contains(&entry.term.0) => (false, "--terms"),
+            Payload::Noop => return None,
+            Payload::Command(command) => {
+                ((0..self.bounds.proposals).any(|it| *command == value(it)), "--commands")
+            }
+            Payload::Membership(_) => (self.bounds.changes > 0, "--members"),
+        };
+        let event = format!("entry {}", describe_entry(entry));
+        no(&event, flag, !can_be_made && !self.entries.contains(entry))
     }
 }
 
-fn no(event: &str, is_excluded: bool) -> Option<String> {
-    is_excluded.then(|| format!("the bounds allow no {event}"))
+fn no(event: &str, flag: &'static str, is_excluded: bool) -> Option<Exclusion> {
+    is_excluded.then(|| Exclusion { event: event.to_owned(), flag })
 }

@@ -59,6 +59,54 @@ const WEIGHTS: [(u16, Kind); 19] = [
     (6, Kind::Restart),
 ];
 
+/// The weights of the kinds, in the order of [`WEIGHTS`].
+pub(crate) struct Weights([u16; WEIGHTS.len()]);
+
+impl Kind {
+    /// Returns whether it only finishes work that another action has caused.
+    fn is_progress(self) -> bool {
+        use Kind::{Apply, DeliverAny, DeliverNew, FinishSnapshot, Sync};
+        matches!(self, DeliverNew | DeliverAny | Sync | Apply | FinishSnapshot)
+    }
+}
+
+impl Weights {
+    /// Returns the weights that a random number stands for. Each kind is left out, or as frequent as usual, or much
+    /// more frequent.
+    pub(crate) fn swarm(mut random: u64) -> Weights {
+        Weights(WEIGHTS.map(|(weight, _)| {
+            let factor = [0, 0, 0, 1, 1, 1, 1, 8][(random % 8) as usize];
+            random /= 8;
+            weight * factor
+        }))
+    }
+
+    /// Returns the weights of timers, requests and faults alone.
+    pub(crate) fn of_causes() -> Weights {
+        Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { 0 } else { weight }))
+    }
+
+    /// Returns the weights of all other kinds: messages arrive, and disks and state machines work.
+    pub(crate) fn of_progress() -> Weights {
+        Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { weight } else { 0 }))
+    }
+}
+
+/// What a choice can be about.
+pub(crate) struct Scene<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) servers: Vec<&'a Server>,
+    pub(crate) messages: Vec<&'a Envelope>,
+    /// The number of actions that were done before. It makes commands and reads unique.
+    pub(crate) done: usize,
+}
+
+impl Scene<'_> {
+    fn process(&self, id: NodeId) -> Option<&Process> {
+        self.servers.iter().find(|server| server.id == id)?.process.as_ref()
+    }
+}
+
 /// A choice: of a kind, of a server or message, and of the details.
 #[derive(Clone, Copy, Debug)]
 pub struct Choice {
@@ -78,21 +126,28 @@ impl Choice {
     /// Returns the action that this choice means now. `done` actions were done before; the number
     /// makes commands and reads unique.
     pub fn action(self, settings: &Settings, cluster: &Cluster, done: usize) -> Option<Action> {
+        let (servers, messages) =
+            (cluster.servers.iter().collect(), cluster.network.keys().collect());
+        let usual = Weights(WEIGHTS.map(|(weight, _)| weight));
+        self.action_in(&Scene { settings, servers, messages, done }, &usual)
+    }
+
+    pub(crate) fn action_in(self, scene: &Scene<'_>, weights: &Weights) -> Option<Action> {
+        let Scene { settings, ref servers, ref messages, done } = *scene;
         let message = |wanted: &dyn Fn(&Envelope) -> bool| {
-            let messages = cluster.network.keys().filter(|envelope| wanted(envelope));
-            self.pick(messages.cloned().collect())
+            self.pick(messages.iter().copied().filter(|envelope| wanted(envelope))).cloned()
         };
-        let server = |wanted: &dyn Fn(&Server, &Process) -> bool| {
-            let running = cluster.servers.iter().filter(|server| {
+        let running = |wanted: &dyn Fn(&Server, &Process) -> bool| {
+            self.pick(servers.iter().copied().filter(|server| {
                 server.process.as_ref().is_some_and(|process| wanted(server, process))
-            });
-            Some(self.pick(running.collect())?.id)
+            }))
         };
+        let server = |wanted: &dyn Fn(&Server, &Process) -> bool| Some(running(wanted)?.id);
         let leads = |_: &Server, process: &Process| process.node.is_leader();
-        let arrives = |envelope: &Envelope| is_up(cluster, envelope.to);
-        Some(match self.kind() {
+        let arrives = |envelope: &Envelope| scene.process(envelope.to).is_some();
+        Some(match self.kind(weights)? {
             Kind::DeliverNew => {
-                let newest = cluster.network.keys().filter(|e| arrives(e)).map(term).max()?;
+                let newest = messages.iter().copied().filter(|e| arrives(e)).map(term).max()?;
                 Action::Deliver(message(&|e| arrives(e) && term(e) == newest)?)
             }
             Kind::DeliverAny => Action::Deliver(message(&arrives)?),
@@ -100,7 +155,7 @@ impl Choice {
             Kind::Duplicate => Action::Duplicate(message(&|_| true)?),
             Kind::Sync => {
                 let server = server(&|_, process| !process.writes.is_empty())?;
-                let waiting = process(cluster, server)?.writes.len();
+                let waiting = scene.process(server)?.writes.len();
                 Action::Sync { server, writes: 1 + self.at_most(waiting - 1) }
             }
             Kind::Apply => {
@@ -123,14 +178,13 @@ impl Choice {
             }
             Kind::CheckQuorum => Action::CheckQuorum { server: server(&leads)? },
             Kind::TransferLeadership => {
-                let to = 1 + self.at_most(cluster.servers.len() - 1) as u64;
-                Action::TransferLeadership { server: server(&leads)?, to: NodeId(to) }
+                Action::TransferLeadership { server: server(&leads)?, to: self.any_id(settings) }
             }
             Kind::EndTransfer => Action::EndTransfer { server: server(&leads)? },
             Kind::ChangeMembers => {
                 let server = server(&leads)?;
                 let (voters, learners) =
-                    self.members(&process(cluster, server)?.node.membership, cluster);
+                    self.members(&scene.process(server)?.node.membership, settings);
                 Action::ChangeMembers { server, voters, learners }
             }
             Kind::StartSnapshot => {
@@ -142,31 +196,33 @@ impl Choice {
             Kind::FinishSnapshot => {
                 Action::FinishSnapshot { server: server(&|_, process| process.storing.is_some())? }
             }
-            Kind::Crash => self.crash(settings, cluster.server(server(&|_, _| true)?)?)?,
+            Kind::Crash => self.crash(settings, running(&|_, _| true)?)?,
             Kind::Restart => {
-                let down = cluster.servers.iter().filter(|server| server.process.is_none());
-                Action::Restart { server: self.pick(down.collect())?.id }
+                let down = servers.iter().filter(|server| server.process.is_none());
+                Action::Restart { server: self.pick(down)?.id }
             }
         })
     }
 
-    fn kind(self) -> Kind {
-        let total: u16 = WEIGHTS.iter().map(|(weight, _)| weight).sum();
-        let mut left = self.kind % total;
-        for (weight, kind) in WEIGHTS {
-            if left < weight {
-                return kind;
-            }
-            left -= weight;
-        }
-        unreachable!("the rest of a division by the total is below it")
+    fn kind(self, Weights(weights): &Weights) -> Option<Kind> {
+        let mut left = self.kind.checked_rem(weights.iter().sum())?;
+        let is_hit = |weight: &u16| left.checked_sub(*weight).map(|rest| left = rest).is_none();
+        Some(WEIGHTS[weights.iter().position(is_hit)?].1)
+    }
+
+    fn any_id(self, settings: &Settings) -> NodeId {
+        NodeId(1 + u64::from(self.how) % settings.servers)
     }
 
     /// Returns other members: without one of the voters, with one more, or with one more learner. So most
     /// changes are accepted.
-    fn members(self, now: &Membership, cluster: &Cluster) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
+    fn members(
+        self,
+        now: &Membership,
+        settings: &Settings,
+    ) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
         let (mut voters, mut learners) = (now.voters.clone(), now.learners.clone());
-        let id = NodeId(1 + self.at_most(cluster.servers.len() - 1) as u64);
+        let id = self.any_id(settings);
         if learners.remove(&id) {
             voters.insert(id);
         } else if voters.len() > 1 && voters.remove(&id) {
@@ -178,9 +234,8 @@ impl Choice {
         (voters, learners)
     }
 
-    fn pick<T>(self, mut from: Vec<T>) -> Option<T> {
-        let place = usize::from(self.which).checked_rem(from.len())?;
-        Some(from.swap_remove(place))
+    fn pick<T>(self, mut from: impl Iterator<Item = T> + Clone) -> Option<T> {
+        from.nth(usize::from(self.which).checked_rem(from.clone().count())?)
     }
 
     fn at_most(self, limit: usize) -> usize {
@@ -203,14 +258,6 @@ impl Choice {
         let applied_kept = base.plus(usize::from(self.how >> 4) % (volatile + 1));
         Some(Action::Crash { server: server.id, writes_kept, applied_kept })
     }
-}
-
-fn process(cluster: &Cluster, server: NodeId) -> Option<&Process> {
-    cluster.server(server)?.process.as_ref()
-}
-
-fn is_up(cluster: &Cluster, server: NodeId) -> bool {
-    process(cluster, server).is_some()
 }
 
 fn term(envelope: &Envelope) -> Term {

@@ -94,10 +94,8 @@ impl Counterexample {
         let run = Test::of(protocol).run_actions(&self.trace.settings, &self.trace.actions);
         let trace = run.trace(self.trace.about.clone());
         let of_invariant = self.invariant.as_ref().and_then(|invariant| {
-            let up_to =
-                |end| ClusterTrace { actions: trace.actions[..end].to_vec(), ..trace.clone() };
-            let mut prefixes = (0..=trace.actions.len()).map(up_to);
-            let trace = prefixes.find(|it| invariant.values_after(it, protocol).is_some())?;
+            let steps = invariant.first_evidence(&trace, protocol)?.step;
+            let trace = ClusterTrace { actions: trace.actions[..steps].to_vec(), ..trace.clone() };
             Some(Recurrence { violated: format!("`{}`", printable_line(&invariant.text)), trace })
         });
         of_invariant.or(match run.violation {

@@ -70,7 +70,7 @@ impl<'a> Test<'a> {
     pub fn run_actions(self, settings: &Settings, actions: &[Action]) -> LenientRun<'a> {
         let mut run = self.begin(settings);
         for action in actions {
-            run.act(&run.nearest(action));
+            run.act(&nearest(action, run.cluster.network.keys()));
         }
         run.end()
     }
@@ -135,19 +135,6 @@ impl LenientRun<'_> {
         is_alike
     }
 
-    fn nearest(&self, action: &Action) -> Action {
-        let kind = |it: &Envelope| (it.from, it.to, discriminant(&it.message));
-        let (mut nearest, network) = (action.clone(), &self.cluster.network);
-        if let Action::Deliver(envelope) | Action::Drop(envelope) | Action::Duplicate(envelope) =
-            &mut nearest
-            && !network.contains_key(envelope)
-            && let Some(other) = network.keys().find(|other| kind(other) == kind(envelope))
-        {
-            *envelope = other.clone();
-        }
-        nearest
-    }
-
     /// Does one action, unless it is not possible or the run has ended.
     fn act(&mut self, action: &Action) {
         if self.violation.is_none()
@@ -181,4 +168,21 @@ impl LenientRun<'_> {
         }
         self
     }
+}
+
+/// Returns an action with a message that is in flight: its own, or else one of the same kind between the same servers.
+pub(crate) fn nearest<'a>(
+    action: &Action,
+    in_flight: impl Iterator<Item = &'a Envelope>,
+) -> Action {
+    let kind = |it: &Envelope| (it.from, it.to, discriminant(&it.message));
+    let mut nearest = action.clone();
+    if let Action::Deliver(envelope) | Action::Drop(envelope) | Action::Duplicate(envelope) =
+        &mut nearest
+        && let Some(other) =
+            in_flight.filter(|it| kind(it) == kind(envelope)).min_by_key(|it| *it != envelope)
+    {
+        *envelope = other.clone();
+    }
+    nearest
 }

@@ -166,12 +166,7 @@ impl Stepper {
     pub fn new(config: &BoundedConfig) -> Stepper {
         let bounds = match config.network {
             Network::Bounded => config.bounds.clone(),
-            Network::Any => Bounds {
-                heartbeats: u8::MAX,
-                duplicates: u8::MAX,
-                in_flight: usize::MAX,
-                ..config.bounds.clone()
-            },
+            Network::Any => config.bounds.for_any_network(),
         };
         let settings = config.settings.clone();
         let script = config.script().start(&Paper).actions;

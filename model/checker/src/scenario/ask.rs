@@ -14,8 +14,10 @@ use serde::Serialize;
 use super::asked_cluster::AskedCluster;
 use super::file::{QueriedScenario, Scenario, ScenarioQuery};
 use super::question::Answer;
+use super::warnings;
 use crate::bounded_cluster::{broken_properties, with_repetitions};
 use crate::mutants::Mutant;
+use crate::query::cancellation::Cancellation;
 use crate::query::formula::Formula;
 use crate::query::goals::Goals;
 use crate::query::vacuity::{Horizon, failed_premise};
@@ -146,43 +148,53 @@ pub fn answer(
     threads: usize,
     control: &Control,
 ) -> (Answers, Vec<Vacuous>) {
+    let (answers, vacuous, _) = answer_with_warnings(queried, mutant, threads, control);
+    (answers, vacuous)
+}
+
+/// Also returns a sentence for each other reason why answers may not mean what they seem to.
+#[doc(hidden)]
+pub fn answer_with_warnings(
+    queried: &QueriedScenario,
+    mutant: Option<Mutant>,
+    threads: usize,
+    control: &Control,
+) -> (Answers, Vec<Vacuous>, Vec<String>) {
     let (QueriedScenario { scenario, questions }, started, goes_on) =
         (queried, Instant::now(), mutant.is_some());
     let protocol = mutant.map_or::<SharedProtocol, _>(Arc::new(Paper), |it| Arc::new(it));
+    let cancellation = Arc::<Cancellation>::default();
     let search = |prune| {
-        let cluster = AskedCluster::with_goals(scenario, protocol.clone(), goals(questions));
+        let goals = goals(questions).cancelled_by(&cancellation);
+        let cluster = AskedCluster::with_goals(scenario, protocol.clone(), goals);
         let until_broken = cluster.goals.targets();
         let options =
             Options { threads, symmetry: false, prune, until_broken, ..Options::default() };
-        explore(&Arc::new(if goes_on { cluster.going_on() } else { cluster }), options, control)
+        let cluster = Arc::new(if goes_on { cluster.going_on() } else { cluster });
+        cancellation.during(control, || explore(&cluster, options, control))
     };
     // If the removal of dead messages is not sound for this code, the search keeps all messages.
     let explored =
         Some(search(true)).filter(|it| it.outcome.removals_hold).unwrap_or_else(|| search(false));
     let (outcome, goals) = (&explored.outcome, &explored.system().goals);
+    let complete = outcome.complete && !cancellation.has_happened();
     let is_reached = |goal: &Formula| outcome.findings.broken & goals.bit(goal) != 0;
     let answered = |asked: &ScenarioQuery| {
         let own = asked.form.goals();
         let run = |goal| witness(scenario, &*protocol, &explored, goals.bit(goal).trailing_zeros());
         Answered {
             ask: asked.text.clone(),
-            answer: asked
-                .form
-                .answer(&own.iter().map(is_reached).collect::<Vec<_>>(), outcome.complete),
+            answer: asked.form.answer(&own.iter().map(is_reached).collect::<Vec<_>>(), complete),
             expected: asked.expected,
             witnesses: own.iter().filter_map(run).collect(),
         }
     };
     let horizon = Horizon::new(&scenario.config.settings, &scenario.config.bounds, &scenario.start);
     let vacuous = |(question, asked): (_, &ScenarioQuery)| {
-        let goal = asked
-            .form
-            .goals()
-            .into_iter()
-            .next()
-            .filter(|it| outcome.complete && !is_reached(it))?;
+        let goal =
+            asked.form.goals().into_iter().next().filter(|it| complete && !is_reached(it))?;
         let premise = || failed_premise(&goal, |it| goals.is_witnessed(it, outcome.findings));
-        let reason = horizon.excludes(&goal, true).or_else(premise)?;
+        let reason = horizon.excludes(&goal, true).map(|it| it.to_string()).or_else(premise)?;
         Some(Vacuous { scenario: scenario.name().to_owned(), question, reason })
     };
     let answers = Answers {
@@ -190,12 +202,37 @@ pub fn answer(
         bounds: scenario.bounds(),
         questions: questions.iter().map(answered).collect(),
         states: outcome.kept.states,
-        complete: outcome.complete,
+        complete,
         incomplete_because: control.stopped().map(StopReason::sentence),
         broken: broken_properties(outcome.findings.broken).iter().collect(),
         seconds: started.elapsed().as_secs_f64(),
     };
-    (answers, (1..).zip(questions).filter_map(vacuous).collect())
+    let unreached =
+        (1..).zip(questions).filter(|(_, it)| complete && !it.form.goals().iter().any(is_reached));
+    let is_idle = goes_on && complete && is_as_usual(scenario, &*protocol, &explored);
+    let warnings = warnings::of_start(scenario)
+        .into_iter()
+        .chain(
+            unreached
+                .flat_map(|(number, it)| warnings::of_unreached(scenario, &*protocol, number, it)),
+        )
+        .chain(is_idle.then(|| warnings::IDLE_MUTANT.to_owned()));
+    (answers, (1..).zip(questions).filter_map(vacuous).collect(), warnings.collect())
+}
+
+/// Returns whether all servers of a complete search did what they do without their mutant.
+fn is_as_usual(
+    scenario: &Scenario,
+    mutant: &dyn Protocol,
+    explored: &Exploration<AskedCluster>,
+) -> bool {
+    let transitions = explored.local_transitions();
+    let mut steps =
+        transitions.iter().filter_map(|(place, input)| AskedCluster::acting(place, input));
+    scenario.after_script(mutant).cluster == scenario.after_script(&Paper).cluster
+        && steps.all(|(server, action)| {
+            server.acts_as_usual(&scenario.config.settings, mutant, &action)
+        })
 }
 
 /// Replays the run of a witness.

@@ -22,6 +22,7 @@ use super::file::Scenario;
 use super::predicate::{Predicate, Reads};
 use crate::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, check_servers};
 use crate::cluster::budget::Used;
+use crate::cluster::server::Server;
 use crate::cluster::{Cluster, place};
 use crate::query::evaluation::State;
 use crate::query::goals::Goals;
@@ -117,6 +118,18 @@ impl AskedCluster {
         }
     }
 
+    /// Returns the server that takes an input at a place, and its action.
+    pub(super) fn acting<'s>(
+        place: &'s ServersOfPlace,
+        input: &Input<'_, Self>,
+    ) -> Option<(&'s Server, Action)> {
+        let action = match *input {
+            Input::Receive(message) => Action::Deliver(message.clone()),
+            Input::Act(ServerAction { server, action }) => action.of(server),
+        };
+        Some((&place.0[place.position(action.server()?)?].server, action))
+    }
+
     fn place_count(&self) -> usize {
         self.places.len().min(MAX_SERVERS)
     }
@@ -147,6 +160,13 @@ fn places(scenario: &Scenario, servers: usize) -> Vec<usize> {
         places[server] = place.min(MAX_SERVERS - 1);
     }
     places
+}
+
+impl AskedHistory {
+    fn state<'s>(&'s self, servers: &'s [&'s ViewedServer]) -> State<'s> {
+        let reads = Reads { served: self.read_served, stale: self.stale_read_served };
+        State::new(servers, &self.history, reads)
+    }
 }
 
 impl ServersOfPlace {
@@ -234,9 +254,21 @@ impl System for AskedCluster {
         let viewed = AskedCluster::servers(places);
         let mut findings = check_servers(&viewed, &history.history);
         findings.witnessed = 0;
-        let reads = Reads { served: history.read_served, stale: history.stale_read_served };
-        findings.extend(self.goals.findings(State::new(&viewed, &history.history, reads)));
+        findings.extend(self.goals.findings(history.state(&viewed)));
         findings
+    }
+
+    fn checks_steps(&self) -> bool {
+        self.goals.has_action_property()
+    }
+
+    fn check_step(
+        &self,
+        before: (&[&ServersOfPlace], &AskedHistory),
+        after: (&[&ServersOfPlace], &AskedHistory),
+    ) -> Findings {
+        let [old, now] = [before.0, after.0].map(AskedCluster::servers);
+        self.goals.step_findings(after.1.state(&now).after(&old, &before.1.history))
     }
 
     fn ends_search(&self) -> u64 {

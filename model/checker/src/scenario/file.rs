@@ -27,9 +27,12 @@ use super::servers::{ServerStart, check_names, cluster};
 use crate::claim::budgets;
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
-use crate::config::{BoundedConfig, READS_WAITING, Stability, Tier, wrong_members};
+use crate::config::{
+    BoundedConfig, READS_WAITING, Stability, Tier, with_plain_spaces, wrong_members,
+};
 use crate::mistake::{Mistake, inside};
 use crate::node_properties::unfolded;
+use crate::query::formula::Footprint;
 use crate::query::parser::server_number;
 use crate::script::Start;
 
@@ -84,6 +87,7 @@ pub struct ScenarioQuery {
     /// Its text, in one line.
     pub text: String,
     pub(super) form: Form,
+    pub(super) footprint: Footprint,
     pub(super) expected: Option<Answer>,
 }
 
@@ -195,7 +199,7 @@ impl QueriedScenario {
             let message = message.unwrap_or_else(|| error.message().to_owned());
             mistake(Mistake::new(error.span().unwrap_or(0..0), message))
         };
-        let file: File = toml::from_str(text).map_err(syntax)?;
+        let file: File = toml::from_str(&with_plain_spaces(text)).map_err(syntax)?;
         file.into_scenario(text::name(path), text).map_err(mistake)
     }
 
@@ -220,6 +224,7 @@ impl QueriedScenario {
         let query = |it: &Asked| ScenarioQuery {
             text: it.text.clone(),
             form: Form::of(&it.question),
+            footprint: Footprint::default(),
             expected: it.expected,
         };
         QueriedScenario {
@@ -229,7 +234,7 @@ impl QueriedScenario {
     }
 
     pub(super) fn into_scenario(self) -> Result<Scenario, ScenarioError> {
-        let asked = |ScenarioQuery { text, form, expected }| match form.into_question() {
+        let asked = |ScenarioQuery { text, form, expected, .. }| match form.into_question() {
             Some(question) => Ok(Asked { text, question, expected }),
             None => Err(ScenarioError::Mistake {
                 path: self.scenario.name().into(),
@@ -508,7 +513,7 @@ impl FileBounds {
 impl FileQuestion {
     fn parse(&self, text: &str, servers: u64) -> Result<ScenarioQuery, Mistake> {
         let asked = form(self.ask.get_ref(), servers);
-        let form = asked.map_err(|mistake| inside(text, &self.ask, mistake))?;
+        let (form, footprint) = asked.map_err(|mistake| inside(text, &self.ask, mistake))?;
         let expected = self.answer.as_ref().map(|answer| {
             let possible = form.possible_answers();
             let found = possible.iter().find(|known| known.name() == answer.get_ref().as_str());
@@ -520,7 +525,7 @@ impl FileQuestion {
         });
         let expected = expected.transpose()?;
         let text = self.ask.get_ref().split_whitespace().join(" ");
-        Ok(ScenarioQuery { text, form, expected })
+        Ok(ScenarioQuery { text, form, footprint, expected })
     }
 }
 

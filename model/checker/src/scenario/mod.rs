@@ -9,22 +9,26 @@
 //! | [`mod@file`] | a scenario and its file |
 //! | [`catalog`] | the scenarios that the program carries |
 //! | [`servers`] | the terms, votes and logs at the start, and whether they are possible |
+//! | `impossible_start` | starts that are accepted, although no run leads to them |
 //! | [`predicate`] | the predicates without variables, as a public syntax tree |
 //! | [`message_kind`] | the kinds of messages, by name |
 //! | [`question`] | a question, and its possible answers |
 //! | [`parser`] | the parser of questions |
 //! | [`asked_cluster`] | the cluster of a scenario as a system for [`raft_explore`] |
+//! | `warnings` | why answers may not mean what they seem to |
 //! | [`ask`] | a scenario from start to answers |
 
 pub mod ask;
 pub mod asked_cluster;
 pub mod catalog;
 pub mod file;
+mod impossible_start;
 pub mod message_kind;
 pub mod parser;
 pub mod predicate;
 pub mod question;
 pub mod servers;
+mod warnings;
 
 #[doc(hidden)]
 pub use crate::mistake;

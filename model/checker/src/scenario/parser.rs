@@ -8,7 +8,8 @@ use raft_core::Index;
 
 use super::question::{Form, Question};
 use crate::mistake::Mistake;
-pub use crate::query::parser::entry;
+use crate::query::formula::Footprint;
+pub use crate::query::notation::entry;
 use crate::query::parser::{CONNECTIVES, Parser};
 
 /// Parses a question about a cluster with this many servers.
@@ -17,7 +18,7 @@ use crate::query::parser::{CONNECTIVES, Parser};
 ///
 /// The first mistake, with its place in the text. Also if a [`Question`] cannot express it.
 pub fn question(text: &str, servers: u64) -> Result<Question, Mistake> {
-    form(text, servers)?.into_question().ok_or_else(|| inexpressible(text))
+    form(text, servers)?.0.into_question().ok_or_else(|| inexpressible(text))
 }
 
 pub(super) fn inexpressible(text: &str) -> Mistake {
@@ -25,16 +26,16 @@ pub(super) fn inexpressible(text: &str) -> Mistake {
         .with_help("use `QueriedScenario`")
 }
 
-pub(super) fn form(text: &str, servers: u64) -> Result<Form, Mistake> {
+pub(super) fn form(text: &str, servers: u64) -> Result<(Form, Footprint), Mistake> {
     let mut parser = Parser::new(text, servers)?;
     let form = match parser.tokens.one_of(&["can", "never", "always", "fate"])? {
-        "can" => Form::Can(parser.predicate()?),
-        "never" => Form::Never(parser.predicate()?),
-        "always" => Form::Always(parser.predicate()?),
+        "can" => Form::Can(parser.whole_predicate()?),
+        "never" => Form::Never(parser.whole_predicate()?),
+        "always" => Form::Always(parser.whole_predicate()?),
         _ => fate(&mut parser)?,
     };
     let next: &[_] = if matches!(form, Form::Fate(_, None)) { &["if"] } else { &CONNECTIVES };
-    parser.tokens.end(next).map(|()| form)
+    parser.tokens.end(next).map(|()| (form, parser.footprint))
 }
 
 fn fate(parser: &mut Parser<'_>) -> Result<Form, Mistake> {
@@ -43,6 +44,6 @@ fn fate(parser: &mut Parser<'_>) -> Result<Form, Mistake> {
     parser.tokens.one_of(&["at"])?;
     let index = parser.tokens.take(|it| it.parse().ok().filter(|it| *it > 0).map(Index));
     let index = index.ok_or_else(|| parser.tokens.expected("an index of 1 or more"))?;
-    let condition = parser.tokens.accept("if").then(|| parser.predicate()).transpose()?;
+    let condition = parser.tokens.accept("if").then(|| parser.whole_predicate()).transpose()?;
     Ok(Form::Fate(Question::Fate { entry, index, below: None, condition: None }, condition))
 }

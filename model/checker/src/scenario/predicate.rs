@@ -10,7 +10,7 @@ use crate::query::evaluation::State;
 pub use crate::query::formula::Comparison;
 use crate::query::formula::Number::{Literal, Of};
 use crate::query::formula::{
-    self, Domain, Field, Formula, Operand, Quantifier, Sequence, Status, Variable,
+    self, Domain, Field, Formula, Name, Operand, Quantifier, Sequence, Status, Variable,
 };
 pub use crate::query::reads::Reads;
 use crate::viewed_server::ViewedServer;
@@ -119,14 +119,14 @@ impl Predicate {
             Predicate::Or(a, b) => Formula::Or(vec![a.formula(), b.formula()]),
             Predicate::Not(a) => a.formula().negated(),
             Predicate::Servers(who, claim) => {
-                let server = formula::Server::Variable(0);
+                let server = formula::Server::variable(0);
                 let claim = claim.formula(server);
                 let (quantifier, body) = match who {
                     // A predicate that a program has built may name a server that does not exist.
                     Who::One(id) => (
                         Quantifier::Any,
                         Formula::And(vec![
-                            Formula::Same(server, formula::Server::Named(*id)),
+                            Formula::Same(server, formula::Server::named(*id)),
                             claim,
                         ]),
                     ),
@@ -165,12 +165,13 @@ impl Predicate {
                     Quantifier::All => Who::Everybody,
                     Quantifier::Any => Who::Anybody,
                     Quantifier::Majority => Who::Majority,
+                    Quantifier::Quorum(_) => return None,
                 };
                 Predicate::Servers(who, Claim::of(claim)?.1)
             }
             atom => match (Place::of(atom), Claim::of(atom)) {
                 (Some((Sequence::Decided, place)), _) => Predicate::Committed(place),
-                (_, Some((formula::Server::Named(id), claim))) => {
+                (_, Some((formula::Server { name: Name::Id(id), .. }, claim))) => {
                     Predicate::Servers(Who::One(id), claim)
                 }
                 _ => return None,
@@ -188,7 +189,7 @@ impl Claim {
             Claim::Campaigns(term) => is(Status::Candidate, *term),
             Claim::IsUp => is(Status::Up, None),
             Claim::IsDown => is(Status::Down, None),
-            Claim::VotedFor(id) => Formula::VotedFor(server, Some(formula::Server::Named(*id))),
+            Claim::VotedFor(id) => Formula::VotedFor(server, Some(formula::Server::named(*id))),
             Claim::At(place) => place.formula(Sequence::Log(server)),
             Claim::Committed(place) => place.formula(Sequence::Committed(server)),
             Claim::Applied(place) => place.formula(Sequence::Applied(server)),
@@ -199,7 +200,7 @@ impl Claim {
     }
 
     fn of(atom: &Formula) -> Option<(formula::Server, Claim)> {
-        Some(match *atom {
+        let (server, claim) = match *atom {
             Formula::Is(it, Status::Leader, None) => (it, Claim::Leads(None)),
             Formula::Is(it, Status::Leader, Some(Literal(term))) => {
                 (it, Claim::Leads(Some(Term(term))))
@@ -210,7 +211,9 @@ impl Claim {
             }
             Formula::Is(it, Status::Up, None) => (it, Claim::IsUp),
             Formula::Is(it, Status::Down, None) => (it, Claim::IsDown),
-            Formula::VotedFor(it, Some(formula::Server::Named(id))) => (it, Claim::VotedFor(id)),
+            Formula::VotedFor(it, Some(formula::Server { name: Name::Id(id), .. })) => {
+                (it, Claim::VotedFor(id))
+            }
             Formula::Numbers(Of(it, field), how, Literal(value)) => {
                 let numbers = [Number::Term, Number::Commit, Number::Applied, Number::Last];
                 (it, Claim::Number(numbers.into_iter().find(|it| it.field() == field)?, how, value))
@@ -219,9 +222,10 @@ impl Claim {
                 (Sequence::Log(it), place) => (it, Claim::At(place)),
                 (Sequence::Committed(it), place) => (it, Claim::Committed(place)),
                 (Sequence::Applied(it), place) => (it, Claim::Applied(place)),
-                (Sequence::Decided, _) => return None,
+                (Sequence::Decided | Sequence::OldDecided, _) => return None,
             },
-        })
+        };
+        (!server.is_disk).then_some((server, claim))
     }
 }
 

@@ -14,7 +14,7 @@ use raft_view::snapshot_data::encode;
 use crate::cluster::server::Server;
 use crate::cluster::{self, Cluster};
 use crate::mistake::Mistake;
-use crate::query::parser::entry;
+use crate::query::notation::entry;
 
 /// The latest term that a start may have.
 const LATEST_TERM: u64 = 64;

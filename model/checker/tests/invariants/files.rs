@@ -4,6 +4,7 @@ use std::path::Path;
 
 use raft_checker::config::{Catalog, Network, QueriedConfig};
 use raft_checker::query::{Kind, Query};
+use raft_checker::scenario::file::QueriedScenario;
 
 use super::{config, with_query};
 
@@ -27,7 +28,9 @@ fn all_errors_of_a_file_are_reported_at_once() {
 
 #[test]
 fn a_non_breaking_space_is_a_space() {
-    assert_eq!(config("servers\u{a0}=\u{a0}2"), config("servers = 2"));
+    assert_eq!(config("servers\u{a0}=\u{202f}2"), config("servers = 2"));
+    let scenario = "question = []\nservers.n1\u{a0}= 'T0\u{a0}[]'\nbounds.terms = 1";
+    assert!(QueriedScenario::parse(Path::new("test.toml"), scenario).is_ok());
 }
 
 #[test]
@@ -55,4 +58,40 @@ fn a_query_beyond_a_limit_is_refused() {
         let mistake = Query::parse(Kind::Invariant, &part.repeat(times), 3).unwrap_err();
         assert!(mistake.message.contains(message), "{part}: {mistake:?}");
     }
+}
+
+#[test]
+fn a_variable_of_the_wrong_domain_is_refused() {
+    for (text, advice) in [
+        ("forall index t: not anybody campaigns in t", "forall term t"),
+        ("forall index t: n1 term != t + 1", "forall term t"),
+        ("forall index i, t: t = n1 term at i", "forall term t"),
+        ("exists term i: n1 at i", "forall index i"),
+        ("exists term i: i <= n1 commit", "forall index i"),
+    ] {
+        let mistake = Query::parse(Kind::Invariant, text, 3).unwrap_err();
+        assert!(mistake.help.is_some_and(|it| it.contains(advice)), "{text}");
+    }
+}
+
+#[test]
+fn the_newer_keywords_can_name_variables() {
+    let text = "forall server old, disk: exists index quorum, nothing: old committed quorum = disk at nothing";
+    assert!(Query::parse(Kind::Invariant, text, 3).is_ok());
+}
+
+#[test]
+fn a_name_belongs_to_one_query() {
+    let file = "invariants = ['figure-3: n1 term >= 0']\nreachable = ['figure-3: n1 leads']";
+    let error = QueriedConfig::parse(Path::new("test.toml"), file).unwrap_err();
+    assert!(error.to_string().contains("two queries are named figure-3"), "{error}");
+}
+
+#[test]
+fn no_beginning_of_a_query_makes_the_parser_panic() {
+    let text = "é-1: old n1 is down T2 v1 {1}[{1,2>1+3}2 no-op@2] a1 and quorum v of n2: v disk at 1 is not no-op";
+    assert!(Query::parse(Kind::Reachable, text, 3).is_ok());
+    let parsed =
+        (0..text.len()).filter_map(|end| Query::parse(Kind::Reachable, text.get(..end)?, 3).ok());
+    assert!(parsed.count() < 20);
 }

@@ -1,7 +1,10 @@
 //! Invariants and reachability queries of configurations.
 
 mod files;
+mod public;
 mod random;
+mod simulation;
+mod unreduced;
 mod verdicts;
 
 use std::path::Path;

@@ -80,11 +80,11 @@ fn what_is_never_put_to_the_test_is_vacuous() {
             "forall server s: s leads implies s campaigns implies s last = 0",
             "`s campaigns` is never true",
         ),
-        ("never stale read served", "no read"),
-        ("everybody is up", "no crash"),
-        ("not committed 2 = b1", "no entry b1"),
-        ("not anybody leads in 2", "no term above 1"),
-        ("everybody commit < 3", "no index above 2"),
+        ("never stale read served", "no read (see --reads)"),
+        ("everybody is up", "no crash (see --crashes)"),
+        ("not committed 2 = b1", "no entry b1 (see --commands)"),
+        ("not anybody leads in 2", "no term above 1 (see --terms)"),
+        ("everybody commit < 3", "no index above 2 (see --commands)"),
     ] {
         let found = result("servers = 2\nbounds.terms = 1", Invariant, text);
         assert!(
@@ -115,6 +115,9 @@ fn each_feature_is_reachable_only_with_its_setting() {
         ("stability.pre_vote = true", "n1 is precandidate"),
         (members, "n2 is learner in n1 and n2 is voter"),
         (members, "majority is joint"),
+        (members, "n1 at 2 = {1,2>1+2}1 and n1 at 3 = {1+2}1 and n1 at 1 = no-op@1"),
+        (members, "not n2 committed 4 and n1 committed 4 and quorum v of n1: v committed 4"),
+        ("disk = 'queued'", "n1 is L1 [-1] c0 w1"),
     ] {
         let reach =
             |setting| result(&format!("servers = 2\nbounds.terms = 1\n{setting}"), Reachable, text);
@@ -129,4 +132,88 @@ fn an_invariant_does_not_hold_if_another_has_ended_the_search() {
     let verdicts: Vec<_> =
         check(&Task::new(&queried), ENGINES[0]).queries.iter().map(|it| it.verdict).collect();
     assert_eq!(verdicts, [Verdict::Incomplete, Verdict::Violated]);
+}
+
+#[test]
+fn a_state_within_the_script_violates_an_invariant_in_every_engine() {
+    let file = "servers = 2\nscript = ['n1 election timeout', 'n2 <- n1 vote?', 'n1 <- n2 vote']\nbounds.terms = 1";
+    let texts = [("not n1 campaigns", 1), ("n1 term > 0", 0), ("n2 term = old n2 term", 2)];
+    for (engine, (text, step)) in itertools::iproduct!(ENGINES, texts) {
+        let checked = check(&Task::new(&with_query(file, Invariant, text)), engine);
+        let steps = checked.queries[0].run.as_ref().map(|it| it.actions.len());
+        assert_eq!(
+            (checked.report.verdict, steps),
+            (Verdict::Violated, Some(step)),
+            "{text} {engine:?}"
+        );
+    }
+}
+
+#[test]
+fn a_state_within_the_script_is_reachable() {
+    let file = "servers = 2\nscript = ['n1 election timeout', 'n2 <- n1 vote?', 'n1 <- n2 vote']\nbounds.terms = 1";
+    assert_eq!(result(file, Reachable, "n1 campaigns").run.map(|it| it.actions.len()), Some(1));
+}
+
+#[test]
+fn only_a_crash_lowers_a_commit_index() {
+    let verdict = |text| result("servers = 2\nbounds.crashes = 'any'", Invariant, text).verdict;
+    assert_eq!(verdict("forall server s: s commit >= old s commit"), Verdict::Violated);
+    assert_eq!(verdict("forall server s: s is down or s commit >= old s commit"), Verdict::Holds);
+}
+
+#[test]
+fn an_action_property_can_read_the_history_before_a_step() {
+    let text = "forall index i: committed i and not old committed i implies anybody commit > 0";
+    assert_eq!(result("servers = 2", Invariant, text).verdict, Verdict::Holds);
+    let found = result("servers = 2", Invariant, "not committed 1 or old committed 1");
+    assert_eq!(found.values, ["committed 1 = -1", "old committed 1 = nothing"]);
+}
+
+#[test]
+fn a_term_variable_has_values_while_all_logs_are_empty() {
+    let found =
+        result("servers = 1\ndisk = 'queued'", Invariant, "forall term t: not n1 campaigns in t");
+    assert_eq!(found.values, ["t = 1", "n1 is candidate", "n1 term = 1"]);
+}
+
+#[test]
+fn a_quorum_leaves_out_removed_servers_and_a_majority_says_that_it_does_not() {
+    let file = "bounds = { terms = 1, commands = 0, members = [{ voters = [1] }] }";
+    let on = |who| {
+        let premise = "forall server s: forall index i: s committed i and s is not joint implies";
+        result(file, Invariant, &format!("{premise} {who} at i = s at i"))
+    };
+    assert_eq!(on("quorum v of s: v").verdict, Verdict::Holds);
+    assert!(on("majority").notes[0].contains("quorum v of s"));
+}
+
+#[test]
+fn a_setting_that_fixes_what_a_query_reads_is_named() {
+    for (text, flag, setting) in [
+        ("n1 applied <= n1 last", "--apply separate", "apply = 'separate'"),
+        ("n1 disk term <= n1 term", "--disk queued", "disk = 'queued'"),
+        ("n1 snapshot <= n1 last", "--snapshots", "bounds.snapshots = 1"),
+        ("n1 is down or n1 commit <= n1 last", "--crashes", "bounds.crashes = 1"),
+    ] {
+        let notes = |setting| result(&format!("servers = 1\n{setting}"), Invariant, text).notes;
+        assert!(notes("")[0].contains(flag) && notes(setting).is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn a_mutant_is_idle_only_under_settings_that_hide_its_bug() {
+    for (engine, (disk, is_idle)) in
+        itertools::iproduct!(ENGINES, [("atomic", true), ("queued", false)])
+    {
+        let file = format!(
+            "servers = 2\ndisk = '{disk}'\nbounds = {{ terms = 1, commands = 0, crashes = 1 }}"
+        );
+        let queried = with_query(&file, Invariant, "everybody term <= 1");
+        let mut task = Task::new(&queried);
+        task.skipped = PropertySet::all();
+        task.mutant =
+            Some(Arc::new(mutants::all().into_iter().find(|it| it.id == "PE-04").unwrap()));
+        assert_eq!(check(&task, engine).is_mutant_idle, is_idle, "{disk} {engine:?}");
+    }
 }

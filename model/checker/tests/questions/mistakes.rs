@@ -33,7 +33,7 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
     }
     for (text, span, message) in [
         ("can n1 at 0", 10..11, "\"0\" is not an index of 1 or more"),
-        ("can committed 1 = 7", 18..19, "\"7\" is not an entry, such as x2 or -2"),
+        ("can committed 1 = 7", 18..19, "\"7\" is not an entry, such as x2, -2 or {1,2}2"),
         ("can n1 term =", 13..13, "the query ends before a number"),
         ("can n1 leads & n2 leads", 13..14, "'&' is not part of the query language"),
     ] {

@@ -13,17 +13,26 @@ function make(name, attributes, ...children) {
   return element;
 }
 
-/** Shows the servers in the element, and marks what they were not before. */
-function drawLogs(element, servers, before) {
+/** Writes out the no-op entries in a text of the run notation, where `-1` would be read as a number. */
+function spellNoOps(text) {
+  const inLog = (log) => log.replace(/(?<=[[\s])-(\d+)(?=[\]\s])/g, "no-op@$1");
+  return text.replace(/\[[^\]]*\]/g, inLog).replace(/(=\s+)-(\d+)\b/g, "$1no-op@$2");
+}
+
+/** Shows the servers in the element, and marks what they were not before and the places that violate an invariant. */
+function drawLogs(element, servers, before, violating = []) {
   if (!element.firstChild) element.append(...emptyFigure());
   const [box, legend, text] = element.children;
   // What every server has replaced by a snapshot takes one column.
   const first = Math.max(Math.min(...servers.map((server) => server.snapshot.index)), 1);
-  const last = Math.max(first, ...servers.map(lastIndex));
-  const rows = servers.map((server, place) => serverRows(server, before[place], first, last));
+  const longest = Math.max(first, ...servers.map(lastIndex));
+  const shown = violating.filter(([, index]) => index <= longest + 1);
+  const last = Math.max(longest, ...shown.map(([, index]) => index));
+  const marks = (server) => shown.filter(([id]) => `n${id}` === server.name).map(([, index]) => index);
+  const rows = servers.map((server, place) => serverRows(server, before[place], first, last, marks(server)));
   const isFirst = !box.firstChild;
   box.replaceChildren(make("table", {}, indexRow(first, last), ...rows));
-  const changed = [...box.querySelectorAll(".new")].at(-1);
+  const changed = box.querySelector(".violating") ?? [...box.querySelectorAll(".new")].at(-1);
   keepInView(box, changed ?? (isFirst ? box.querySelector("thead th:last-of-type") : null));
   const width = Math.max(...servers.map((server) => server.name.length));
   const lines = servers.map((server) => `${server.name.padEnd(width)}  ${server.notation}`);
@@ -38,6 +47,7 @@ function legendOf(box) {
     parts.push("The thick line below is what the server knows to be committed.");
   }
   if (box.querySelector(".new, mark")) parts.push("Thick frames and marked words are new in this step.");
+  if (box.querySelector(".violating")) parts.push("Dashed red frames are the entries that violate the invariant.");
   return parts.join(" ");
 }
 
@@ -68,19 +78,24 @@ function indexRow(first, last) {
 }
 
 /** Returns the row with the log, and the row with everything else in small print. */
-function serverRows(server, before, first, last) {
+function serverRows(server, before, first, last, violating) {
   const { snapshot, entries } = server;
   const cells = entries.map((entry, place) => entryCell(entry, snapshot.index + place + 1, server, before));
+  const end = Math.max(lastIndex(server), ...violating);
+  for (let index = lastIndex(server) + 1; index <= end; index += 1) {
+    cells.push(make("td", { class: "missing" }, violating.includes(index) ? "none" : ""));
+  }
+  violating.forEach((index) => cells[index - snapshot.index - 1]?.classList.add("violating"));
   if (snapshot.index > 0) {
     const classes = `snapshot committed${snapshot.index === before.snapshot.index ? "" : " new"}`;
     const span = { class: classes, colspan: snapshot.index - first + 1 };
     cells.unshift(make("td", span, "snapshot", make("br", {}), `to ${snapshot.index}, term ${snapshot.term}`));
+    if (violating.some((index) => index <= snapshot.index)) cells[0].classList.add("violating");
   }
-  const end = lastIndex(server);
   const rest = { class: "rest", colspan: last - Math.max(end, first - 1) + 1 };
   cells.push(make("td", rest, make("div", {}, end === 0 ? "empty log" : "")));
 
-  const gone = lastIndex(before) - end;
+  const gone = lastIndex(before) - lastIndex(server);
   const notes = allNotes(server);
   if (gone > 0) notes.unshift(gone > 1 ? `${gone} entries removed` : "1 entry removed");
   const old = allNotes(before);

@@ -7,6 +7,7 @@ use bytesize::ByteSize;
 use clap::ValueEnum;
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
+use raft_trace::{ApplyMode, DiskMode};
 use raft_view::verdict::Network;
 
 use super::driver::{BoundsArgs, DriverArgs};
@@ -63,8 +64,8 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) network: Option<NetworkArg>,
 
-    /// Search order for a bounded network [default: dfs]. After a violation, a second, breadth-first search finds a
-    /// shortest counterexample
+    /// Search order for a bounded network [default: dfs], or random runs over either network. After a violation, the
+    /// counterexample is shortened
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) strategy: Option<StrategyArg>,
 
@@ -88,7 +89,7 @@ pub(crate) struct CheckArgs {
 #[derive(Debug, Default, PartialEq, clap::Args)]
 #[group(conflicts_with = "driver")]
 pub(crate) struct OwnArgs {
-    /// Must be true in every state, for example 'n1 applied <= n1 commit' (docs/query-language.md); may be repeated
+    /// Must be true in every state, for example 'n1 commit <= n1 last' (docs/query-language.md); may be repeated
     #[arg(long, value_name = "PREDICATE")]
     pub(crate) invariant: Vec<String>,
 
@@ -99,6 +100,38 @@ pub(crate) struct OwnArgs {
     /// Let servers ask for pre-votes before they start a term
     #[arg(long)]
     pub(crate) pre_vote: bool,
+
+    /// When writes become durable [default: atomic]
+    #[arg(long, value_enum)]
+    pub(crate) disk: Option<DiskArg>,
+
+    /// When committed entries are applied [default: at-once]
+    #[arg(long, value_enum)]
+    pub(crate) apply: Option<ApplyArg>,
+
+    /// Maximum number of entries in a message [default: 1]
+    #[arg(long, value_name = "N")]
+    pub(crate) batch: Option<usize>,
+
+    /// Maximum number of unacknowledged entries that a leader sends to a follower [default: 2]
+    #[arg(long, value_name = "N")]
+    pub(crate) window: Option<usize>,
+
+    /// Number of servers that are not initial members [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(crate) spares: Option<u64>,
+
+    /// Bound the network: maximum number of messages in flight [default: one per peer, at least 2]
+    #[arg(long, value_name = "N")]
+    pub(crate) in_flight: Option<usize>,
+
+    /// Bound the network: maximum number of heartbeats [default: 1]
+    #[arg(long, value_name = "N")]
+    pub(crate) heartbeats: Option<u8>,
+
+    /// Bound the network: maximum number of duplicated messages [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(crate) duplicates: Option<u8>,
 
     /// Inject a bug of `raftcheck mutants --list`, and check only your invariants and reachability queries
     #[arg(long, value_name = "ID", conflicts_with_all = ["checkpoint", "resume", "hosts"])]
@@ -166,6 +199,40 @@ impl From<NetworkArg> for Network {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DiskArg {
+    /// At the end of each step
+    Atomic,
+    /// In later steps; a crash loses pending writes
+    Queued,
+}
+
+impl From<DiskArg> for DiskMode {
+    fn from(disk: DiskArg) -> DiskMode {
+        match disk {
+            DiskArg::Atomic => DiskMode::Atomic,
+            DiskArg::Queued => DiskMode::Queued,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ApplyArg {
+    /// In the step that commits them
+    AtOnce,
+    /// In steps of their own
+    Separate,
+}
+
+impl From<ApplyArg> for ApplyMode {
+    fn from(apply: ApplyArg) -> ApplyMode {
+        match apply {
+            ApplyArg::AtOnce => ApplyMode::AtOnce,
+            ApplyArg::Separate => ApplyMode::Separate,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StrategyArg {
     /// Breadth-first, one level at a time: reports the depth and finds shortest counterexamples
@@ -175,6 +242,6 @@ pub(crate) enum StrategyArg {
     /// Stateright's depth-first search: fastest, and uses the least memory
     #[default]
     Dfs,
-    /// Stateright's random runs, for 10 s or until --time-limit; never reports HOLDS
+    /// Coverage-guided random runs for any bounds, for 10 s or until --time-limit; never reports HOLDS
     Simulation,
 }

@@ -4,10 +4,10 @@
 //! | --- | --- |
 //! | `GET /` | the page |
 //! | `GET /api/starts` | the configurations and the scenarios, and the start that the user has named |
-//! | `POST /api/view {start, actions, at}` | the run, with the cluster at a step |
+//! | `POST /api/view {start, actions, at, invariant}` | the run, with the cluster at a step, and the user's queries |
 //! | `POST /api/witness {start, property}` | a shortest run that tests the property, or why there is none |
 //! | `POST /api/answer {scenario, question}` | the answer to a question of a scenario, and runs that decide it |
-//! | `POST /api/trace {text}` | the start and the actions of a trace file |
+//! | `POST /api/trace {text}` | the start, the actions and the invariant of a trace file |
 //!
 //! A start is `{"configuration": NAME}`, `{"scenario": NAME}` or `{"trace": SETTINGS}`.
 
@@ -16,16 +16,18 @@ use std::sync::{Mutex, TryLockError};
 use std::time::Duration;
 
 use raft_checker::check::{Options, Strategy, witness_run};
-use raft_checker::config::BoundedConfig;
+use raft_checker::config::QueriedConfig;
 use raft_checker::control::{Control, StopReason};
+use raft_checker::query::{Kind, Query};
 use raft_checker::runs::stepper::Stepper;
 use raft_checker::runs::trace_file;
 use raft_checker::scenario::ask::{Witness, answer};
 use raft_checker::scenario::file::QueriedScenario;
 use raft_checker::scenario::question::Answer as AnswerToQuestion;
 use raft_cli::options::{did_you_mean, similar};
+use raft_core::Paper;
 use raft_support::watchdog::watched;
-use raft_trace::{Action, ClusterTrace, Settings};
+use raft_trace::{Action, ClusterTrace, Settings, Subject};
 use raft_view::properties::Property;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -42,7 +44,7 @@ const FIRST: &str = "election-3";
 
 /// What can be asked.
 pub(crate) struct Api {
-    configs: Vec<BoundedConfig>,
+    configs: Vec<QueriedConfig>,
     scenarios: Vec<QueriedScenario>,
     /// The start to begin with.
     first: Start,
@@ -69,6 +71,8 @@ struct ViewRequest {
     actions: Vec<Action>,
     /// The step to show; without it, the last one.
     at: Option<usize>,
+    /// That of a trace.
+    invariant: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -95,21 +99,21 @@ struct TraceRequest {
 impl Api {
     /// Takes the configurations and the scenarios to choose from. The page begins with [`FIRST`], or with
     /// the first configuration.
-    pub(crate) fn new(configs: Vec<BoundedConfig>, scenarios: Vec<QueriedScenario>) -> Api {
-        let first = configs.iter().find(|config| config.name == FIRST).or(configs.first());
-        let first = first.map(|config| config.name.clone()).unwrap_or_default();
+    pub(crate) fn new(configs: Vec<QueriedConfig>, scenarios: Vec<QueriedScenario>) -> Api {
+        let first = configs.iter().find(|it| it.config.name == FIRST).or(configs.first());
+        let first = first.map(|it| it.config.name.clone()).unwrap_or_default();
         let first = Start::Configuration(first);
         Api { configs, scenarios, first, searching: Mutex::new(()) }
     }
 
     /// Begins with a configuration, which may be another one than those to choose from.
-    pub(crate) fn begin_with_configuration(&mut self, named: &BoundedConfig) {
-        if !self.configs.contains(named) {
+    pub(crate) fn begin_with_configuration(&mut self, named: QueriedConfig) {
+        self.first = Start::Configuration(named.config.name.clone());
+        if !self.configs.contains(&named) {
             // A file of the user may have the name of one that the program carries.
-            self.configs.retain(|config| config.name != named.name);
-            self.configs.insert(0, named.clone());
+            self.configs.retain(|it| it.config.name != named.config.name);
+            self.configs.insert(0, named);
         }
-        self.first = Start::Configuration(named.name.clone());
     }
 
     /// Begins with a scenario, which may be another one than those to choose from.
@@ -153,7 +157,7 @@ impl Api {
     }
 
     fn starts(&self) -> Value {
-        let describe = |config: &BoundedConfig| {
+        let describe = |QueriedConfig { config, .. }: &QueriedConfig| {
             json!({
                 "name": config.name,
                 "tier": config.tier.name(),
@@ -177,13 +181,32 @@ impl Api {
     }
 
     fn view(&self, request: &ViewRequest) -> Result<Value, Refused> {
-        let stepper = match &request.start {
-            Start::Configuration(name) => Stepper::new(self.find(name)?),
-            Start::Scenario(name) => Stepper::of_scenario(&self.find_scenario(name)?.scenario),
-            Start::Trace(settings) => Stepper::of_run(settings, &request.actions)?,
+        let ViewRequest { start, actions, at, invariant } = request;
+        let (stepper, settings, mut queries) = match start {
+            Start::Configuration(name) => {
+                let QueriedConfig { config, queries, .. } = self.find(name)?;
+                (Stepper::new(config), Some(&config.settings), queries.clone())
+            }
+            Start::Scenario(name) => {
+                (Stepper::of_scenario(&self.find_scenario(name)?.scenario), None, Vec::new())
+            }
+            Start::Trace(settings) => {
+                (Stepper::of_run(settings, actions)?, Some(settings), Vec::new())
+            }
         };
-        let view = stepper.view(&request.actions, request.at.unwrap_or(usize::MAX));
-        Ok(json!(view?))
+        let mut view = json!(stepper.view(actions, at.unwrap_or(usize::MAX))?);
+        view["queries"] = json!([]);
+        if let Some(settings) = settings.cloned() {
+            let parse = |it: &str| Query::parse(Kind::Invariant, it, settings.servers);
+            let invariant = invariant.as_deref().map(parse).transpose();
+            queries.extend(
+                invariant.map_err(|it| Refused::bad(&format!("the invariant: {}", it.message)))?,
+            );
+            let actions = [stepper.script(), actions].concat();
+            let run = ClusterTrace { settings, about: String::new(), actions };
+            view["queries"] = queries.iter().map(|it| in_run(it, &run)).collect();
+        }
+        Ok(view)
     }
 
     fn witness(&self, request: &WitnessRequest) -> Result<Value, Refused> {
@@ -192,7 +215,7 @@ impl Api {
                 "searching for a shortest run requires a configuration, not a scenario or trace",
             ));
         };
-        let config = self.find(name)?;
+        let config = &self.find(name)?.config;
         let witness = request.property.witness();
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
         let options = Options { strategy: Strategy::Level, threads, symmetry: true, network: None };
@@ -244,8 +267,8 @@ impl Api {
     }
 
     /// Finds a configuration by its name. A name is no path here: the page may not read files.
-    fn find(&self, name: &str) -> Result<&BoundedConfig, Refused> {
-        named(&self.configs, |config| &config.name, "configuration", name)
+    fn find(&self, name: &str) -> Result<&QueriedConfig, Refused> {
+        named(&self.configs, |it| &it.config.name, "configuration", name)
     }
 }
 
@@ -271,7 +294,18 @@ fn trace(request: &TraceRequest) -> Result<Value, Refused> {
     let ClusterTrace { settings, about, actions } = trace_file::parse(&request.text)?;
     let stepper = Stepper::of_run(&settings, &actions)?;
     stepper.view(&actions, 0)?;
-    Ok(json!({ "about": about, "start": Start::Trace(settings), "actions": actions }))
+    let invariant = Subject::of(&request.text).and_then(|it| it.invariant);
+    Ok(
+        json!({ "about": about, "start": Start::Trace(settings), "actions": actions, "invariant": invariant }),
+    )
+}
+
+/// Returns a query with the first step of a run that decides it, and the values and entries that do.
+fn in_run(query: &Query, run: &ClusterTrace) -> Value {
+    let evidence = query.first_evidence(run, &Paper);
+    let decided_at = evidence.as_ref().map(|it| it.step);
+    let (values, entries) = evidence.map(|it| (it.values, it.entries)).unwrap_or_default();
+    json!({ "kind": query.kind, "text": query.text, "decided_at": decided_at, "values": values, "entries": entries })
 }
 
 /// Runs a search, and stops it when the time is up.

@@ -71,7 +71,7 @@ function goTo(step) {
 
 function choose(action) {
   const kept = run.actions.slice(0, run.at - view.script);
-  show({ start: run.start, actions: [...kept, action], at: null }, { keep: true });
+  show({ ...run, actions: [...kept, action], at: null }, { keep: true });
 }
 
 async function travel(from, to) {
@@ -128,11 +128,12 @@ function decode(text) {
 }
 
 function link() {
-  const { start, actions, at } = run;
+  const { start, actions, at, invariant } = run;
   const parts = new URLSearchParams();
   if (start.configuration !== undefined) parts.set("configuration", start.configuration);
   else if (start.scenario !== undefined) parts.set("scenario", start.scenario);
   else parts.set("trace", encode(start.trace));
+  if (invariant) parts.set("invariant", invariant);
   if (actions.length > 0) parts.set("actions", encode(actions));
   if (at !== view.steps.length) parts.set("step", at);
   return `#${parts}`;
@@ -148,7 +149,7 @@ function ofLink() {
   else return null;
   const step = Number(parts.get("step") ?? "all");
   const at = Number.isInteger(step) && step >= 0 ? step : null;
-  return { start, actions: parts.has("actions") ? decode(parts.get("actions")) : [], at };
+  return { start, actions: parts.has("actions") ? decode(parts.get("actions")) : [], at, invariant: parts.get("invariant") };
 }
 
 async function follow(otherwise) {
@@ -169,8 +170,8 @@ async function follow(otherwise) {
 
 /** Appends a description, and marks the words that were not there before. */
 function marked(target, before, after) {
-  const old = before.split(" ");
-  after.split(" ").forEach((word, place) => {
+  const old = spellNoOps(before).split(" ");
+  spellNoOps(after).split(" ").forEach((word, place) => {
     if (place > 0) target.append(" ");
     const found = old.indexOf(word);
     if (found >= 0) old.splice(found, 1);
@@ -189,7 +190,7 @@ function renderBar() {
   by("over").disabled = run.actions.length === 0;
   const step = view.steps[view.at - 1];
   by("now").textContent = step
-    ? `Step ${view.at} of ${view.steps.length}: ${step.action}`
+    ? `Step ${view.at} of ${view.steps.length}: ${spellNoOps(step.action)}`
     : `Start, before ${view.steps.length === 0 ? "the first step" : `${view.steps.length} steps`}`;
 }
 
@@ -243,8 +244,8 @@ function renderQuestions() {
 
 function choiceButton(possible, text, type) {
   const click = () => choose(possible.action);
-  const key = `choice ${possible.text}`;
-  return make("button", { type: "button", class: type, "data-key": key, "aria-label": possible.text, click }, text);
+  const [key, label] = [`choice ${possible.text}`, spellNoOps(possible.text)];
+  return make("button", { type: "button", class: type, "data-key": key, "aria-label": label, click }, spellNoOps(text));
 }
 
 function serverColumn(name) {
@@ -266,7 +267,7 @@ function networkColumn() {
       const verb = possible.text.startsWith("lost") ? "lose" : "repeat";
       return choiceButton(possible, verb, "small");
     });
-    const words = make("span", { class: "message" }, copies > 1 ? `${text} (${copies} times)` : text);
+    const words = make("span", { class: "message" }, spellNoOps(copies > 1 ? `${text} (${copies} times)` : text));
     return make("li", { class: "row" }, words, make("span", { class: "group" }, ...buttons));
   });
   const committed = view.committed_entries.map((entry) => {
@@ -283,7 +284,8 @@ function networkColumn() {
 }
 
 function renderColumns() {
-  drawLogs(by("logs"), view.states, view.states_before);
+  const violated = view.queries.filter((query) => query.kind === "invariant" && query.decided_at === view.at);
+  drawLogs(by("logs"), view.states, view.states_before, violated.flatMap((query) => query.entries));
   by("columns").replaceChildren(...view.servers.map((name) => serverColumn(name)), networkColumn());
   if (view.at < view.script) {
     by("status").textContent = `The script has ${view.script} steps; you choose the steps after it.`;
@@ -298,17 +300,19 @@ function runRow(number) {
   const before = number > 1 ? view.steps[number - 2].servers : view.start;
   const cells = servers.map((now, place) => {
     const cell = make("td", {});
-    if (!step) cell.append(now);
+    if (!step) cell.append(spellNoOps(now));
     else if (now !== before[place]) marked(cell, before[place], now);
     return cell;
   });
-  const classes = [number > view.at ? "later" : "", step && step.broken.length > 0 ? "violation" : ""];
+  const violates = step?.broken.length > 0
+    || view.queries.some((query) => query.kind === "invariant" && query.decided_at === number);
+  const classes = [number > view.at ? "later" : "", violates ? "violation" : ""];
   const current = number === view.at ? "step" : undefined;
   const label = step ? `Go to step ${number}` : "Go to the start";
   const button = { type: "button", class: "plain", "data-key": `step ${number}`, "aria-label": label };
   return make(
     "tr", { class: classes.join(" ").trim() || undefined, "aria-current": current, click: () => goTo(number) },
-    make("td", {}, make("button", button, String(number))), make("td", {}, step ? step.action : "start"), ...cells,
+    make("td", {}, make("button", button, String(number))), make("td", {}, step ? spellNoOps(step.action) : "start"), ...cells,
   );
 }
 
@@ -359,6 +363,18 @@ function renderProperties() {
   by("properties").replaceChildren(...items);
 }
 
+function renderQueries() {
+  by("queries").parentElement.hidden = view.queries.length === 0;
+  const items = view.queries.map(({ kind, text, decided_at: step, values }, place) => {
+    const [decided, open, type] = kind === "invariant" ? ["violated", "holds so far", "bad"] : ["reached", "not reached yet", "good"];
+    const button = { type: "button", class: `small ${type}`, "data-key": `query ${place}`, click: () => goTo(step) };
+    const state = step === null ? make("span", { class: "quiet" }, open) : make("button", button, `${decided} at step ${step}`);
+    const row = make("div", { class: "row" }, make("code", {}, text), state);
+    return make("li", {}, row, make("p", { class: "quiet" }, spellNoOps(values.join(", "))));
+  });
+  by("queries").replaceChildren(...items);
+}
+
 function render() {
   const active = document.activeElement;
   const key = active && active.dataset ? active.dataset.key : undefined;
@@ -369,6 +385,7 @@ function render() {
   renderRun();
   renderRules();
   renderQuestions();
+  renderQueries();
   renderProperties();
   by("diagram").innerHTML = view.svg;
   by("diagram").scrollTo(scroll[1], scroll[0]);
@@ -387,9 +404,9 @@ async function openTrace(event) {
   event.preventDefault();
   const wrong = by("wrong");
   try {
-    const { start, actions } = await ask("/api/trace", { text: by("text").value });
+    const { start, actions, invariant } = await ask("/api/trace", { text: by("text").value });
     by("dialog").close();
-    await show({ start, actions, at: null }, { keep: true });
+    await show({ start, actions, at: null, invariant }, { keep: true });
   } catch (error) {
     wrong.textContent = error.message;
     wrong.hidden = false;
@@ -440,7 +457,7 @@ async function begin() {
   by("undo").addEventListener("click", () => travel(past, future));
   by("redo").addEventListener("click", () => travel(future, past));
   by("over").addEventListener("click", () => {
-    show({ start: run.start, actions: [], at: null }, { keep: true });
+    show({ ...run, actions: [], at: null }, { keep: true });
   });
   by("paste").addEventListener("click", () => {
     by("wrong").hidden = true;

@@ -16,7 +16,8 @@ static SCRIPT: LazyLock<String> =
 
 /// The page with its style and its script.
 pub(crate) static PAGE: LazyLock<String> = LazyLock::new(|| {
-    html::page("raftcheck step-through", &STYLE, include_str!("page.html"), &SCRIPT)
+    let body = format!(include_str!("page.html"), legend = include_str!("../drawing/legend.html"));
+    html::page("raftcheck step-through", &STYLE, &body, &SCRIPT)
 });
 
 /// What the page may do: run its own script, use its own style and that of its picture, and ask this

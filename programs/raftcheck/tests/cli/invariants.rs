@@ -79,3 +79,99 @@ fn a_scenario_has_the_whole_language_and_reports_vacuous_answers() {
         assert!(stdout(&output).contains(said), "{}", stdout(&output));
     }
 }
+
+#[test]
+fn the_printed_settings_are_flags_that_repeat_the_check() {
+    let file = "servers = 3\nspares = 1\nbatch = 2\nwindow = 3\ndisk = 'queued'\napply = 'separate'\n\
+        stability.check_quorum = true\nbounds = { terms = 1, commands = 0, heartbeats = 0, duplicates = 1, \
+        in_flight = 2, members = [{ voters = [1, 2], learners = [3] }] }";
+    let (folder, _) = folder_with("own.toml", file);
+    let said = stdout(&raftcheck(&["check", "own.toml", "--json", "a"], folder.path()));
+    let settings =
+        said.split_once("Settings:").and_then(|it| it.1.split_once(", without")).unwrap().0;
+    let again = ["check", "--json", "b"].into_iter().chain(settings.split_whitespace());
+    assert_exit(&raftcheck(&again.collect::<Vec<_>>(), folder.path()), 0);
+    assert_eq!(counts(&folder.path().join("a")), counts(&folder.path().join("b")));
+}
+
+#[test]
+fn an_idle_mutant_is_reported_with_the_flag_that_shows_its_bug() {
+    let (folder, _) = folder_with(
+        "own.toml",
+        "servers = 2\nbounds.terms = 1\ninvariants = ['n1 commit <= n1 last']",
+    );
+    let said = stdout(&raftcheck(&["check", "own.toml", "--mutant", "PE-04"], folder.path()));
+    assert!(said.contains("changed no step") && said.contains("--disk=queued"), "{said}");
+}
+
+#[test]
+fn a_time_limit_ends_the_evaluation_of_one_state() {
+    let log = "a1 ".repeat(200);
+    let file = format!(
+        "servers.n1 = 'T1 v1 [{log}]'\nbounds.terms = 1\n[[question]]\nask = 'always forall index a, b, c, d, e, f: a > 0'"
+    );
+    let (folder, _) = folder_with("own.toml", &file);
+    let output = raftcheck(&["ask", "own.toml", "--time-limit", "0.2"], folder.path());
+    assert_exit(&output, 6);
+    assert!(stdout(&output).contains("For a smaller search"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_search_stops_before_it_runs_out_of_address_space() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "ulimit -v 300000; exec \"$0\" check --servers 5 --terms 3 --threads 2";
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", line, env!("CARGO_BIN_EXE_raftcheck")]).current_dir(folder.path());
+    let output = shell.output().unwrap();
+    assert_exit(&output, 6);
+    assert!(stdout(&output).contains("--strategy simulation"));
+}
+
+#[test]
+fn a_scenario_warns_of_a_start_that_no_run_reaches() {
+    for (servers, warning) in [
+        (["T3 [-1 -2]", "T3 v2 [-1 -3]", "T3 v2 [-1 -2]"], Some("n3 cannot have voted for n2")),
+        (["T2 [-1]", "T2 v2 []", "T2 v2 [-1]"], Some("n3 cannot have voted for n2")),
+        (["T1 v1 [-1]", "T1 v1 [-1 a1]", "T1 []"], Some("n1 lacks entries")),
+        (["T3 [-1 -2]", "T3 v2 [-1 -3]", "T3 v2 [-1]"], None),
+        (["T4 v1 [-1 -2 -4]", "T3 v2 [-1 -3]", "T4 v1 [-1 -2]"], None),
+    ] {
+        let [n1, n2, n3] = servers;
+        let file = format!(
+            "servers = {{ n1 = '{n1}', n2 = '{n2}', n3 = '{n3}' }}\nbounds.terms = 1\n[[question]]\nask = 'can n1 is up'"
+        );
+        let said =
+            stdout(&raftcheck(&["ask", "own.toml"], folder_with("own.toml", &file).0.path()));
+        let said = said.replace('\n', " ");
+        assert!(
+            said.contains(warning.unwrap_or("")) && said.contains("WARNING") == warning.is_some(),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_scenario_warns_of_an_answer_that_its_own_script_contradicts() {
+    let file = "servers = { n1 = 'T0 []', n2 = 'T0 []' }\nscript = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\n\
+        bounds.terms = 1\n[[question]]\nask = 'never n1 campaigns'";
+    let said = stdout(&raftcheck(&["ask", "own.toml"], folder_with("own.toml", file).0.path()));
+    assert!(said.contains("holds only after the script"), "{said}");
+}
+
+#[test]
+fn a_scenario_warns_of_a_default_that_makes_its_question_or_its_mutant_trivial() {
+    for (settings, is_trivial) in [("", true), ("disk = 'queued'", false)] {
+        let file = format!(
+            "{settings}\nservers = {{ n1 = 'T0 []', n2 = 'T0 []' }}\nbounds.terms = 1\n\
+            [[question]]\nask = 'always n1 disk term <= n1 term'"
+        );
+        let (folder, _) = folder_with("own.toml", &file);
+        let said = stdout(&raftcheck(&["ask", "own.toml", "--mutant", "PE-04"], folder.path()));
+        assert_eq!(
+            [said.contains("durable at once"), said.contains("changed no step")],
+            [is_trivial; 2],
+            "{said}"
+        );
+    }
+}

@@ -26,7 +26,16 @@ fn assert_shows_what_is_printed(page: &str, program: &str) {
                     if is_quoted { vec![it] } else { it.split_whitespace().collect() }
                 },
             );
-        let arguments = ["check", "--threads", "1"].into_iter().chain(arguments).collect_vec();
+        let in_clone = |it: &str| {
+            if it.starts_with("specs/") {
+                repository(it).display().to_string()
+            } else {
+                it.to_owned()
+            }
+        };
+        let arguments =
+            ["check", "--threads", "1"].into_iter().chain(arguments).map(in_clone).collect_vec();
+        let arguments = arguments.iter().map(String::as_str).collect_vec();
         let printed = stdout(&raftcheck(&arguments, folder.path()));
         for line in shown.lines().take_while(|it| !it.starts_with("```")) {
             assert!(

@@ -185,15 +185,12 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     };
     match (violation.shortest, report.network) {
         (true, _) => {}
-        (false, Network::Any) => writeln!(
+        (false, Network::Any) if report.server_tuples.is_some() => writeln!(
             out,
             "    The counterexample exceeds the configuration's network bounds. No step can be removed\n    from \
              it, but a shorter counterexample may exist."
         ),
-        (false, Network::Bounded) => writeln!(
-            out,
-            "    A shorter counterexample may exist: the search for the shortest one stopped early."
-        ),
+        (false, _) => writeln!(out, "    A shorter counterexample may exist."),
     }
     writeln!(out);
     match Replay::run(&violation.trace.settings, &violation.trace.actions) {

@@ -43,6 +43,16 @@ pub fn default_limit() -> u64 {
     sizes.into_iter().flatten().min().map_or(4_000_000_000, |it| it / 2)
 }
 
+/// Returns the limit in bytes that `ulimit -v` or `ulimit -d` leave for the memory in use, if one of them is set.
+///
+/// They count address space. The program and its threads take some of it, and a table that doubles needs three times
+/// its size for a moment.
+pub(crate) fn limit_within_ulimit() -> Option<u64> {
+    let limits = fs::read_to_string("/proc/self/limits").ok()?;
+    let caps = ["Max address space", "Max data size"].map(|name| field(&limits, name));
+    caps.into_iter().flatten().min().map(|cap| cap / 3)
+}
+
 fn of_descendants() -> u64 {
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
     let processes = folders.filter_map(|folder| {

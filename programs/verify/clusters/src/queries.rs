@@ -7,8 +7,10 @@ use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::replay::{Replay, ReplayError};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
+use raft_core::Payload;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::{ClusterTrace, Subject};
+use raft_view::Viewed as _;
 use raft_view::properties::PropertySet;
 use raft_view::run::Run;
 use raft_view::table::table;
@@ -44,8 +46,16 @@ pub fn print(
     mutant: Option<&Mutant>,
     traces: &Traces,
 ) -> Result<(), Error> {
+    let mut follows_short_line = false;
     for report in reports {
-        writeln!(out, "\n{}", wrap(&headline(report), ""));
+        let is_short =
+            report.query.name.is_some() && report.run.is_none() && report.notes.is_empty();
+        let gap = if is_short && follows_short_line { "" } else { "\n" };
+        follows_short_line = is_short;
+        writeln!(out, "{gap}{}", wrap(&headline(report), ""));
+        for note in &report.notes {
+            writeln!(out, "{}", wrap(note, "    "));
+        }
         let Some(trace) = &report.run else { continue };
         let replay = replay(trace, mutant).map_err(|it| Error::unusable(&report.config, &it))?;
         if report.verdict == Verdict::Violated && !replay.steps.is_empty() {
@@ -53,6 +63,9 @@ pub fn print(
             writeln!(out, "\n{table}");
         }
         out.print(&values(&replay, &report.values));
+        if report.verdict == Verdict::Violated {
+            out.print(&no_op_legend(&replay));
+        }
         let command = report.trace.as_ref().map(|it| {
             format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
         });
@@ -68,7 +81,7 @@ pub fn print(
 
 pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport) -> String {
     let result = match (query.kind, verdict) {
-        (_, Verdict::Incomplete) => "is undecided, because the search stopped early",
+        (_, Verdict::Incomplete) => "is undecided, because not every state was visited",
         (_, Verdict::Violated) => "is VIOLATED",
         (Kind::Invariant, Verdict::Holds) => "HOLDS",
         (Kind::Invariant, Verdict::Vacuous) => "is VACUOUS",
@@ -76,7 +89,18 @@ pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport
         (_, Verdict::Vacuous) => "is UNREACHABLE",
     };
     let reason = reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-    format!("{config}: `{}` {result}{reason}.", query.text)
+    let name = query.name.clone().filter(|_| *verdict != Verdict::Violated);
+    let subject = name.unwrap_or_else(|| format!("`{}`", query.text));
+    format!("{config}: {subject} {result}{reason}.")
+}
+
+/// Explains the first no-op entry at the end of a run, which looks like a negative number.
+pub fn no_op_legend(replay: &Replay) -> String {
+    let servers = &replay.steps.last().map_or(&replay.start, |it| &it.after).servers;
+    let mut entries = servers.iter().flat_map(|it| it.view().log.entries.into_owned());
+    entries.find(|it| it.payload == Payload::Noop).map_or_else(String::new, |it| {
+        format!("    The entry -{0} is the no-op that the leader of term {0} appends.\n", it.term)
+    })
 }
 
 /// Describes the values at the end of a run.

@@ -47,6 +47,7 @@ fn fixed_columns() -> Columns {
 
 fn cells(report: &Report, strategy: Strategy) -> [String; 9] {
     let engine = match (report.network, strategy) {
+        _ if strategy.simulation_seed().is_some() => "simulation",
         (Network::Bounded, Strategy::Stateright(_)) => "stateright",
         _ => "ours",
     };

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_checker::baseline::Changes;
-use raft_checker::check::QueryReport;
+use raft_checker::check::{QueryReport, Strategy};
 use raft_checker::config::BoundedConfig;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
@@ -28,6 +28,7 @@ pub struct Total<'a> {
     pub queries: &'a [QueryReport],
     /// Whether the user has defined the check, so that the built-in properties are not its main subject.
     is_brief: bool,
+    is_simulation: bool,
 }
 
 /// The JSON report.
@@ -62,11 +63,16 @@ impl<'a> Total<'a> {
             changes,
             queries: &[],
             is_brief: false,
+            is_simulation: false,
         }
     }
 
     pub fn with_queries(self, queries: &'a [QueryReport], has_overrides: bool) -> Total<'a> {
         Total { queries, is_brief: has_overrides || !queries.is_empty(), ..self }
+    }
+
+    pub fn of_strategy(self, strategy: Strategy) -> Total<'a> {
+        Total { is_simulation: strategy.simulation_seed().is_some(), ..self }
     }
 
     /// Returns the worst of the verdicts.
@@ -153,6 +159,11 @@ impl<'a> Total<'a> {
         let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
         // An empty `sum` of floats would print as -0.0.
         let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
+        if self.is_simulation {
+            return format!(
+                "\n{states} random steps in {seconds:.1} s, at most {peak} of memory.\n"
+            );
+        }
         let odds: f64 = reports.iter().map(|report| report.collision_odds).sum();
         let blocked = count(sum(|report| report.blocked_by_in_flight));
         let folded = if reports.iter().any(|it| it.symmetry.is_some()) {

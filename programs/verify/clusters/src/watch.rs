@@ -49,6 +49,8 @@ pub struct Watch<'a> {
     interrupt: Interrupt,
     progress: Progress,
     memory: Memory,
+    /// The memory limit in bytes beyond which an allocation may fail and abort the program.
+    ulimit: Option<u64>,
     samples: Vec<Sample>,
     /// The limit of the next search, beside those of the user.
     pub growth_limit: Option<GrowthLimit>,
@@ -67,6 +69,7 @@ impl<'a> Watch<'a> {
             interrupt: Interrupt::listen(),
             progress: Progress::new(),
             memory: Memory::default(),
+            ulimit: memory::limit_within_ulimit(),
             samples: Vec::new(),
             growth_limit: None,
             default_memory_limit: None,
@@ -75,7 +78,8 @@ impl<'a> Watch<'a> {
 
     /// Counts the memory of drivers as well.
     pub fn with_drivers(self) -> Watch<'a> {
-        Watch { memory: Memory::with_descendants(), ..self }
+        // Each process has a `ulimit` of its own.
+        Watch { memory: Memory::with_descendants(), ulimit: None, ..self }
     }
 
     /// Limits the memory also if the user does not.
@@ -186,7 +190,7 @@ impl<'a> Watch<'a> {
         let is_too_large =
             self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
         let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
-        if is_too_large || limit.is_some_and(|limit| memory >= limit) {
+        if is_too_large || limit.into_iter().chain(self.ulimit).any(|limit| memory >= limit) {
             control.stop(StopReason::MemoryLimit);
         }
     }

@@ -10,7 +10,7 @@ const PAGE_OF_ADDRESS: &str = "http://127.0.0.1:3000";
 
 fn api() -> Api {
     let scenarios = catalog::all().expect("they are sound");
-    Api::new(Catalog::embedded().expect("they are sound").all().to_vec(), scenarios)
+    Api::new(Catalog::embedded().expect("they are sound").all_with_queries(), scenarios)
 }
 
 fn request<'a>(method: &'a str, path: &'a str, body: &'a [u8]) -> Request<'a> {
@@ -61,11 +61,26 @@ fn the_page_and_the_configurations_are_there() {
 #[test]
 fn the_file_of_the_user_comes_first() {
     let catalog = Catalog::embedded().expect("they are sound");
-    let own = BoundedConfig { about: "Mine.".to_owned(), ..catalog.all()[1].clone() };
+    let mut own = catalog.all_with_queries().remove(1);
+    own.config.about = "Mine.".to_owned();
     let mut api = api();
-    api.begin_with_configuration(&own);
+    api.begin_with_configuration(own);
     let count = api.configs.len();
-    assert_eq!((count, api.configs[0].about.as_str()), (catalog.all().len(), "Mine."));
+    assert_eq!((count, api.configs[0].config.about.as_str()), (catalog.all().len(), "Mine."));
+}
+
+#[test]
+fn the_invariants_of_a_configuration_are_judged_from_the_first_step_of_its_script() {
+    let file = "script = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\ninvariants = ['not n1 at 1', 'n2 term < 2']";
+    let mut api = api();
+    api.begin_with_configuration(
+        QueriedConfig::parse("own.toml".as_ref(), file).expect("it is sound"),
+    );
+    let body = json!({ "start": { "configuration": "own" }, "actions": [] }).to_string();
+    let answer = api.answer(&request("POST", "/api/view", body.as_bytes()));
+    let queries = &serde_json::from_str::<Value>(&answer.body).expect("JSON")["queries"];
+    let shown = json!([queries[0]["decided_at"], queries[0]["entries"], queries[1]["decided_at"]]);
+    assert_eq!(shown, json!([3, [[1, 1]], null]));
 }
 
 #[test]

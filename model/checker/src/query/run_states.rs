@@ -1,0 +1,77 @@
+//! The states of one run, for queries about a script or a trace.
+
+use itertools::Itertools as _;
+use raft_explore::Findings;
+use raft_trace::{Action, Settings};
+use raft_view::history::History;
+use raft_view::protocol::Protocol;
+
+use super::evaluation::State;
+use super::explanation::{Evidence, evidence};
+use super::formula::Formula;
+use super::goals::Goals;
+use super::reads::Reads;
+use crate::cluster::Cluster;
+use crate::viewed_server::ViewedServer;
+
+/// The servers and the history before the first step of a run, and after each. The served reads are in the history.
+pub(crate) struct RunStates(Vec<(Vec<ViewedServer>, History)>);
+
+impl RunStates {
+    /// An action that is not possible is a step that changes nothing.
+    pub(crate) fn of(
+        mut cluster: Cluster,
+        settings: &Settings,
+        protocol: &dyn Protocol,
+        actions: &[Action],
+    ) -> RunStates {
+        let state = |cluster: &Cluster| {
+            let servers = cluster.servers.iter().cloned().map(ViewedServer::from);
+            (servers.collect(), cluster.history.clone())
+        };
+        let mut states = vec![state(&cluster)];
+        for action in actions {
+            let server = action.server().and_then(|id| cluster.server(id)).cloned();
+            let step = server.and_then(|mut it| it.act(settings, protocol, action).ok());
+            if let (Some(step), Ok(seen)) = (step, cluster.act(settings, protocol, action)) {
+                Reads::of_step(&step.reaction.facts, seen.broken).add_to(&mut cluster.history);
+            }
+            states.push(state(&cluster));
+        }
+        RunStates(states)
+    }
+
+    pub(crate) fn last_history(&self) -> &History {
+        &self.0[self.0.len() - 1].1
+    }
+
+    /// Returns what a search would find in all states and steps.
+    pub(crate) fn findings(&self, goals: &Goals) -> Findings {
+        let mut all = Findings::default();
+        for step in 0..self.0.len() {
+            all.extend(self.with_state(step, step, |it| goals.findings(it)));
+            all.extend(self.with_state(step.saturating_sub(1), step, |it| goals.step_findings(it)));
+        }
+        all
+    }
+
+    /// Returns why a formula is true after a step, if it is. Step 0 is the start.
+    pub(crate) fn evidence(&self, formula: &Formula, step: usize) -> Option<Evidence> {
+        let before = formula.is_about_steps().then(|| step.saturating_sub(1));
+        before.into_iter().chain([step]).find_map(|old| {
+            self.with_state(old, step, |mut it| {
+                it.satisfies(formula).then(|| evidence(it, formula, step))
+            })
+        })
+    }
+
+    /// Does the same for the first step after which it is true.
+    pub(crate) fn first_evidence(&self, formula: &Formula) -> Option<Evidence> {
+        (0..self.0.len()).find_map(|step| self.evidence(formula, step))
+    }
+
+    fn with_state<T>(&self, old: usize, now: usize, read: impl FnOnce(State<'_>) -> T) -> T {
+        let [old, now] = [old, now].map(|it| (self.0[it].0.iter().collect_vec(), &self.0[it].1));
+        read(State::new(&now.0, now.1, Reads::of(now.1)).after(&old.0, old.1))
+    }
+}

@@ -1,0 +1,112 @@
+//! One state of each kind that a simulation has seen, from which later runs go on (Go-Explore, Ecoffet et al. 2021).
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use fastrand::Rng;
+
+use super::walk::Walk;
+use crate::fingerprint::fingerprint;
+use crate::viewed_server::ViewedServer;
+
+/// The most states of an archive. Each takes some kilobytes.
+const MOST_STATES: usize = 1 << 13;
+
+/// The number of states among which the rarest is chosen.
+const TOURNAMENT: usize = 4;
+
+/// What makes two servers different kinds. Their names never do.
+#[derive(Clone, Copy)]
+pub(super) enum Detail {
+    /// The terms in the log, how much of it is committed, and whether the server leads.
+    Logs,
+    /// Also its term, role and entries, and what it knows of the others.
+    Roles,
+    /// Also its disk and its state machine.
+    Storage,
+}
+
+impl Detail {
+    pub(super) const ALL: [Detail; 3] = [Detail::Logs, Detail::Roles, Detail::Storage];
+
+    fn kind(self, ViewedServer { server, view }: &ViewedServer) -> u64 {
+        let terms = view.log.iter().fold(0_u64, |all, it| all.wrapping_mul(67) ^ it.term.0);
+        let logs = (terms, view.commit, view.leads);
+        let matched = || view.matches.iter().map(|(_, it)| it.0 * it.0).sum::<u64>();
+        let roles = || (logs, view.term, view.votes.len(), matched(), view.disk_vote.is_some());
+        match self {
+            Detail::Logs => fingerprint(logs),
+            Detail::Roles => fingerprint((roles(), &view.log)),
+            Detail::Storage => {
+                let disk = (view.disk_term, view.durable.len(), server.disk.log.base().index);
+                fingerprint((roles(), disk, server.applied(), server.pending_reads().count()))
+            }
+        }
+    }
+}
+
+struct Archived {
+    kind: u64,
+    walk: Walk,
+    /// How often a run has entered this kind, or begun in it.
+    visits: u64,
+}
+
+pub(super) struct Archive {
+    detail: Detail,
+    /// The first is the start, which stays.
+    states: Vec<Archived>,
+    places: HashMap<u64, usize>,
+    /// The kind in which the current run is.
+    current: u64,
+}
+
+impl Archive {
+    pub(super) fn new(detail: Detail, start: &Walk) -> Archive {
+        let kind = kind(detail, start);
+        let states = vec![Archived { kind, walk: start.clone(), visits: 0 }];
+        Archive { detail, states, places: HashMap::from([(kind, 0)]), current: kind }
+    }
+
+    /// Begins a run in a state of a kind with few visits.
+    pub(super) fn rare_state(&mut self, rng: &mut Rng) -> Walk {
+        let candidates = (0..TOURNAMENT).map(|_| rng.usize(..self.states.len()));
+        let rarest = candidates.min_by_key(|it| self.states[*it].visits).unwrap_or(0);
+        let chosen = &mut self.states[rarest];
+        chosen.visits += 1;
+        self.current = chosen.kind;
+        chosen.walk.clone()
+    }
+
+    /// Counts the state after a step, and keeps it if its kind is new or its run is shorter. A shorter run has usually
+    /// used less of the bounds.
+    pub(super) fn visit(&mut self, walk: &Walk, rng: &mut Rng) {
+        let kind = kind(self.detail, walk);
+        if std::mem::replace(&mut self.current, kind) == kind {
+            return;
+        }
+        match self.places.entry(kind) {
+            Entry::Occupied(place) => {
+                let known = &mut self.states[*place.get()];
+                known.visits += 1;
+                if walk.len() < known.walk.len() {
+                    known.walk = walk.clone();
+                }
+            }
+            Entry::Vacant(vacant) => {
+                let new = Archived { kind, walk: walk.clone(), visits: 0 };
+                if self.states.len() < MOST_STATES {
+                    vacant.insert(self.states.len());
+                    self.states.push(new);
+                } else {
+                    let place = *vacant.insert(rng.usize(1..MOST_STATES));
+                    self.places.remove(&std::mem::replace(&mut self.states[place], new).kind);
+                }
+            }
+        }
+    }
+}
+
+fn kind(detail: Detail, walk: &Walk) -> u64 {
+    walk.servers().map(|it| detail.kind(it)).fold(0, u64::wrapping_add)
+}

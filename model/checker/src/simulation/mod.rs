@@ -1,0 +1,162 @@
+//! Random runs of a configuration, for bounds that no exhaustive search can finish.
+//!
+//! The steps come from the generator of the property tests, [`Choice`]. A run is made of short stretches, each among
+//! some of the servers. Three things that the hunt also does make it reach deep states:
+//!
+//! - **Moves.** In most stretches, a timeout or another cause is followed only by its consequences. That is a whole
+//!   election, or replication within a group, which uniform steps rarely complete.
+//! - **Swarm testing** (Groce et al. 2012). The other stretches have their own weights for the kinds of actions, so
+//!   that faults do not mask each other.
+//! - **Coverage.** A stretch begins in a [kind of state](archive) that has rarely been seen, so a hard first part of a
+//!   run has to be found only once.
+//!
+//! Each thread has its own seed and archives, so its runs do not depend on timing.
+
+mod archive;
+mod walk;
+
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use fastrand::Rng;
+use itertools::Itertools as _;
+use raft_explore::Findings;
+use raft_explore::control::Control;
+use raft_support::shrink::delta_debug;
+use raft_trace::Action;
+
+use crate::bounded_cluster::BoundedCluster;
+use crate::runs::choice::{Choice, Weights};
+use archive::{Archive, Detail};
+use walk::Walk;
+
+/// The most choices of a stretch. Less than half of them mean an action.
+const LONGEST_STRETCH: u32 = 128;
+
+/// The most steps of a run. It bounds the time for shrinking.
+const LONGEST_RUN: usize = 1000;
+
+/// The stretches for which the first archives are kept.
+const FIRST_ROUND: u64 = 1000;
+
+/// What a simulation has seen.
+#[derive(Default)]
+pub(crate) struct Simulated {
+    pub(crate) steps: u64,
+    pub(crate) findings: Findings,
+    /// For each bit that was broken, a shrunk run that follows the script.
+    pub(crate) runs: Vec<(u64, Vec<Action>)>,
+}
+
+/// A search by random runs.
+pub(crate) struct Simulation<'a> {
+    /// It is over a bounded network, whose bounds may be too large to matter.
+    pub(crate) system: &'a BoundedCluster,
+    /// The broken bits that need a run but do not end the search.
+    pub(crate) examples: u64,
+    pub(crate) control: &'a Control,
+}
+
+impl Simulation<'_> {
+    /// Makes runs until one breaks something, or the control says stop.
+    pub(crate) fn run(&self, seed: u64, threads: usize) -> Simulated {
+        let (mut seeds, is_found) = (Rng::with_seed(seed), &AtomicBool::new(false));
+        let parts = std::thread::scope(|scope| {
+            let spawn = |_| {
+                let mut rng = seeds.fork();
+                scope.spawn(move || self.search(&mut rng, is_found))
+            };
+            let threads = (0..threads.max(1)).map(spawn).collect_vec();
+            let joined = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
+            joined
+                .map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+                .collect_vec()
+        });
+        let mut all = Simulated::default();
+        for part in parts {
+            all.steps += part.steps;
+            all.findings.extend(part.findings);
+            all.runs.extend(part.runs);
+        }
+        all.runs.sort_by_key(|(_, run)| run.len());
+        all
+    }
+
+    fn search(&self, rng: &mut Rng, is_found: &AtomicBool) -> Simulated {
+        let (start, findings) = Walk::start(self.system);
+        let mut seen = Simulated::default();
+        self.note(&start, findings, &mut seen);
+        // The states of an archive may all have lost a message that matters, so each round begins anew.
+        for round in 0.. {
+            let mut archives = Detail::ALL.map(|detail| Archive::new(detail, &start));
+            for _ in 0..FIRST_ROUND << round.min(10) {
+                if seen.findings.broken & !self.examples != 0 {
+                    is_found.store(true, Relaxed);
+                }
+                if is_found.load(Relaxed) || self.control.stopped().is_some() {
+                    return seen;
+                }
+                self.stretch(&mut archives, rng, &mut seen);
+            }
+        }
+        seen
+    }
+
+    fn stretch(&self, archives: &mut [Archive], rng: &mut Rng, seen: &mut Simulated) {
+        // Which detail matters depends on the goal, so each archive sees all states. The coarser ones begin more stretches.
+        let detail = rng.usize(..archives.len()).min(rng.usize(..archives.len()));
+        let mut walk = archives[detail].rare_state(rng);
+        // Three of four servers take part, and in one stretch of four all of them.
+        let active = rng.u8(..) | rng.u8(..) | if rng.u8(..4) == 0 { u8::MAX } else { 0 };
+        let rest =
+            if rng.u8(..4) == 0 { Weights::swarm(rng.u64(..)) } else { Weights::of_progress() };
+        let (causes, of_causes, before) = (rng.u64(..3), Weights::of_causes(), seen.steps);
+        for _ in 0..LONGEST_STRETCH >> rng.u32(..4) {
+            let weights = if seen.steps - before < causes { &of_causes } else { &rest };
+            let choice = Choice::from((rng.u16(..), rng.u16(..), rng.u16(..)));
+            let Some(findings) = walk.choose(self.system, choice, weights, active) else {
+                continue;
+            };
+            seen.steps += 1;
+            self.note(&walk, findings, seen);
+            if findings.broken & !self.examples != 0 || walk.len() >= LONGEST_RUN {
+                break;
+            }
+            for archive in &mut *archives {
+                archive.visit(&walk, rng);
+            }
+        }
+        self.control.progress.add(seen.steps - before, seen.steps - before);
+    }
+
+    fn note(&self, walk: &Walk, findings: Findings, seen: &mut Simulated) {
+        let new = findings.broken & !seen.findings.broken;
+        seen.findings.extend(findings);
+        if new != 0 {
+            let bits = (0..u64::BITS).map(|bit| 1 << bit).filter(|bit| new & bit != 0);
+            seen.runs.extend(bits.map(|bit| (bit, self.shrunk(walk.actions(), bit))));
+        }
+    }
+
+    /// Returns a run within the bounds that breaks the same bit, and from which no action can be left out.
+    fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
+        let (start, _) = Walk::start(self.system);
+        loop {
+            let before = actions.len();
+            let Ok(()) = delta_debug(before, |range| {
+                let (mut walk, rest) = (start.clone(), &actions[range.end..]);
+                let breaks =
+                    |it| walk.follow(self.system, it).is_some_and(|it| it.broken & bit != 0);
+                let is_broken = !self.control.is_interrupted()
+                    && actions[..range.start].iter().chain(rest).any(breaks);
+                if is_broken {
+                    actions = walk.actions();
+                }
+                Ok::<_, Infallible>(is_broken.then_some(actions.len()))
+            });
+            if actions.len() == before {
+                return actions;
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! One run of a simulation. Its steps, bounds and checks are those of the exhaustive searches.
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::rc::Rc;
+
+use itertools::Itertools as _;
+use raft_explore::{Findings, Initial, Input, ServerStep, System as _};
+use raft_trace::{Action, Envelope};
+use raft_view::history::History;
+
+use crate::bounded_cluster::{BoundedCluster, NumberedAction};
+use crate::cluster::budget::Used;
+use crate::cluster::place;
+use crate::runs::choice::{Choice, Scene, Weights};
+use crate::runs::lenient::nearest;
+use crate::viewed_server::ViewedServer;
+
+/// A run from the end of the script on. Copies share their servers and their past.
+#[derive(Clone)]
+pub(super) struct Walk {
+    servers: Vec<Rc<ViewedServer>>,
+    network: BTreeMap<Rc<Envelope>, usize>,
+    history: Rc<History>,
+    used: Used,
+    last: Option<Rc<Step>>,
+}
+
+struct Step {
+    action: Action,
+    number: usize,
+    before: Option<Rc<Step>>,
+}
+
+impl Walk {
+    pub(super) fn start(system: &BoundedCluster) -> (Walk, Findings) {
+        let Initial { servers, sent, mut used, history, findings } = system.initial();
+        used.duplicates = system.duplicates_of_script();
+        let servers = servers.into_iter().map(Rc::new).collect();
+        let mut walk =
+            Walk { servers, network: BTreeMap::new(), history: history.into(), used, last: None };
+        walk.send(sent);
+        (walk, findings)
+    }
+
+    pub(super) fn servers(&self) -> impl Iterator<Item = &ViewedServer> {
+        self.servers.iter().map(Rc::as_ref)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.last.as_ref().map_or(0, |it| it.number)
+    }
+
+    pub(super) fn actions(&self) -> Vec<Action> {
+        let steps = std::iter::successors(self.last.as_ref(), |it| it.before.as_ref());
+        let mut actions = steps.map(|it| it.action.clone()).collect_vec();
+        actions.reverse();
+        actions
+    }
+
+    /// Takes the step that a choice means among some servers, which have a bit each. Returns its findings.
+    pub(super) fn choose(
+        &mut self,
+        system: &BoundedCluster,
+        choice: Choice,
+        weights: &Weights,
+        active: u8,
+    ) -> Option<Findings> {
+        let is_active = |id| active >> place(id) & 1 == 1;
+        let scene = Scene {
+            settings: &system.config().settings,
+            servers: self.servers().map(|it| &it.server).filter(|it| is_active(it.id)).collect(),
+            messages: self.network.keys().map(Rc::as_ref).filter(|it| is_active(it.to)).collect(),
+            done: self.len(),
+        };
+        let action = choice.action_in(&scene, weights)?;
+        self.act(system, action)
+    }
+
+    /// Takes the possible step that is nearest to an action of another run. Returns its findings.
+    pub(super) fn follow(&mut self, system: &BoundedCluster, action: &Action) -> Option<Findings> {
+        self.act(system, nearest(action, self.network.keys().map(Rc::as_ref)))
+    }
+
+    /// Returns none, and stays as it is, if the action is not possible within the bounds or changes nothing.
+    fn act(&mut self, system: &BoundedCluster, mut action: Action) -> Option<Findings> {
+        let bounds = &system.config().bounds;
+        let mut room = bounds.in_flight.saturating_sub(self.network.values().sum());
+        let findings = match &action {
+            Action::Deliver(it) | Action::Drop(it) | Action::Duplicate(it)
+                if !self.network.contains_key(it) =>
+            {
+                return None;
+            }
+            Action::Drop(envelope) => {
+                self.take(envelope);
+                Findings::default()
+            }
+            Action::Duplicate(envelope) => {
+                (room > 0 && bounds.allow(self.used, &action)).then_some(())?;
+                self.used = bounds.count(self.used, &action);
+                self.send([envelope.clone()]);
+                Findings::default()
+            }
+            Action::Deliver(envelope) => {
+                room = room.saturating_add(1);
+                let step = system.step(&self.servers[place(envelope.to)], Input::Receive(envelope));
+                let step = step.filter(|it| it.sent.len() <= room)?;
+                self.take(envelope);
+                self.react(system, step)
+            }
+            wanted => {
+                let id = wanted.server()?;
+                let (server, (local, used)) =
+                    (&self.servers[place(id)], self.local(system, wanted)?);
+                let step =
+                    system.step(server, Input::Act(local)).filter(|it| it.sent.len() <= room)?;
+                let is_idle =
+                    step.server == **server && step.sent.is_empty() && step.facts.is_empty();
+                (!is_idle || step.findings.broken != 0).then_some(())?;
+                (action, self.used) = (local.of(id), used);
+                self.react(system, step)
+            }
+        };
+        let number = self.len() + 1;
+        self.last = Some(Rc::new(Step { action, number, before: self.last.take() }));
+        Some(findings)
+    }
+
+    /// Returns an action of a server as the bounds have it. They name the commands, the reads and the memberships.
+    fn local(&self, system: &BoundedCluster, wanted: &Action) -> Option<(NumberedAction, Used)> {
+        let id = wanted.server()?;
+        let mut possible = system.actions(&self.servers[place(id)], self.used);
+        possible.retain(|(it, _)| discriminant(&it.of(id)) == discriminant(wanted));
+        let same = possible.iter().position(|(it, _)| it.of(id) == *wanted);
+        let is_named_by_bounds = matches!(
+            wanted,
+            Action::Propose { .. } | Action::Read { .. } | Action::ChangeMembers { .. }
+        );
+        let other = || self.len().checked_rem(possible.len()).filter(|_| is_named_by_bounds);
+        same.or_else(other).map(|it| possible[it])
+    }
+
+    fn react(&mut self, system: &BoundedCluster, step: ServerStep<BoundedCluster>) -> Findings {
+        let ServerStep { server, sent, facts, mut findings } = step;
+        let (at, old_history) = (place(server.server.id), Rc::clone(&self.history));
+        let before = std::mem::replace(&mut self.servers[at], Rc::new(server));
+        self.send(sent);
+        for fact in &facts {
+            findings.extend(system.record(Rc::make_mut(&mut self.history), fact));
+        }
+        if facts.is_empty() && before == self.servers[at] {
+            return findings;
+        }
+        let (now, history) = (self.servers().collect_vec(), &*self.history);
+        if !facts.is_empty() || system.affects_check(&before, now[at]) {
+            findings.extend(system.check(&now, history));
+        }
+        if system.examines() {
+            let copies = self.network.iter().flat_map(|(it, n)| std::iter::repeat_n(&**it, *n));
+            findings.extend(system.examine(&now, &copies.collect_vec(), history));
+        }
+        if system.checks_steps() {
+            let mut old = now.clone();
+            old[at] = &before;
+            findings.extend(system.check_step((&old, &old_history), (&now, history)));
+        }
+        findings
+    }
+
+    fn send(&mut self, envelopes: impl IntoIterator<Item = Envelope>) {
+        for envelope in envelopes {
+            *self.network.entry(Rc::new(envelope)).or_default() += 1;
+        }
+    }
+
+    fn take(&mut self, envelope: &Envelope) {
+        match self.network.get_mut(envelope) {
+            Some(copies) if *copies > 1 => *copies -= 1,
+            _ => drop(self.network.remove(envelope)),
+        }
+    }
+}

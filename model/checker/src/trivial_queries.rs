@@ -1,0 +1,75 @@
+//! The settings that fix something which a query reads. They can make it hold for no good reason.
+
+use raft_core::{Index, Log, Payload};
+use raft_trace::{ApplyMode, DiskMode, Settings};
+
+use crate::cluster::Cluster;
+use crate::cluster::server::Server;
+use crate::config::BoundedConfig;
+use crate::query::formula::{Aspect, Footprint};
+
+/// Something that cannot vary, and how to let it.
+pub(crate) struct Fixed {
+    pub(crate) what: &'static str,
+    /// For `raftcheck check`.
+    pub(crate) flag: &'static str,
+    /// For a scenario, which has no flags.
+    pub(crate) key: &'static str,
+}
+
+/// `start` is the cluster before its script.
+pub(crate) fn fixed_by_settings(
+    query: &Footprint,
+    config: &BoundedConfig,
+    start: &Cluster,
+) -> Vec<Fixed> {
+    let (Settings { disk, apply, stability, .. }, bounds) = (&config.settings, &config.bounds);
+    let logs = || start.servers.iter().map(Server::log);
+    let mut all = Vec::new();
+    let mut add = |aspects: &[Aspect], is_fixed: bool, [what, flag, key]: [&'static str; 3]| {
+        let is_read = aspects.iter().any(|it| query.sees(*it));
+        all.extend((is_read && is_fixed).then_some(Fixed { what, flag, key }));
+    };
+    add(
+        &[Aspect::Applying, Aspect::Storing],
+        *apply == ApplyMode::AtOnce,
+        [
+            "applying entries and storing snapshots take no time",
+            "--apply separate",
+            "apply = \"separate\"",
+        ],
+    );
+    add(
+        &[Aspect::Disks],
+        *disk == DiskMode::Atomic,
+        ["every write is durable at once", "--disk queued", "disk = \"queued\""],
+    );
+    add(
+        &[Aspect::Crashes],
+        bounds.crashes == 0 && start.nodes().count() == start.servers.len(),
+        ["no server is ever down", "--crashes 1", "crashes = 1"],
+    );
+    add(
+        &[Aspect::Snapshots, Aspect::Storing],
+        bounds.snapshots == 0 && logs().all(|it| it.base().index == Index::ZERO),
+        ["there is no snapshot", "--snapshots 1", "snapshots = 1"],
+    );
+    add(&[Aspect::Reads], bounds.reads == 0, ["no client reads", "--reads 1", "reads = 1"]);
+    add(
+        &[Aspect::Commands],
+        bounds.proposals == 0
+            && logs().flat_map(Log::entries).all(|it| it.payload == Payload::Noop),
+        ["there is no command", "--commands 1", "commands = 1"],
+    );
+    add(
+        &[Aspect::PreVotes],
+        !stability.pre_vote,
+        ["no server is a pre-candidate", "--pre-vote", "pre_vote = true"],
+    );
+    add(
+        &[Aspect::Memberships],
+        bounds.changes == 0,
+        ["the membership never changes", "--members", "`members`"],
+    );
+    all
+}
