@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestError, TestRunner};
 use raft_checker::runs::choice::{Choice, settings};
 use raft_checker::runs::lenient::{LenientRun, Test};
-use raft_trace::Settings;
+use raft_trace::{Action, Settings};
 
 /// The number of choices in a schedule. About half of them mean an action in their state.
 const CHOICES: Range<usize> = 100..1200;
@@ -46,8 +46,21 @@ pub fn counterexample<'a>(
                 run.violation.is_some(),
                 "the property is not deterministic: a run failed only once"
             );
-            Some(run.shrunk())
+            Some(with_plain_crashes(run.shrunk(), test))
         }
         Err(TestError::Abort(reason)) => panic!("the search was aborted: {reason}"),
     }
+}
+
+/// Shrinks a run further if its crashes need not keep any write. A crash that keeps one is not possible without the
+/// step that made it.
+fn with_plain_crashes<'a>(run: LenientRun<'a>, test: Test<'a>) -> LenientRun<'a> {
+    let mut actions = run.actions.clone();
+    for action in &mut actions {
+        if let Action::Crash { writes_kept, .. } = action {
+            *writes_kept = 0;
+        }
+    }
+    let plain = test.run_actions(&run.settings, &actions);
+    if actions != run.actions && plain.violation == run.violation { plain.shrunk() } else { run }
 }
