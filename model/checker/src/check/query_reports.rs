@@ -67,7 +67,7 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
             }
         };
         let notes = match (query.kind, verdict) {
-            (_, Verdict::Violated) => likely_mistake(query, config).into_iter().collect(),
+            (_, Verdict::Violated) => note_on_majority(query, config).into_iter().collect(),
             (Kind::Reachable, Verdict::Holds) => Vec::new(),
             (_, Verdict::Vacuous) if is_excluded => Vec::new(),
             _ => fixed_by_settings(&query.footprint, config, &start)
@@ -83,7 +83,7 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
 }
 
 /// Returns a likely reason why correct servers violate an invariant.
-fn likely_mistake(query: &Query, config: &BoundedConfig) -> Option<String> {
+fn note_on_majority(query: &Query, config: &BoundedConfig) -> Option<String> {
     let has_non_voters = config.bounds.changes > 0 || config.settings.spares > 0;
     (query.footprint.sees(Aspect::Majority) && has_non_voters).then(|| {
         "`majority` counts all servers, also those that do not vote. For the voters of s, write `quorum v of s: ...`."
