@@ -4,28 +4,33 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 
-use crate::handle::NodeHandle;
-use crate::node_stepper::NodeStepper;
-use crate::replica::Replica;
+use crate::decisions::node_stepper::NodeStepper;
+use crate::decisions::replica::Replica;
+use crate::interface::handle::NodeHandle;
 use log_store::{LogStore, LogStoreError};
 use peer_message::PeerMessage;
 use replica_effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
 
-pub use crate::health::{Alarm as Finding, ServerHealth as Condition};
-pub use crate::protocol::{peer_message, snapshot_transfer, wire};
-pub use crate::replica::{effect as replica_effect, pending_requests, timers};
+pub use crate::decisions::replica::{effect as replica_effect, timers};
+pub use crate::interface::pending_requests;
+pub use crate::messages::server_health::ServerHealth as Condition;
+pub use crate::messages::{peer_message, wire};
+pub use crate::net::snapshot_transfer;
 pub use crate::storage::{directory, log_store, snapshot_store};
+pub use crate::types::Alarm as Finding;
 
 #[doc(hidden)]
 pub mod start {
-    pub use crate::startup::{Started, Startup, check_identity, create, open_files, start};
+    pub use crate::runtime::startup::{
+        Started, Startup, check_identity, create, open_files, start,
+    };
     pub use crate::storage::{ACKNOWLEDGED_FILE as WITNESS_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 }
 
 #[doc(hidden)]
 #[deprecated(note = "its name is `node_stepper`")]
 pub mod shell {
-    pub use crate::node_stepper::{
+    pub use crate::decisions::node_stepper::{
         Answer, NodeStepper as Shell, Observe, ProposalId, Queues, Task,
     };
 }
@@ -33,7 +38,7 @@ pub mod shell {
 #[doc(hidden)]
 #[deprecated(note = "its name is `replica::effect`")]
 pub mod orders {
-    pub use crate::replica::effect::{
+    pub use crate::decisions::replica::effect::{
         IdleWorkers as Free, MemberChangeId, ReaderId, ReplicaEffect as Order, TransferId,
     };
 }

@@ -137,85 +137,70 @@
 //! network may drop them. A full queue of requests refuses further requests, with an error which
 //! says that nothing was done.
 
-mod admission;
-pub mod applier;
-mod call;
-#[cfg(feature = "tls")]
-#[doc(hidden)]
-pub mod certificates;
-mod disaster_recovery;
-#[doc(hidden)]
-pub mod discovery;
-mod error;
-mod failed_entry;
+mod decisions;
 mod former_paths;
-mod fuse;
-mod handle;
-mod health;
-#[doc(hidden)]
-pub mod large_stack;
-#[doc(hidden)]
-pub mod lifecycle;
-mod membership;
+mod interface;
+mod messages;
 pub mod metrics;
 mod net;
-pub mod node_stepper;
-mod options;
-mod overview;
-pub mod protocol;
-mod queue_map;
-pub mod replica;
-pub mod router;
+mod offline;
 mod runtime;
-mod scratch;
-mod sessions;
-pub mod startup;
-mod state_machine;
 pub mod storage;
 mod threads;
+mod types;
 
-pub use call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
-pub use disaster_recovery::backup::BackupError;
-pub use disaster_recovery::{Recovery, Salvage};
-#[doc(hidden)]
-pub use disaster_recovery::{
-    backup, first_index_at, poison, recover_with_gap_at_start, salvage_behind_gap, salvage_preview,
-    salvage_with_gap_at_start,
-};
-pub use error::NodeError;
-#[doc(hidden)]
-pub use failed_entry::announce_entry;
-#[doc(hidden)]
-pub use former_paths::*;
-pub use handle::{
-    NodeHandle, NodeStatus, PeerStatus, ProposeError, ReadError, Replication, Request,
-    TransferError,
-};
-pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Space};
-pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
-#[doc(hidden)]
-pub use net::host;
+pub use decisions::monitor::Comparison;
+pub use decisions::replica::PASSED_OVER;
+pub use decisions::{node_stepper, router};
+pub use interface::handle::{NodeHandle, Request};
+pub use interface::options::Options;
+pub use interface::watch::Watch;
+pub use messages::{digest::Digest, release::Release, server_health::ServerHealth};
 pub use net::{Peer, Security, Transport, certificate_name};
-pub use options::Options;
-#[doc(hidden)]
-pub use options::{Network, Storage};
-pub use overview::{Overview, Role, Watch};
-pub use replica::{Bounds, PASSED_OVER};
-#[doc(hidden)]
-pub use runtime::initial_state_check::InitialStateCheck;
-pub use runtime::running_node::RunningNode;
-#[doc(hidden)]
-pub use scratch::Scratch;
-pub use sessions::REMEMBERED;
-#[doc(hidden)]
-pub use sessions::Sessions;
-#[doc(hidden)]
-pub use state_machine::{EntryRef, Order, Reopen};
-pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
+pub use offline::disaster_recovery::{Recovery, Salvage, backup::BackupError};
+pub use runtime::apply::{applier, sessions::REMEMBERED};
+pub use runtime::{error::NodeError, running_node::RunningNode, startup};
 pub use storage::index_gap::Renumber;
-pub use storage::restore_progress::RestoreProgress;
+pub use types::{
+    Address, AddressBook, Alarm, Bounds, Call, CallError, MAX_CALL, MAX_NAME, MemberChange,
+    MemberChangeError, Members, Name, NoSpace, NodeStatus, Overview, PeerStatus, ProposeError,
+    ReadError, Replication, Reply, RestoreProgress, Role, SnapshotView, Space, StateMachine,
+    StateMachineError, TransferError,
+};
+
+/// What servers send to each other, without the connections that carry it.
+pub mod protocol {
+    #[doc(hidden)]
+    pub use crate::messages::{flow_control, inquiry};
+    pub use crate::messages::{forwarded, peer_message, wire};
+    pub use crate::net::snapshot_transfer;
+}
+
+/// The [`Replica`](replica::Replica): a server without its threads, sockets and clocks.
+pub mod replica {
+    pub use crate::decisions::replica::*;
+    pub use crate::interface::pending_requests;
+}
+
+// For the other crates of this workspace, and for programs that use earlier names.
+#[cfg(feature = "tls")]
 #[doc(hidden)]
-pub use {handle::LogReader, health::Announcement};
-// For raft-kv. It is not part of the interface.
+pub use net::certificates;
 #[doc(hidden)]
-pub use threads::lock::Locked;
+pub use {
+    decisions::lifecycle,
+    former_paths::*,
+    interface::handle::LogReader,
+    interface::options::{Network, Storage},
+    messages::release::Announcement,
+    net::host,
+    offline::disaster_recovery::{
+        backup, first_index_at, poison, recover_with_gap_at_start, salvage_behind_gap,
+        salvage_preview, salvage_with_gap_at_start,
+    },
+    offline::discovery,
+    runtime::apply::{failed_entry::announce_entry, sessions::Sessions},
+    runtime::initial_state_check::InitialStateCheck,
+    threads::{large_stack, lock::Locked},
+    types::{EntryRef, Order, Reopen, Scratch},
+};

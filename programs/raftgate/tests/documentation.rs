@@ -175,15 +175,15 @@ fn the_troubleshooting_page_has_a_row_for_each_alarm_and_library_error() {
         ("checked-raft/src/encoding/error.rs", "EncodingError"),
         ("checked-raft/src/error.rs", "ServiceError"),
         ("kv/src/api/status.rs", "AlarmKind"),
-        ("node/src/applier.rs", "ApplyError"),
-        ("node/src/call.rs", "CallError"),
-        ("node/src/disaster_recovery/backup.rs", "BackupError"),
-        ("node/src/error.rs", "NodeError"),
-        ("node/src/handle/mod.rs", "TransferError"),
-        ("node/src/health/alarm.rs", "Alarm"),
-        ("node/src/membership/member_change.rs", "MemberChangeError"),
+        ("node/src/runtime/apply/applier.rs", "ApplyError"),
+        ("node/src/types/call.rs", "CallError"),
+        ("node/src/offline/disaster_recovery/backup.rs", "BackupError"),
+        ("node/src/runtime/error.rs", "NodeError"),
+        ("node/src/types/request_errors.rs", "TransferError"),
+        ("node/src/types/alarm.rs", "Alarm"),
+        ("node/src/types/membership/member_change.rs", "MemberChangeError"),
         ("node/src/storage/log_store/error.rs", "LogStoreError"),
-        ("node/src/storage/snapshot_store.rs", "SnapshotError"),
+        ("node/src/types/snapshot_name.rs", "SnapshotError"),
     ] {
         let section = page.split("\n## ").find(|it| it.starts_with(&format!("`{name}`"))).unwrap();
         let rows = section.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());

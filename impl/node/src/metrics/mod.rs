@@ -21,12 +21,11 @@ use std::time::{Duration, Instant};
 
 #[cfg(feature = "metrics")]
 pub(crate) use ::metrics as recorder;
-use raft_core::{Entry, Index, Node, NodeId, Payload, Rejection, Role, Term};
+use raft_core::{Index, Node, NodeId, Rejection, Role, Term};
 use tracing::info;
 
-use crate::handle::TransferError;
-use crate::node_stepper::NodeStepper;
-use crate::storage::restore_progress::RestoreProgress;
+use crate::decisions::node_stepper::NodeStepper;
+use crate::types::{RestoreProgress, TransferError};
 #[cfg(feature = "metrics")]
 pub use catalog::*;
 use recorder::{Counter, Gauge};
@@ -176,16 +175,6 @@ pub(crate) fn rejected_frame(reason: &'static str) -> Counter {
 /// Returns the histogram of the durations of the log's transactions.
 pub(crate) fn disk_commits() -> recorder::Histogram {
     recorder::histogram!("raft_disk_commit_seconds")
-}
-
-/// Returns the approximate memory that the entries take, in bytes.
-pub(crate) fn log_bytes(entries: &[Entry]) -> u64 {
-    let size = |entry: &Entry| match &entry.payload {
-        Payload::Noop => 64,
-        Payload::Command(command) => 64 + command.as_slice().len() as u64,
-        Payload::Membership(membership) => 64 + 32 * membership.members().len() as u64,
-    };
-    entries.iter().map(size).sum()
 }
 
 /// The metrics of one node.
@@ -389,7 +378,8 @@ mod tests {
     };
 
     use super::*;
-    use crate::node_stepper::ProposalId;
+    use crate::decisions::node_stepper::ProposalId;
+    use crate::types::log_bytes;
 
     const OTHERS: [NodeId; 2] = [NodeId(2), NodeId(3)];
 

@@ -14,9 +14,9 @@ use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name, host};
 use super::transport::Transport;
 use super::{Connection, GREETING, NetError, Security};
-use crate::error::NodeError;
-use crate::protocol::inquiry::{Answer, Inquiry, MAX_ANSWER};
-use crate::protocol::wire::{Frame, WireError};
+use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
+use crate::messages::wire::{Frame, WireError};
+use crate::runtime::error::NodeError;
 
 /// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
 /// Without this limit, a connection that a partition has cut would be restored only after the

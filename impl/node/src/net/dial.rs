@@ -14,17 +14,17 @@ use super::fallback_addresses::FallbackAddresses;
 use super::refusals::Origin;
 use super::resolver::OnLookupError;
 use super::{By, Connection, Connector, GREETING, LARGE, NetError, Refusals};
-use crate::health::{HealthReport, WANTS_REPORTS};
+use crate::messages::flow_control::Outbox;
+use crate::messages::forwarded::Forwarded;
+use crate::messages::health_report::{HealthReport, WANTS_REPORTS};
+use crate::messages::inquiry::{Answer, Inquiry};
+use crate::messages::peer_message::PeerMessage;
+use crate::messages::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 use crate::metrics::OpenConnection;
 use crate::metrics::recorder::{self, Counter};
-use crate::protocol::flow_control::Outbox;
-use crate::protocol::forwarded::Forwarded;
-use crate::protocol::inquiry::{Answer, Inquiry};
-use crate::protocol::peer_message::PeerMessage;
-use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
-use crate::storage::log_store::Identity;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
+use crate::types::Identity;
 
 /// The first wait between two attempts to connect. Each further wait is twice as long.
 const RETRY: Duration = Duration::from_millis(20);

@@ -9,9 +9,9 @@ use tracing::{debug, warn};
 use super::stream::{Naming, Peer, Stream};
 use super::tls::Certificate;
 use super::{Connection, GREETING, MAX_GREETING, NetError};
+use crate::messages::inquiry::{Answer, Inquiry, Sender};
+use crate::messages::wire::{Frame, Hello, WireError};
 use crate::metrics::rejected_frame;
-use crate::protocol::inquiry::{Answer, Inquiry, Sender};
-use crate::protocol::wire::{Frame, Hello, WireError};
 
 /// The maximum number of connections that may be in their greeting at once. Further connections are closed.
 pub(super) const GREETINGS: usize = 256;

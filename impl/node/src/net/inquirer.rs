@@ -7,7 +7,7 @@ use raft_core::NodeId;
 use tokio::task::JoinSet;
 
 use super::{Connector, printable};
-use crate::protocol::inquiry::{Answer, Inquiry};
+use crate::messages::inquiry::{Answer, Inquiry};
 
 /// The time after which an unanswered inquiry is sent again on another connection. A dial to the former IP address of a
 /// pod hangs, and the pod's successor must hear of its cluster before it bootstraps another.

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 
 use raft_core::NodeId;
 
-use crate::error::NodeError;
-use crate::protocol::wire::Hello;
+use crate::messages::wire::Hello;
+use crate::runtime::error::NodeError;
 use crate::storage::checksummed::{decode_lines, encode_lines};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;

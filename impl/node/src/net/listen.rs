@@ -21,21 +21,21 @@ use super::stream::{Naming, certificate_name, host};
 use super::{
     By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle, blocking,
 };
-use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
-use crate::lifecycle::handshake::{Mismatch, verdict};
-use crate::lifecycle::{Participation, is_drawn};
-use crate::membership::Members;
+use crate::decisions::lifecycle::handshake::{Mismatch, verdict};
+use crate::decisions::lifecycle::{Participation, is_drawn};
+use crate::decisions::monitor::SharedMonitor;
+use crate::messages::flow_control::{PING, Reassembly};
+use crate::messages::forwarded::Forwarded;
+use crate::messages::health_report::{HealthReport, WANTS_REPORTS};
+use crate::messages::inquiry::{Answer, Sender};
+use crate::messages::peer_message::{FromPeer, PeerMessage};
+use crate::messages::wire::{Frame, Hello, Purpose, WireError};
 use crate::metrics::{OpenConnection, rejected_frame};
-use crate::protocol::flow_control::{PING, Reassembly};
-use crate::protocol::forwarded::Forwarded;
-use crate::protocol::inquiry::{Addresses, Answer, Sender};
-use crate::protocol::peer_message::{FromPeer, PeerMessage};
-use crate::protocol::wire::{Frame, Hello, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
-use crate::storage::log_store::Identity;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
+use crate::types::{Addresses, Identity, Members};
 
 /// The listener for connections of other servers.
 #[derive(Debug)]

@@ -5,6 +5,9 @@
 //! *greeting*: the handshake in which the dialling server says who it is ([`Hello`]). A snapshot is
 //! sent on a separate connection, so that it does not delay messages.
 
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod certificates;
 mod connector;
 mod dial;
 mod fallback_addresses;
@@ -16,6 +19,7 @@ mod refusals;
 mod resolver;
 mod shared_lifecycle;
 mod snapshot;
+pub mod snapshot_transfer;
 mod stream;
 #[cfg(all(test, feature = "tls"))]
 mod tests;
@@ -46,9 +50,9 @@ pub use stream::{Peer, certificate_name, host};
 pub use tls::Security;
 pub use transport::Transport;
 
-use crate::protocol::flow_control::Reassembly;
-use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
-use crate::scratch::Scratch;
+use crate::messages::flow_control::Reassembly;
+use crate::messages::wire::{self, Frame, HEADER, Header, Hello, WireError};
+use crate::types::Scratch;
 
 /// The time limit for the whole greeting, with connecting. The first lookup of a host name has its own.
 const GREETING: Duration = Duration::from_secs(3);
@@ -59,7 +63,7 @@ const MAX_GREETING: usize = 4096;
 /// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
 const LARGE: usize = 256 << 10;
 
-/// The answer to a [ping](crate::protocol::flow_control::PING).
+/// The answer to a [ping](crate::messages::flow_control::PING).
 const PONG: u8 = 0;
 
 /// The reason why a connection ended.
@@ -81,7 +85,7 @@ pub(crate) enum NetError {
     #[error("protocol error: the peer sent an unexpected frame")]
     OutOfTurn,
     #[error("{0}")]
-    Snapshot(#[from] crate::storage::snapshot_store::SnapshotError),
+    Snapshot(#[from] crate::types::SnapshotError),
 }
 
 impl NetError {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use raft_core::{Log, NodeId};
 
-use crate::lifecycle::initial_state::{Basis, LogStage};
+use crate::messages::initial_state::{Basis, LogStage};
 use crate::threads::lock::Locked as _;
 
 /// The time for which a refusal counts as recent. A refused server tries again about twice a

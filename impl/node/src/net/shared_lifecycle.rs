@@ -8,14 +8,12 @@ use raft_core::NodeId;
 use tokio::sync::watch;
 
 use super::KnownPeers;
-use crate::health::{Alarm, SharedMonitor};
-use crate::lifecycle::{Member, NodeView};
-use crate::membership::Members;
-use crate::overview::Watch;
-use crate::protocol::inquiry::Profile;
-use crate::protocol::wire::MAX_VOTERS;
-use crate::storage::log_store::Identity;
+use crate::decisions::lifecycle::{Member, NodeView};
+use crate::decisions::monitor::SharedMonitor;
+use crate::interface::watch::Watch;
+use crate::messages::inquiry::Profile;
 use crate::threads::lock::Locked as _;
+use crate::types::{Alarm, Identity, MAX_VOTERS, Members};
 
 /// The time for which a server counts as seen. It is longer than a round of inquiries can take.
 const SEEN: Duration = Duration::from_secs(7);

@@ -9,11 +9,11 @@ use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
+use super::snapshot_transfer::{Attempt, Outbound, Receiving};
 use super::{Connection, Dialler, NetError, blocking};
+use crate::messages::peer_message::{FromPeer, PeerMessage};
+use crate::messages::wire::{CHUNK, Frame, MAX_BODY};
 use crate::metrics::{OpenConnection, SnapshotOperation};
-use crate::protocol::peer_message::{FromPeer, PeerMessage};
-use crate::protocol::snapshot_transfer::{Attempt, Outbound, Receiving};
-use crate::protocol::wire::{CHUNK, Frame, MAX_BODY};
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::lock::Locked as _;

@@ -18,19 +18,19 @@ use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
     Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
-use crate::health::{SharedMonitor, WANTS_REPORTS};
-use crate::lifecycle::NodeView;
-use crate::membership::{AddressBook, Members};
-use crate::options::{Network, Options};
-use crate::overview::{Overview, Watch};
-use crate::protocol::flow_control::PING;
-use crate::protocol::peer_message::FromPeer;
-use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
+use crate::decisions::lifecycle::NodeView;
+use crate::decisions::monitor::SharedMonitor;
+use crate::interface::options::{Network, Options};
+use crate::interface::watch::Watch;
+use crate::messages::flow_control::PING;
+use crate::messages::health_report::WANTS_REPORTS;
+use crate::messages::peer_message::FromPeer;
+use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
 use crate::storage::directory::OsDirectory;
-use crate::storage::log_store::Identity;
 use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
+use crate::types::{AddressBook, Identity, Members, Overview, SnapshotName};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -187,7 +187,7 @@ async fn with_discovery_a_certificate_names_the_host_of_a_server() {
     let authority = Authority::new();
     let of = |name| Connector::Tcp(Some(authority.security_of(name)), Naming::Host);
     let one = One::listens_on(tempfile::tempdir().unwrap(), &of("127.0.0.1"));
-    let inquiry = crate::protocol::inquiry::Inquiry::anonymous("test");
+    let inquiry = crate::messages::inquiry::Inquiry::anonymous("test");
     assert!(of("host").inquire(&one.address.to_string(), None, &inquiry).await.is_ok());
     let elsewhere = Hello { address: "other:3".to_owned(), ..hello(THREE, 99) };
     for (name, hello) in
@@ -473,7 +473,7 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join(SNAPSHOT), "four").unwrap();
     let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
-    let mut outbound = crate::protocol::snapshot_transfer::Outbound::default();
+    let mut outbound = crate::net::snapshot_transfer::Outbound::default();
     let is_kept = |_: &u32| {
         let mut attempt = outbound.attempt(offer(2), &store, 1).unwrap();
         attempt.await_reading();

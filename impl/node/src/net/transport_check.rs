@@ -11,8 +11,8 @@ use super::Connection;
 use super::incoming::Incoming;
 use super::stream::Stream;
 use super::transport::Transport;
-use crate::protocol::inquiry::Inquiry;
-use crate::protocol::wire::MAX_BODY;
+use crate::messages::inquiry::Inquiry;
+use crate::messages::wire::MAX_BODY;
 
 /// The time for each requirement.
 const PATIENCE: Duration = Duration::from_secs(10);

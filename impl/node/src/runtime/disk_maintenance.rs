@@ -7,15 +7,17 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use crate::health::release::{Announcements, write_announcements};
-use crate::health::{SharedMonitor, Space};
+use crate::decisions::monitor::SharedMonitor;
+use crate::decisions::replica::HOUSEKEEPING;
+use crate::messages::release::Announcements;
 use crate::metrics::recorder;
-use crate::replica::HOUSEKEEPING;
+use crate::storage::announcements_file::write_announcements;
 use crate::storage::ballast::{self, Ballast};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
+use crate::types::Space;
 
 /// The reserve of a server without data. Snapshots leave half of it to the log and the state machine.
 const LEAST_RESERVE: u64 = 16 << 20;

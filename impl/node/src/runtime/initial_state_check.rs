@@ -1,19 +1,18 @@
-//! Measures the [initial state](crate::lifecycle::initial_state) at a start. A file keeps the digest, because an on-disk
+//! Measures the [initial state](crate::messages::initial_state) at a start. A file keeps the digest, because an on-disk
 //! state does not return to index 0.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use raft_core::{Index, Log};
 
-use crate::error::NodeError;
-use crate::health::Digest;
-use crate::health::consistency_check::digest;
-use crate::lifecycle::initial_state::{Basis, InitialState, LogStage};
-use crate::state_machine::StateMachine;
+use super::error::NodeError;
+use crate::messages::digest::Digest;
+use crate::messages::initial_state::{Basis, InitialState, LogStage};
+use crate::storage::digest::digest;
 use crate::storage::directory::Directory;
-use crate::storage::log_store::Identity;
 use crate::storage::small_files::SmallFiles;
 use crate::storage::{RESTORED_FILE, checksummed};
+use crate::types::{Identity, StateMachine};
 
 /// Releases up to 0.2.0 ignore this file. A server that has never written it is not compared.
 pub(super) const FILE: &str = "initial-state";

@@ -1,4 +1,4 @@
-//! The task that executes the [lifecycle](crate::lifecycle) of a running server: it sends the inquiries, stores the
+//! The task that executes the [lifecycle](crate::decisions::lifecycle) of a running server: it sends the inquiries, stores the
 //! record, and publishes the decisions.
 
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tracing::{error, info, warn};
 
 use super::record_file;
-use crate::lifecycle::{Fence, Member, Record};
+use crate::decisions::lifecycle::{Fence, Member, Record};
+use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer, LISTENING, REPEAT, SharedLifecycle};
-use crate::protocol::inquiry::{Answer, Inquiry, Sender};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
 

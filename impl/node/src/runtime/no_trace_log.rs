@@ -5,7 +5,7 @@ use std::path::Path;
 
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
 
-use crate::node_stepper::Observe;
+use crate::decisions::node_stepper::Observe;
 
 pub(crate) enum TraceLog {}
 

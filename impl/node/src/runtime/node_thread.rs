@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use crate::error::NodeError;
-use crate::handle::Request;
+use super::error::NodeError;
+use crate::interface::handle::Request;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::describe;
 use crate::threads::system::{self, Thread};

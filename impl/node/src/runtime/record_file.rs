@@ -1,7 +1,7 @@
 //! The file with the lifecycle's [`Record`]. Releases up to 0.2.0 ignore it.
 
-use crate::error::NodeError;
-use crate::lifecycle::Record;
+use super::error::NodeError;
+use crate::decisions::lifecycle::Record;
 use crate::storage::checksummed;
 use crate::storage::small_files::SmallFiles;
 
@@ -31,7 +31,7 @@ mod tests {
     use raft_core::NodeId;
 
     use super::*;
-    use crate::lifecycle::KnownCluster;
+    use crate::decisions::lifecycle::KnownCluster;
     use crate::storage::directory::OsDirectory;
 
     #[test]

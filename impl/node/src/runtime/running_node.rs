@@ -10,37 +10,36 @@ use raft_core::Config;
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 
+use super::apply::applier::Applier;
+use super::apply::sessions::REMEMBERED;
 use super::disk_maintenance::DiskMaintenance;
+use super::error::NodeError;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
 use super::initial_state_check::{self, InitialStateCheck, refuse_foreign_index};
 use super::inquiries::Inquiries;
 use super::node_thread::{FailureLog, NodeThread};
 use super::record_file;
 use super::scrubber::Scrubber;
+use super::startup::{self, Started, Startup};
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine, WorkerEvent};
-use crate::applier::Applier;
-use crate::error::NodeError;
-use crate::handle::{NodeHandle, Routing};
-use crate::health::release::{self, read_announcements};
-use crate::health::{SharedMonitor, StoredAlarms, stored_alarms};
-use crate::large_stack;
-use crate::lifecycle::initial_state::Basis;
-use crate::lifecycle::{NodeView, Record};
-use crate::membership::Members;
+use crate::decisions::lifecycle::{NodeView, Record};
+use crate::decisions::monitor::{SharedMonitor, StoredAlarms, stored_alarms};
+use crate::interface::handle::{NodeHandle, Routing};
+use crate::interface::options::{Network, Options, Storage};
+use crate::interface::watch::Watch;
+use crate::messages::initial_state::Basis;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
-use crate::options::{Network, Options, Storage};
-use crate::overview::{Overview, Watch};
-use crate::sessions::REMEMBERED;
-use crate::startup::{self, Started, Startup};
-use crate::state_machine::StateMachine;
+use crate::storage::announcements_file::{self, read_announcements};
 use crate::storage::directory::{Directory, OsDirectory};
 use crate::storage::failure_note::FailureNote;
-use crate::storage::log_store::{Identity, LogStore, Sizes};
+use crate::storage::log_store::{LogStore, Sizes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{SEAT_FILE, index_gap};
+use crate::threads::large_stack;
 use crate::threads::panic_supervisor::{Supervisor, describe};
+use crate::types::{Identity, Members, Overview, StateMachine};
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
 const INBOX: usize = 128;
@@ -338,7 +337,7 @@ pub(crate) fn read_small_files(
     files: &Arc<SmallFiles>,
 ) -> Result<(Arc<KnownPeers>, Option<Record>, StoredAlarms), NodeError> {
     let at = |name| NodeError::file(files.directory.path(name));
-    for name in [SEAT_FILE, initial_state_check::FILE, release::FILE] {
+    for name in [SEAT_FILE, initial_state_check::FILE, announcements_file::FILE] {
         files.read_verified(name).map_err(at(name))?;
     }
     let alarms = StoredAlarms::read(files).map_err(at(stored_alarms::FILE))?;

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
 
+use super::error::NodeError;
 use super::workers::WorkerEvent;
-use crate::error::NodeError;
-use crate::health::SharedMonitor;
-use crate::health::consistency_check::pause_after;
+use crate::decisions::monitor::SharedMonitor;
+use crate::decisions::monitor::consistency_check::pause_after;
 use crate::storage::log_store::{LogStore, LogStoreError};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;

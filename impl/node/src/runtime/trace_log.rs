@@ -10,7 +10,7 @@ use std::time::Duration;
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
 use raft_trace::{NodeDigest, NodeRecord};
 
-use crate::node_stepper::Observe;
+use crate::decisions::node_stepper::Observe;
 use crate::storage::directory::for_the_owner_alone;
 
 /// The time for which the node waits for a write. After that the file lags behind, until the disk has caught up.

@@ -9,18 +9,15 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use raft_core::{Index, Log, Message, NodeId};
+use raft_core::{Index, Log, NodeId};
 
 use super::directory::Directory;
-use super::snapshot_store::SnapshotName;
 use super::{checksummed, small_files};
-use crate::state_machine::{SnapshotView, StateMachineError};
+use crate::messages::index_gap::GAP;
+use crate::types::{SnapshotView, StateMachineError};
 
 /// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
 pub type Renumber = fn(Box<dyn SnapshotView>, Index) -> Box<dyn SnapshotView>;
-
-/// The smallest gap. A cluster that writes 10,000 entries a second needs three years for it.
-const GAP: u64 = 1_000_000_000_000;
 
 /// A new history begins at a multiple of this, so that people can read its indexes.
 const ROUND: u64 = 1_000_000;
@@ -110,29 +107,6 @@ pub(crate) fn first_index(last: Index, choice: u64) -> Index {
     Index(place.saturating_mul(ROUND))
 }
 
-/// Returns whether a message is from a leader or a candidate of another history than that of `log`, which may have
-/// begun with a `backup`. Earlier entries would be acknowledged here, because their indexes count as compacted. A later
-/// snapshot would replace the state.
-///
-/// A server that has joined does not know where its history began. But no server of it is half a gap away.
-pub(crate) fn is_foreign(message: &Message, log: &Log, backup: Option<SnapshotName>) -> bool {
-    let index = match message {
-        Message::AppendEntries(request) => request.leader_commit,
-        Message::InstallSnapshot(request) => request.snapshot.last_included_index,
-        Message::RequestVote(request) => request.last_log.index,
-        Message::PreVote(request) => request.last_log.index,
-        _ => return false,
-    };
-    let last = log.last_index();
-    backup.is_some_and(|first| index < first.last_included.index)
-        || (last > Index::ZERO && index.0.abs_diff(last.0) > GAP / 2)
-}
-
-/// Returns whether there is a gap between two logs that end at these indexes. An empty log belongs to no history yet.
-pub(crate) fn separates(one: Index, other: Index) -> bool {
-    one.min(other) > Index::ZERO && one.0.abs_diff(other.0) > GAP / 2
-}
-
 /// Notes durably that a new history begins in a data directory.
 pub(crate) fn mark(directory: &dyn Directory) -> io::Result<()> {
     directory.create(MARK_FILE).and_then(|_| directory.sync())
@@ -159,8 +133,6 @@ pub(crate) fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{LogPosition, PreVote, Snapshot, Term};
-
     use super::*;
     use crate::storage::directory::OsDirectory;
 
@@ -178,18 +150,6 @@ mod tests {
         let later = first_index_at(Index(1200), now + Duration::from_secs(1));
         assert_eq!(later.since(earlier), 1_000_000);
         assert!(first_index_at(later, SystemTime::UNIX_EPOCH).since(later) > GAP);
-    }
-
-    #[test]
-    fn a_server_that_has_joined_ignores_other_histories_as_soon_as_it_has_one() {
-        let ignores = |own, theirs| {
-            let base = Snapshot { last_included_index: Index(own), ..Snapshot::none() };
-            let last_log = LogPosition { term: Term(9), index: Index(theirs) };
-            let message = Message::PreVote(PreVote { term: Term(9), last_log });
-            is_foreign(&message, &Log::new(base, Vec::new()), None)
-        };
-        assert!(ignores(GAP, 1200) && ignores(GAP, 2 * GAP));
-        assert!(!ignores(0, GAP) && !ignores(GAP + ROUND, GAP) && !ignores(GAP, GAP + ROUND));
     }
 
     #[test]

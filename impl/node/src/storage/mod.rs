@@ -1,8 +1,10 @@
 //! The data directory of a server: the log, the snapshots, and the names of their files.
 
+pub(crate) mod announcements_file;
 #[doc(hidden)]
 pub mod ballast;
 pub(crate) mod checksummed;
+pub(crate) mod digest;
 pub mod directory;
 pub(crate) mod failure_note;
 pub(crate) mod index_gap;

@@ -5,20 +5,7 @@ use std::sync::{Arc, Mutex};
 use raft_core::Index;
 
 use crate::threads::lock::Locked as _;
-
-/// The progress of a server that is catching up from a snapshot. It receives the whole snapshot, then restores it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RestoreProgress {
-    /// The last index that the snapshot covers.
-    pub index: Index,
-    /// The size of the snapshot in bytes.
-    pub total_bytes: u64,
-    /// The bytes received so far.
-    pub received_bytes: u64,
-    /// The bytes that the state machine has read so far.
-    pub restored_bytes: u64,
-}
+use crate::types::RestoreProgress;
 
 /// The latest progress, for the threads that make it and the one that shows it.
 #[derive(Clone, Debug, Default)]

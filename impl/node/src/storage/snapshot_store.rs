@@ -9,24 +9,21 @@
 mod reader;
 mod upkeep;
 
-use std::fmt;
 use std::io::{self, BufWriter, Read, Write};
-use std::path::PathBuf;
-use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
-use serde::{Deserialize, Serialize};
+use raft_core::{Index, LogPosition, Term};
 
 use super::directory::{Directory, File, is_damage};
 use super::partial_snapshots::{PARTS, Parts};
 use super::rate_limit::{RateLimit, RateLimitedFile};
 use super::restore_progress::SharedProgress;
-use crate::state_machine::{Reopen, SnapshotView, StateMachineError};
 use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::lock::Locked as _;
+use crate::types::{Reopen, SnapshotView};
+pub use crate::types::{SnapshotError, SnapshotName};
 use reader::Contents;
 pub use reader::SnapshotReader;
 
@@ -39,101 +36,11 @@ const TAKING: &str = "taking";
 /// The prefix of the file name of a snapshot that is being received.
 const INCOMING: &str = "incoming-";
 
-/// The name of a snapshot's file, which describes the contents of the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SnapshotName {
-    /// The position of the last entry that the snapshot covers.
-    pub last_included: LogPosition,
-    /// The length of the file, in bytes.
-    pub length: u64,
-    /// The CRC-32 of the file.
-    pub checksum: u32,
-}
-
-impl SnapshotName {
-    /// Returns the name as the handle that raft-core carries.
-    pub fn handle(&self) -> Bytes {
-        Bytes::from(self.to_string().as_str())
-    }
-
-    /// Returns the name in a snapshot's handle.
-    ///
-    /// # Errors
-    ///
-    /// [`SnapshotError::BadName`] if the handle is not a name, or is the name for another position.
-    pub fn of(snapshot: &Snapshot) -> Result<SnapshotName, SnapshotError> {
-        let bad = || SnapshotError::BadName(snapshot.handle.to_string());
-        let text = std::str::from_utf8(snapshot.handle.as_slice()).map_err(|_| bad())?;
-        let name: SnapshotName = text.parse().map_err(|()| bad())?;
-        let position =
-            LogPosition { term: snapshot.last_included_term, index: snapshot.last_included_index };
-        if name.last_included == position { Ok(name) } else { Err(bad()) }
-    }
-}
-
-impl fmt::Display for SnapshotName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let SnapshotName { last_included: LogPosition { term, index }, length, checksum } = self;
-        write!(f, "snapshot-{index}-{term}-{length}-{checksum:08x}")
-    }
-}
-
-impl FromStr for SnapshotName {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<SnapshotName, ()> {
-        let mut parts = text.strip_prefix("snapshot-").ok_or(())?.split('-');
-        let mut number = || parts.next().ok_or(())?.parse::<u64>().map_err(|_| ());
-        let (index, term, length) = (Index(number()?), Term(number()?), number()?);
-        let checksum = u32::from_str_radix(parts.next().ok_or(())?, 16).map_err(|_| ())?;
-        let name = SnapshotName { last_included: LogPosition { term, index }, length, checksum };
-        // Only the output of `Display` is accepted, so that a name from the network cannot be a
-        // path.
-        if name.to_string() == text { Ok(name) } else { Err(()) }
-    }
-}
-
-/// An error of a snapshot.
-#[derive(Debug, thiserror::Error)]
-pub enum SnapshotError {
-    /// The handle is not the name of a snapshot, or is the name of another snapshot.
-    #[error(
-        "\"{0}\" is not the name of this snapshot. Snapshot files must keep their original names"
-    )]
-    BadName(String),
-    /// The contents of a file do not match its name.
-    #[error("{} is corrupt: {reason}", path.display())]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// The mismatch.
-        reason: String,
-    },
-    /// The state machine could not be written or read.
-    #[error("state machine error: {0}")]
-    StateMachine(StateMachineError),
-    /// The file system failed.
-    #[error("{}: {error}", path.display())]
-    Io {
-        /// The file or directory.
-        path: PathBuf,
-        /// The cause.
-        error: io::Error,
-    },
-}
-
 impl SnapshotError {
     /// Returns whether a snapshot is missing or corrupt.
     pub(crate) fn is_damage(&self) -> bool {
         matches!(self, SnapshotError::Damaged { .. })
             || matches!(self, SnapshotError::Io { error, .. } if is_damage(error))
-    }
-
-    /// Returns whether a file could not grow. That has harmed nothing, and may be different later.
-    pub fn is_lack_of_space(&self) -> bool {
-        use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
-        matches!(self, SnapshotError::Io { error, .. }
-            if matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge))
     }
 }
 

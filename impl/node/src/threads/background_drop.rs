@@ -6,7 +6,7 @@ use std::ops::{Deref, DerefMut};
 use raft_core::Index;
 use tokio::runtime::Handle;
 
-use crate::state_machine::{Order, Reopen, SnapshotView, StateMachineError};
+use crate::types::{Order, Reopen, SnapshotView, StateMachineError};
 
 /// A value with open files. If a task drops it, another thread closes them.
 pub(crate) struct BackgroundDrop<T: Send + 'static>(Option<T>);

@@ -16,7 +16,7 @@ use tokio::time::Sleep;
 
 #[cfg(test)]
 use super::explored;
-use crate::large_stack;
+use super::large_stack;
 
 /// Returns from the function with this value if schedules are being explored.
 macro_rules! if_explored {

@@ -4,8 +4,8 @@
 use raft_core::Message;
 
 use super::EventLoop;
-use crate::lifecycle::Participation;
-use crate::protocol::peer_message::{FromPeer, PeerMessage};
+use crate::decisions::lifecycle::Participation;
+use crate::messages::peer_message::{FromPeer, PeerMessage};
 
 impl EventLoop {
     pub(super) fn follow_lifecycle(&mut self) {

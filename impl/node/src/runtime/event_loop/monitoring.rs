@@ -6,17 +6,18 @@ use std::time::{Duration, Instant};
 use raft_core::{Entry, Index, Log, NodeId};
 
 use super::EventLoop;
-use crate::handle::{NodeStatus, PeerStatus, Refusal, Replication, TICK};
-use crate::health::{
-    Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, SpeedHealth, consistency_check,
-};
-use crate::lifecycle::Fence;
-use crate::membership::{Address, MemberChange};
-use crate::metrics::log_bytes;
+use crate::decisions::lifecycle::Fence;
+use crate::decisions::monitor::{DIGEST_TIMEOUT, Monitor, consistency_check};
+use crate::interface::handle::{Refusal, TICK};
+use crate::messages::digest::{ComparisonId, Digest};
+use crate::messages::server_health::SpeedHealth;
 use crate::net::{By, DialContext};
-use crate::overview::{Overview, Role};
-use crate::state_machine::SnapshotView;
+use crate::storage::digest::digest;
 use crate::threads::lock::Locked as _;
+use crate::types::{
+    Address, Alarm, MemberChange, NodeStatus, Overview, PeerStatus, Replication, Role,
+    SnapshotView, log_bytes,
+};
 
 /// The time between two health reports.
 const REPORT_INTERVAL: Duration = TICK;
@@ -194,8 +195,7 @@ impl EventLoop {
         let (monitor, rate) = (self.monitor.clone(), self.snapshot_rate);
         let thread = view.map(|view| {
             self.workers.supervisor.thread("raft-digest", move || {
-                let digest =
-                    consistency_check::digest(&*view, rate, &|| monitor.lock().awaits(round));
+                let digest = digest(&*view, rate, &|| monitor.lock().awaits(round));
                 let order = (digest != Digest::Missing).then(|| view.order());
                 monitor.lock().digested(round, digest, order);
             })

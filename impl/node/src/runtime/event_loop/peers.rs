@@ -5,15 +5,14 @@ use std::sync::Arc;
 use raft_core::NodeId;
 
 use super::{EventLoop, Peer, Workers};
-use crate::error::NodeError;
-use crate::lifecycle::Participation;
-use crate::membership::{AddressBook, Members};
+use crate::decisions::lifecycle::Participation;
+use crate::decisions::replica::effect::MemberChangeId;
+use crate::messages::peer_message::PeerMessage;
+use crate::messages::wire::Purpose;
 use crate::net::{Dialler, Link, SnapshotLink};
-use crate::protocol::inquiry::Addresses;
-use crate::protocol::peer_message::PeerMessage;
-use crate::protocol::wire::Purpose;
-use crate::replica::effect::MemberChangeId;
+use crate::runtime::error::NodeError;
 use crate::runtime::workers::WorkerEvent;
+use crate::types::{AddressBook, Addresses, Members};
 
 impl EventLoop {
     /// Connects to all members, each at its latest address, and ends the connections to servers that were

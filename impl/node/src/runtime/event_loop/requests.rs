@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use super::EventLoop;
-use crate::call::{Call, CallError};
-use crate::handle::{PendingCall, ProposeError, ReadError, Request};
-use crate::membership::MemberChangeError;
+use crate::interface::handle::{PendingCall, Request};
+use crate::types::{Call, CallError, MemberChangeError, ProposeError, ReadError};
 
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {

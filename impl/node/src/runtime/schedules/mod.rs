@@ -17,13 +17,13 @@ use shuttle::scheduler::{PctScheduler, RandomScheduler};
 use shuttle::{Config, MaxSteps, Runner};
 
 use super::running_node::{RunningNode, identity};
-use crate::call::CallError;
-use crate::error::NodeError;
-use crate::handle::NodeHandle;
-use crate::options::Options;
-use crate::replica::timers::Timing;
+use crate::decisions::replica::timers::Timing;
+use crate::interface::handle::NodeHandle;
+use crate::interface::options::Options;
+use crate::runtime::error::NodeError;
 use crate::storage::directory::Directory;
 use crate::threads::explored::{self, Thread, block_on, until};
+use crate::types::CallError;
 use memory::Memory;
 use witness::{Call, Counts, Trouble, Witness};
 
@@ -69,7 +69,7 @@ fn options() -> Options {
 impl Server {
     fn new() -> Server {
         let server = Server { memory: Memory::default(), witness: Witness::default() };
-        crate::startup::create(&server.directory(), &identity(&options()), 1).unwrap();
+        crate::runtime::startup::create(&server.directory(), &identity(&options()), 1).unwrap();
         server
     }
 
@@ -273,11 +273,7 @@ fn the_call_for_a_snapshot_has_its_outcome() {
         let applied = server.witness.notes().memory.applied;
         assert_eq!(block_on(node.handle.snapshot()), Ok(applied));
         let files = server.memory.make_directory("snapshots").unwrap().list().unwrap();
-        assert!(
-            files
-                .iter()
-                .any(|name| name.parse::<crate::storage::snapshot_store::SnapshotName>().is_ok())
-        );
+        assert!(files.iter().any(|name| name.parse::<crate::types::SnapshotName>().is_ok()));
     });
 }
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft_core::{Bytes, Entry, Index, Payload};
 
-use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
 use crate::threads::explored;
+use crate::types::{SnapshotView, StateMachine, StateMachineError};
 
 /// A call of the two traits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

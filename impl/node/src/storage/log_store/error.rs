@@ -5,8 +5,8 @@ use std::io;
 
 use raft_core::NodeId;
 
-use super::identity::{Identity, ids};
 use super::record::{FORMAT, SECTOR};
+use crate::types::{Identity, ids};
 
 /// The reason why a log cannot be opened or written.
 #[derive(Debug, thiserror::Error)]

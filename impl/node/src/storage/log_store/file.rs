@@ -7,10 +7,10 @@ use redb::StorageBackend;
 use serde::Serialize;
 
 use super::error::LogStoreError;
-use super::identity::Identity;
 use super::new_file::parts;
 use super::record::{self, Body, FORMAT, Record, SECTOR};
 use super::window::Window;
+use crate::types::Identity;
 
 #[derive(Debug)]
 pub(super) struct File {

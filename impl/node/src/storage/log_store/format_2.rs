@@ -21,9 +21,9 @@ use serde::Deserialize;
 
 use super::error::LogStoreError;
 use super::file::{self, File, FileContents};
-use super::identity::{Identity, ids};
 use super::new_file::{Sizes, salt};
 use super::record::{self, FORMAT, Record};
+use crate::types::{Identity, ids};
 
 pub(super) const VERSION: u32 = 2;
 

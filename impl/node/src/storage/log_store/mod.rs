@@ -77,7 +77,6 @@ mod acknowledged;
 mod error;
 mod file;
 mod format_2;
-mod identity;
 mod new_file;
 mod reclaim;
 mod record;
@@ -97,11 +96,11 @@ pub use acknowledged::AcknowledgedFile;
 pub use error::LogStoreError;
 pub(crate) use file::owner;
 use file::{File, FileContents};
-pub use identity::Identity;
-pub(crate) use identity::ids;
 pub use new_file::Sizes;
 use new_file::{entry_bytes, parts, salt};
 use record::{Body, FORMAT, SECTOR};
+
+pub use crate::types::{Durable, Identity};
 #[doc(hidden)]
 pub use scrub::{Extent, Scrubbed};
 
@@ -175,18 +174,6 @@ pub(crate) fn is_unbegun(file: &dyn StorageBackend) -> bool {
 
 pub(crate) fn is_first_layout(file: &dyn StorageBackend) -> bool {
     matches!(file::format(file), Ok(Some(format_2::VERSION)))
-}
-
-/// A proof that a write and all writes before it are durable. Only a log store can create it, after
-/// it has made the write durable, so no caller can report a write too early.
-#[derive(Debug)]
-pub struct Durable(Mark);
-
-impl Durable {
-    /// Returns the mark of the write.
-    pub fn mark(&self) -> Mark {
-        self.0
-    }
 }
 
 impl LogStore {

@@ -17,8 +17,7 @@ use raft_core::Write;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::identity::Identity;
-use crate::scratch::Scratch;
+use crate::types::{Identity, Scratch};
 
 /// The version of the layout that this program writes. It also reads layout 2.
 pub(super) const FORMAT: u32 = 5;
@@ -149,10 +148,10 @@ mod tests {
 
     #[test]
     fn the_largest_beginning_of_a_file_fits_into_a_sector_and_says_its_layout() {
-        use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
+        use crate::types::{MAX_CLUSTER_NAME, MAX_VOTERS};
         use raft_core::{Index, LogPosition, NodeId, Term};
 
-        use crate::storage::snapshot_store::SnapshotName;
+        use crate::types::SnapshotName;
 
         let founders = (0..MAX_VOTERS as u64).map(|below| NodeId(u64::MAX - below)).collect();
         let cluster = "c".repeat(MAX_CLUSTER_NAME);

@@ -9,9 +9,10 @@ use super::acknowledged::{self, AcknowledgedFile};
 use super::file::File;
 use super::record::{Body, SECTOR};
 use super::window::Window;
-use super::{Files, Identity, LogStore, LogStoreError, Sizes};
+use super::{Files, LogStore, LogStoreError, Sizes};
 use crate::storage::directory::{Directory, is_damage};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
+use crate::types::Identity;
 
 /// The records of one file up to its first damaged one. Later records are never used: the log would have a hole.
 #[derive(Debug, Default)]

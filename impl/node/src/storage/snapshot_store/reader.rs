@@ -3,10 +3,11 @@
 use std::io::{self, BufReader, Read};
 use std::path::PathBuf;
 
-use super::{CHUNK, SnapshotError, SnapshotName, SnapshotStore};
+use super::{CHUNK, SnapshotStore};
 use crate::storage::directory::File;
 use crate::storage::rate_limit::RateLimit;
 use crate::storage::restore_progress::SharedProgress;
+use crate::types::{SnapshotError, SnapshotName};
 
 impl SnapshotStore {
     /// Opens a snapshot for reading.

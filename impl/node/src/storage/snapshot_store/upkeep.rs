@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use raft_core::Index;
 
-use super::{CHUNK, SnapshotError, SnapshotName, SnapshotStore};
+use super::{CHUNK, SnapshotStore};
 use crate::storage::SNAPSHOT_DIRECTORY;
 use crate::storage::directory::{Directory, File};
 use crate::storage::shortage::is_shortage;
+use crate::types::{SnapshotError, SnapshotName};
 
 impl SnapshotStore {
     /// Opens the store in a data directory.

@@ -1,0 +1,572 @@
+//! A server with data: whether it may take part in Raft, and which other servers are cause for an alarm.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use raft_core::{Index, LogPosition, NodeId};
+
+use super::joining::{self, JoinStep, Joining, Survey};
+use super::record::{Fence, Record, Seat, is_drawn};
+use super::round::{Answers, Round, is_wiped, reports, rival};
+use super::settings::{Guard, Settings};
+use crate::messages::inquiry::{Answer, Disks, Profile, Report, Status};
+use crate::types::{Addresses, Alarm, Identity, MAX_VOTERS, Members};
+
+/// What the lifecycle needs to know of the server's Raft node and its log.
+#[derive(Clone, Debug, Default)]
+pub struct NodeView {
+    /// The latest configuration in the log.
+    pub members: Members,
+    /// The members that it asks to add it.
+    pub contacts: Addresses,
+    /// The last entry of the log.
+    pub last: LogPosition,
+    /// Whether the node knows a leader.
+    pub has_leader: bool,
+    /// The last index of the backup with which the log began, if it did.
+    pub backup: Option<Index>,
+    /// The random name of the disk, which a copy shares.
+    pub disk: u64,
+    /// The disks of the servers whose handshakes were accepted.
+    pub known_disks: Disks,
+}
+
+impl NodeView {
+    /// Returns the view of a node that has not talked to another yet.
+    pub fn at_rest(identity: &Identity, members: Members, last: LogPosition) -> NodeView {
+        let (backup, disk) = (identity.backup.map(|it| it.last_included.index), identity.disk);
+        NodeView { members, last, backup, disk, ..NodeView::default() }
+    }
+
+    /// Returns whether an empty server has the id of a member that this node has met with another disk.
+    pub(crate) fn is_wiped_member(&self, other: &Profile) -> bool {
+        other.has_empty_log() && self.member_disk(other).is_some_and(|it| it != other.disk)
+    }
+
+    /// Returns whether a server is a member whose handshake this node has accepted.
+    fn has_met(&self, other: &Profile) -> bool {
+        self.member_disk(other) == Some(other.disk)
+    }
+
+    fn member_disk(&self, other: &Profile) -> Option<u64> {
+        let id = other.id.filter(|id| self.members.membership.members().contains(id))?;
+        self.known_disks.get(&id).copied()
+    }
+}
+
+/// How far a server takes part in Raft. Its host has to enforce this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Participation {
+    /// It makes and accepts no handshake, and starts no election.
+    None,
+    /// It follows a leader, but neither votes nor starts an election.
+    Following,
+    /// Without restriction.
+    Full,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Phase {
+    /// The directory is at a new address, and may be a copy.
+    Moving,
+    /// The server could create a cluster, by a bootstrap, a restore or a recovery. It looks for an existing one first.
+    Claiming,
+    /// The server has restarted, and asks whether it was superseded in the meantime.
+    Resuming,
+    Active,
+}
+
+/// A server that has a log.
+///
+/// Its host repeats [`begin_round`](Self::begin_round), [`receive`](Self::receive) for each
+/// [unanswered](Self::unanswered) address, and [`end_round`](Self::end_round). After each call it stores a changed
+/// [record](Self::record), and enforces the [participation](Self::participation).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Member {
+    pub(super) settings: Arc<Settings>,
+    seat: Arc<Seat>,
+    record: Record,
+    phase: Phase,
+    /// The servers that have contacted it, and that the next round has to ask.
+    callers: BTreeSet<String>,
+    round: Round,
+    /// The result of the latest round.
+    survey: Option<Survey>,
+}
+
+impl Member {
+    /// Starts a server. There is no record at its first start.
+    pub fn new(
+        settings: Arc<Settings>,
+        seat: Arc<Seat>,
+        record: Option<Record>,
+        node: &NodeView,
+    ) -> Member {
+        let record = record.unwrap_or_else(|| Record::at_first_address(&seat));
+        let (phase, round) = (Phase::Moving, Round::default());
+        let mut member =
+            Member { settings, seat, record, phase, callers: [].into(), round, survey: None };
+        if !member.has_new_address() || !member.settings.has(Guard::CopyCheck) {
+            member.settle(node);
+        }
+        if member.addresses_to_ask(node).is_empty() && !member.listens(node) {
+            member.end_round(node);
+        }
+        member
+    }
+
+    pub(crate) fn seat(&self) -> &Seat {
+        &self.seat
+    }
+
+    /// Returns what has to be on the disk.
+    pub fn record(&self) -> &Record {
+        &self.record
+    }
+
+    /// Returns how far the server takes part in Raft.
+    pub fn participation(&self) -> Participation {
+        match self.phase {
+            _ if self.record.fence.is_some() => Participation::None,
+            Phase::Moving | Phase::Claiming => Participation::None,
+            Phase::Resuming => Participation::Following,
+            Phase::Active => Participation::Full,
+        }
+    }
+
+    /// Returns why the server takes no part in Raft, if that needs an operator.
+    pub fn obstacle(&self) -> Option<String> {
+        let unconfirmed = || {
+            format!(
+                "this data directory belongs to the address {:?}, and no member confirms that it has \
+                 moved, so it may be a copy. Start a member that is among the seeds. If all servers \
+                 have moved, stop one seed and call `Service::confirm_move` there",
+                self.record.address
+            )
+        };
+        let is_waiting = self.phase == Phase::Moving && self.survey.is_some();
+        match &self.record.fence {
+            Some(fence) => fence.needs_operator().then(|| fence.to_string()),
+            None => is_waiting.then(unconfirmed),
+        }
+    }
+
+    /// Returns the address at which a member answers, if the log has another.
+    pub fn found_elsewhere(&self, member: NodeId) -> Option<&String> {
+        self.survey.as_ref()?.moved.get(&member)
+    }
+
+    /// Returns the members that a joining server has to ask instead of those in its seat.
+    pub fn new_contacts(&self) -> Option<&Addresses> {
+        self.survey.as_ref()?.new_contacts.as_ref()
+    }
+
+    /// Returns whether the members in the log may have been replaced or moved, judging by the servers that were `seen`.
+    pub(crate) fn may_be_outdated(&self, node: &NodeView, seen: &[Profile]) -> bool {
+        let (own, members) = (self.profile(node), self.members_or_contacts(node));
+        let is_unexpected = |it: &Profile| {
+            it.id != own.id
+                && own.shares_cluster(it)
+                && it.id.and_then(|id| members.get(&id)) != Some(&it.address)
+        };
+        self.survey.is_none() || seen.iter().any(is_unexpected)
+    }
+
+    /// Returns how the server introduces itself.
+    pub fn profile(&self, node: &NodeView) -> Profile {
+        let (id, membership) = (self.seat.id, &node.members.membership);
+        let was_removed = matches!(self.record.fence, Some(Fence::Removed(_)));
+        let status = match self.phase {
+            // It looks like a server that has its removal in its log, so that its peers raise no alarm.
+            _ if was_removed => Status::Leaderless,
+            _ if self.record.fence.is_some() => Status::Fenced,
+            Phase::Moving => Status::Moving,
+            Phase::Claiming => Status::Claiming,
+            // A learner starts no election, so it remembers a leader that is long gone.
+            _ if node.has_leader && membership.is_voter(id) => Status::WithLeader,
+            _ => Status::Leaderless,
+        };
+        Profile {
+            id: Some(id),
+            disk: node.disk,
+            address: self.settings.address.clone(),
+            founders: self.seat.founders.keys().copied().collect(),
+            recoveries: (membership.members().contains(&id) && !was_removed)
+                .then(|| node.members.recoveries()),
+            last: node.last,
+            status,
+            founder_disks: self.founder_disks(node),
+        }
+    }
+
+    /// Returns the disks of the initial members. What the server has seen itself counts more than what it was told.
+    fn founder_disks(&self, node: &NodeView) -> Disks {
+        let mut disks = self.record.cluster.founder_disks.clone().unwrap_or_default();
+        disks.extend(node.known_disks.iter().chain([(&self.seat.id, &node.disk)]));
+        disks.retain(|id, _| self.seat.founders.contains_key(id) && !is_drawn(*id));
+        disks
+    }
+
+    /// Returns its answer to an inquiry, whose sender may have named its id.
+    pub fn answer(&self, node: &NodeView, asker: Option<NodeId>) -> Answer {
+        Answer::Member(Report {
+            profile: self.profile(node),
+            founders: self.seat.founders.clone(),
+            members: self.members_or_contacts(node),
+            learners: node.members.membership.learners.clone(),
+            basis: None,
+            has_removed_asker: asker.is_some_and(|id| node.members.have_removed(id)),
+        })
+    }
+
+    /// Returns the alarm about a server that has asked or answered this one.
+    pub fn alarm(&self, node: &NodeView, other: &Profile) -> Option<Alarm> {
+        let (own, origin) = (self.profile(node), other.address.clone());
+        match other.status {
+            Status::Moving => None,
+            // The status shows it as a refused member.
+            _ if node.is_wiped_member(other) => None,
+            Status::Fenced => {
+                let reason = "it is fenced as a copy or as part of another cluster".to_owned();
+                Some(Alarm::Stranger { origin, reason })
+            }
+            _ => own.conflicts_with(other).then_some(Alarm::SplitBrain(origin)),
+        }
+    }
+
+    /// Returns what the server has to do next to become a voter at its present address.
+    pub fn join_step(&self, members: &Members) -> JoinStep {
+        if self.participation() == Participation::None {
+            return JoinStep::Wait;
+        }
+        let (settings, seat, record) = (&*self.settings, &*self.seat, &self.record);
+        Joining { settings, seat, record, members }.next_step(self.survey.as_ref())
+    }
+
+    /// Returns whether the server has to stay reachable for a while before its next round, as a newcomer does before a
+    /// bootstrap. A rival that is not a seed can be found in no other way.
+    pub fn listens(&self, node: &NodeView) -> bool {
+        // Once the new cluster has run, a stranger must not stop it.
+        let is_established = self.votes_alone(node)
+            && self.remembered().is_some_and(|it| it.recoveries() == node.members.recoveries());
+        // No configuration can name a port that the system chooses.
+        let can_be_found = !self.settings.address.ends_with(":0");
+        self.phase == Phase::Claiming
+            && self.record.fence.is_none()
+            && !is_established
+            && can_be_found
+            && self.settings.has(Guard::Listening)
+    }
+
+    /// Handles an inquiry of the server with data at an address.
+    pub fn contacted_by(&mut self, node: &NodeView, address: &str) {
+        // An initial member may wait for its majority long after it has listened.
+        let is_waiting =
+            self.phase != Phase::Claiming && self.record.fence.is_none() && self.may_reuse_id(node);
+        if (self.listens(node) || is_waiting)
+            && self.callers.len() < MAX_VOTERS
+            && !self.settings.seeds.contains(address)
+        {
+            self.callers.insert(address.to_owned());
+        }
+    }
+
+    /// Begins a round of inquiries. Members that are `connected` at their recorded addresses are known to be in this
+    /// cluster, so they are not asked once the server has learned the cluster's identity from one of them.
+    pub fn begin_round(&mut self, node: &NodeView, connected: impl Fn(NodeId) -> bool) {
+        let mut addresses = self.addresses_to_ask(node);
+        if self.participation() == Participation::Full
+            && node.members.membership.is_voter(self.seat.id)
+            && (self.record.cluster.founder_disks.is_some() || !self.needs_founder_disks())
+        {
+            let members = self.members(node);
+            addresses.retain(|it| !members.iter().any(|(id, at)| at == it && connected(*id)));
+        }
+        addresses.append(&mut self.callers);
+        self.round = Round::new(addresses);
+    }
+
+    /// Returns the addresses whose answers the round still needs.
+    pub fn unanswered(&self) -> &BTreeSet<String> {
+        &self.round.unanswered
+    }
+
+    /// Handles the answer from an address.
+    pub fn receive(&mut self, node: &NodeView, address: &str, answer: Answer) {
+        if let (None, Answer::Member(report)) = (&self.record.fence, &answer) {
+            self.record.fence = self.fence(node, address, report);
+            self.learn_founder_disks(node, &report.profile);
+            // The seeds may have only a part of a rival's quorum.
+            if self.phase == Phase::Claiming && report.profile.status == Status::Leaderless {
+                self.round.ask_also(&self.settings.address, report.members.values());
+            }
+        }
+        self.round.receive(&self.settings.address, address, answer);
+    }
+
+    /// Adopts what another member knows. So the identity of a cluster outlives the members that have met its founders.
+    fn learn_founder_disks(&mut self, node: &NodeView, other: &Profile) {
+        if self.needs_founder_disks()
+            && node.has_met(other)
+            && other.has_leader()
+            && self.profile(node).shares_cluster(other)
+        {
+            // The first member that it has asked may have known none, for example under release 0.3.0.
+            let known = self.record.cluster.founder_disks.get_or_insert_default();
+            for (id, disk) in &other.founder_disks {
+                known.entry(*id).or_insert(*disk);
+            }
+        }
+    }
+
+    fn needs_founder_disks(&self) -> bool {
+        !self.has_drawn_founders() && self.settings.has(Guard::FounderDisks)
+    }
+
+    /// Returns whether the ids of the initial members identify the cluster by themselves.
+    fn has_drawn_founders(&self) -> bool {
+        self.seat.founders.keys().all(|id| is_drawn(*id))
+    }
+
+    /// Copies the latest configuration into the record. The end of a round does that too.
+    pub fn remember_members(&mut self, node: &NodeView) {
+        if self.participation() != Participation::None
+            && node.last.index > Index::ZERO
+            && self.settings.has(Guard::RememberMembers)
+        {
+            self.record.cluster.membership = Some(node.members.membership.clone());
+        }
+    }
+
+    /// Handles a round that is taking long. An unreachable server must not delay elections after an ordinary restart.
+    pub fn stop_waiting(&mut self, node: &NodeView) {
+        if self.phase == Phase::Resuming && !self.awaits_recovery(node, &self.round.answers) {
+            self.phase = Phase::Active;
+        }
+    }
+
+    /// Returns whether a recovery of this cluster is about to be admitted or fenced. That server may have found this one
+    /// down a moment ago, so this one must not complete a quorum meanwhile.
+    fn awaits_recovery(&self, node: &NodeView, answers: &Answers) -> bool {
+        let own = self.profile(node);
+        let is_deciding = |(at, it): (&String, &Report)| {
+            it.profile.status == Status::Claiming
+                && it.profile.is_recovered_from(&own)
+                && self.believes(node, at, &it.profile)
+        };
+        self.settings.has(Guard::AwaitRecovery) && reports(answers).any(is_deciding)
+    }
+
+    /// Ends the round.
+    pub fn end_round(&mut self, node: &NodeView) {
+        let (answers, own) = (self.round.end(), self.profile(node));
+        let mut survey = Survey::of(&own, &self.members_or_contacts(node), &answers);
+        let is_joining =
+            !self.members(node).contains_key(&self.seat.id) && !node.contacts.is_empty();
+        if is_joining && self.settings.has(Guard::NewContacts) {
+            survey.new_contacts = joining::new_contacts(&own, &node.contacts, &answers);
+        }
+        self.survey = Some(survey);
+        let rival = rival(&own, &answers);
+        let is_gone = |at| rival.is_none() && answers.get(at).is_some_and(is_wiped);
+        match (&self.record.fence, self.phase) {
+            // The phase stays, so the server looks for rivals again. Another one may have been waiting for the same.
+            (Some(Fence::Rival(at)), _) if is_gone(at) => {
+                self.record.fence = None;
+            }
+            (None, Phase::Moving) if self.may_move(node, &answers) => self.settle(node),
+            (Some(_), _) | (None, Phase::Moving) => {}
+            (None, Phase::Claiming) if rival.is_some() && self.settings.has(Guard::RivalCheck) => {
+                self.record.fence = rival.cloned().map(Fence::Rival);
+            }
+            (None, Phase::Resuming) if self.awaits_recovery(node, &answers) => {}
+            (None, _) => self.phase = Phase::Active,
+        }
+        self.remember_members(node);
+    }
+
+    /// Makes the present address that of the directory.
+    fn settle(&mut self, node: &NodeView) {
+        self.record.move_to(&self.settings.address);
+        let is_new_cluster = node.backup.is_some() || !node.members.recoveries().is_empty();
+        let claims = self.may_reuse_id(node)
+            || node.backup == Some(node.last.index)
+            || (is_new_cluster && self.votes_alone(node));
+        self.phase = if claims { Phase::Claiming } else { Phase::Resuming };
+    }
+
+    /// Returns whether the server is an initial member that cannot tell its first start from the loss of its disk.
+    fn may_reuse_id(&self, node: &NodeView) -> bool {
+        node.last.index == Index::ZERO
+            && self.seat.founders.contains_key(&self.seat.id)
+            && !is_drawn(self.seat.id)
+            && self.settings.has(Guard::ReusedId)
+    }
+
+    /// Decides whether a directory at a new address has moved, after a round in which no original answered.
+    fn may_move(&self, node: &NodeView, answers: &Answers) -> bool {
+        if self.settings.assigns_address() || self.votes_alone(node) {
+            return true;
+        }
+        let (own, seeds, known) = (self.profile(node), &self.settings.seeds, self.peers(node));
+        // Copies of all directories must not vouch for each other, unless they occupy the cluster's own addresses.
+        let mut witnesses = reports(answers).filter(|(at, it)| match it.profile.status {
+            _ if it.profile.id == own.id || !own.shares_cluster(&it.profile) => false,
+            Status::Fenced => false,
+            Status::Moving => known.contains(*at),
+            _ => true,
+        });
+        // A staging copy can reach the production cluster too, but it has other seeds.
+        witnesses.any(|(at, _)| seeds.contains(at) || !seeds.is_disjoint(&known))
+    }
+
+    /// Returns the fence that the answer from an address demands.
+    fn fence(&self, node: &NodeView, address: &str, report: &Report) -> Option<Fence> {
+        let (own, other) = (self.profile(node), &report.profile);
+        // A fenced server has still met the earlier disk, and may have the last copy of the data.
+        if self.may_reuse_id(node) && self.has_reused_id(&own, address, report) {
+            let (witness, was_removed) = (address.to_owned(), report.has_removed_asker);
+            return Some(Fence::ReusedId { witness, was_removed });
+        }
+        if other.status == Status::Fenced {
+            return None;
+        }
+        if self.settings.has(Guard::CopyCheck) {
+            if self.is_original(node, address, report) {
+                return Some(Fence::Duplicate(other.address.clone()));
+            }
+            if let Some(successor) = self.successor(node, report)
+                && self.believes(node, address, other)
+            {
+                return Some(Fence::Duplicate(successor.clone()));
+            }
+        }
+        if !other.is_admitted() || !self.believes(node, address, other) {
+            return None;
+        }
+        if other.is_recovered_from(&own) && self.settings.has(Guard::Superseded) {
+            return Some(Fence::Superseded(address.to_owned()));
+        }
+        // A recovery can bring a removed server back, so both have to know that they are in the same history.
+        let knows_history = own.recoveries.is_some() && other.recoveries.is_some();
+        (report.has_removed_asker && knows_history && own.shares_cluster(other))
+            .then(|| Fence::Removed(address.to_owned()))
+    }
+
+    /// Returns whether an answer shows that this empty initial member is not the first server with its id.
+    fn has_reused_id(&self, own: &Profile, address: &str, report: &Report) -> bool {
+        let other = &report.profile;
+        // Another deployment can have the same ids. Unless an address is wrong, neither configuration names the other.
+        let is_expected = own.founders == other.founders
+            && other.id.and_then(|id| self.seat.founders.get(&id)).is_some_and(|it| it == address);
+        let expects_this = [&report.founders, &report.members]
+            .iter()
+            .any(|it| it.get(&self.seat.id) == Some(&own.address));
+        own.id != other.id
+            && (is_expected || expects_this)
+            && (report.has_removed_asker || other.knows_other_disk_of(own))
+    }
+
+    /// Returns whether the server that has answered at an address is no stranger: the address is in this server's
+    /// configuration or log, and both descend from one bootstrap.
+    fn believes(&self, node: &NodeView, address: &str, other: &Profile) -> bool {
+        let own = self.profile(node);
+        (self.settings.seeds.contains(address) || self.peers(node).contains(address))
+            && own.founders == other.founders
+            && !other.knows_other_disk_of(&own)
+            && (self.has_drawn_founders() || own.shares_founder_disks(other) || node.has_met(other))
+    }
+
+    /// Returns whether this directory is a copy of the one that has answered at an address.
+    pub(super) fn is_original(&self, node: &NodeView, address: &str, report: &Report) -> bool {
+        let (own, other) = (self.profile(node), &report.profile);
+        if self.phase == Phase::Moving {
+            // Release 0.2.0 does not say who it is.
+            let is_unnamed = other.id.is_none() && own.shares_cluster(other);
+            return own.is_twin_of(other) || (is_unnamed && address == self.record.address);
+        }
+        // Both have been admitted, because one could not reach the other. The later log decides.
+        let members = if other.last > own.last { &report.members } else { &self.members(node) };
+        own.is_twin_of(other)
+            && other.status != Status::Moving
+            && members.get(&self.seat.id) == Some(&other.address)
+    }
+
+    /// Returns the address of a copy that has taken this server's place while it was away. A later log then has this
+    /// server's id at an address that this directory never had.
+    fn successor<'r>(&self, node: &NodeView, report: &'r Report) -> Option<&'r String> {
+        let (own, at) = (self.profile(node), report.members.get(&self.seat.id)?);
+        let is_known = [&self.settings.address, &self.record.address].contains(&at)
+            || self.record.past_addresses.contains(at)
+            || self.members(node).get(&self.seat.id) == Some(at);
+        let is_later = own.shares_cluster(&report.profile) && report.profile.last > own.last;
+        let is_witness = report.profile.id != own.id && !self.settings.assigns_address();
+        (is_witness && is_later && !is_known).then_some(at)
+    }
+
+    pub(super) fn addresses_to_ask(&self, node: &NodeView) -> BTreeSet<String> {
+        let is_idle = self.phase != Phase::Moving
+            && (node.members.have_removed(self.seat.id) || !self.settings.has(Guard::KeepAsking));
+        if is_idle {
+            return BTreeSet::new();
+        }
+        let mut addresses = &self.settings.seeds | &self.peers(node);
+        if self.votes_alone(node) {
+            // No other member would notice a second cluster at these addresses.
+            let Record { former_members, past_addresses, .. } = &self.record;
+            addresses.extend(former_members.iter().chain(past_addresses.last()).cloned());
+        }
+        if let Some(Fence::Rival(rival)) = &self.record.fence {
+            addresses.insert(rival.clone());
+        }
+        // A new member also asks its own address, where the server that it would replace may still answer.
+        if node.members.membership.is_voter(self.seat.id) {
+            addresses.remove(&self.settings.address);
+        }
+        addresses
+    }
+
+    /// Returns the addresses at which the directory knows its cluster to be, including its own.
+    pub(super) fn peers(&self, node: &NodeView) -> BTreeSet<String> {
+        self.members_or_contacts(node).into_values().chain([self.record.address.clone()]).collect()
+    }
+
+    /// Returns the members in the record. They differ from those in the log if a salvage drops membership changes.
+    pub(super) fn remembered_members(&self) -> Addresses {
+        self.remembered().map(|it| it.addresses(&self.seat.founders)).unwrap_or_default()
+    }
+
+    fn remembered(&self) -> Option<Members> {
+        self.record.cluster.membership.clone().map(Members::at_rest)
+    }
+
+    fn members_or_contacts(&self, node: &NodeView) -> Addresses {
+        let mut members = self.members(node);
+        if !members.contains_key(&self.seat.id) {
+            members.extend(node.contacts.clone());
+        }
+        members
+    }
+
+    pub(super) fn members(&self, node: &NodeView) -> Addresses {
+        node.members.addresses(&self.seat.founders)
+    }
+
+    /// Returns the id of the server that is expected at an address. With fixed ids, its certificate has to name that id.
+    pub(crate) fn expected_at(&self, node: &NodeView, address: &str) -> Option<NodeId> {
+        let own = [(self.seat.id, self.record.address.clone())];
+        let referred = reports(&self.round.answers).flat_map(|(_, it)| it.members.clone());
+        let in_files = [self.members(node), self.remembered_members(), self.seat.founders.clone()];
+        let mut known = own.into_iter().chain(in_files.into_iter().flatten()).chain(referred);
+        known.find(|(_, at)| at == address).map(|(id, _)| id)
+    }
+
+    pub(super) fn has_new_address(&self) -> bool {
+        self.record.address != self.settings.address
+    }
+
+    fn votes_alone(&self, node: &NodeView) -> bool {
+        let membership = &node.members.membership;
+        membership.is_voter(self.seat.id) && membership.has_majority(|id| id == self.seat.id)
+    }
+}

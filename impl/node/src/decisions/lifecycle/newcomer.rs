@@ -1,0 +1,227 @@
+//! A server with an empty disk: it joins a cluster, bootstraps one, or waits.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use raft_core::NodeId;
+
+use super::record::Seat;
+use super::round::{Answers, Round, contacts, reports};
+use super::settings::{Guard, Mode, Settings};
+use crate::messages::inquiry::{Answer, EmptyServer, Report, Status};
+use crate::types::{Addresses, MAX_VOTERS};
+
+/// A server without a log.
+///
+/// Its host repeats [`begin_round`](Self::begin_round), [`receive`](Self::receive) for each
+/// [unanswered](Self::unanswered) address, and [`end_round`](Self::end_round).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Newcomer {
+    settings: Arc<Settings>,
+    id: NodeId,
+    /// The servers with data that have contacted it, other than seeds.
+    callers: BTreeSet<String>,
+    /// The initial members for which an operator has requested a bootstrap. It names ids, so the request is void as soon
+    /// as one of these disks is wiped.
+    requested: BTreeSet<NodeId>,
+    round: Round,
+    /// The initial members that the previous round would have chosen.
+    candidates: Addresses,
+    /// Whether it has confirmed during this round that it is empty.
+    has_confirmed: bool,
+}
+
+/// The reason why a server can neither bootstrap a cluster nor join one yet.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Obstacle {
+    /// An address, and the error there.
+    #[error("{0:?} does not answer ({1}). It may have data, so no cluster is bootstrapped")]
+    Silent(String, String),
+    /// The address of a server with data.
+    #[error(
+        "{0:?} has data but no leader. Start a majority of its cluster; if that is lost, recover or restore"
+    )]
+    NoLeader(String),
+    /// An address in each.
+    #[error("{0:?} and {1:?} belong to different clusters with this name. Stop the wrong one")]
+    TwoClusters(String, String),
+    /// The address that was asked, and the one that has answered.
+    #[error(
+        "the server at {0:?} advertises the address {1:?}. Spell each address identically everywhere"
+    )]
+    OtherAddress(String, String),
+    /// An address, and the seeds there.
+    #[error(
+        "{0:?} is also empty, but has different seeds: {1:?}. Give all initial members the same seeds"
+    )]
+    OtherSeeds(String, BTreeSet<String>),
+    /// Two addresses.
+    #[error("{0:?} and {1:?} have copies of the same data directory. Empty one of them")]
+    SameId(String, String),
+    /// The first seed.
+    #[error("{0:?} has not bootstrapped the cluster yet; its log says why")]
+    NotFounded(String),
+    /// See [`Mode::OnRequest`].
+    #[error(
+        "all seeds are empty. If this is a new cluster, call `Service::bootstrap`. Otherwise start \
+         the other members, recover one of them, or restore a backup"
+    )]
+    NotRequested,
+    /// A later round will tell.
+    #[error("waiting for a second round of discovery to confirm the initial members' responses")]
+    Unconfirmed,
+}
+
+impl Newcomer {
+    /// Starts a server whose disk has only its id.
+    pub fn new(settings: Arc<Settings>, id: NodeId) -> Newcomer {
+        let (callers, requested, round, candidates) = Default::default();
+        Newcomer { settings, id, callers, requested, round, candidates, has_confirmed: false }
+    }
+
+    /// Returns its answer to an inquiry.
+    pub fn answer(&self) -> Answer {
+        Answer::Empty(EmptyServer {
+            id: self.id,
+            address: self.settings.address.clone(),
+            seeds: self.settings.seeds.clone(),
+            awaits_request: self.settings.mode == Mode::OnRequest,
+            callers: self.callers.clone(),
+        })
+    }
+
+    /// Handles a handshake or an inquiry of the server with data at an address.
+    pub fn contacted_by(&mut self, address: &str) {
+        if self.callers.len() < MAX_VOTERS && !self.settings.seeds.contains(address) {
+            self.callers.insert(address.to_owned());
+        }
+    }
+
+    /// Handles an operator's request to bootstrap a cluster of these initial members.
+    pub fn request_bootstrap(&mut self, founders: BTreeSet<NodeId>) {
+        self.requested = founders;
+    }
+
+    /// Returns whether its round may end in a bootstrap. Its inquiries have to say so.
+    pub fn seeks_confirmation(&self) -> bool {
+        !self.candidates.is_empty()
+    }
+
+    /// Handles an inquiry that [seeks confirmation](Self::seeks_confirmation). The answers of the present round may come
+    /// from a cluster whose last disk is gone by now, and this server must not become a member of both.
+    pub fn confirm(&mut self) {
+        self.has_confirmed = self.round != Round::default();
+    }
+
+    /// Begins a round of inquiries.
+    pub fn begin_round(&mut self) {
+        let mut addresses = &self.settings.seeds | &self.callers;
+        addresses.remove(&self.settings.address);
+        self.round = Round::new(addresses);
+    }
+
+    /// Returns the addresses whose answers the round still needs.
+    pub fn unanswered(&self) -> &BTreeSet<String> {
+        &self.round.unanswered
+    }
+
+    /// Handles the answer from an address.
+    pub fn receive(&mut self, address: &str, answer: Answer) {
+        self.round.receive(&self.settings.address, address, answer);
+    }
+
+    /// Ends the round, and returns the seat to store. The server `has_listened` if it has been reachable for long enough
+    /// that running members have contacted it.
+    ///
+    /// # Errors
+    ///
+    /// It needs another round.
+    pub fn end_round(&mut self, has_listened: bool) -> Result<Seat, Obstacle> {
+        let (mut answers, earlier) = (self.round.end(), std::mem::take(&mut self.candidates));
+        if std::mem::take(&mut self.has_confirmed) {
+            return Err(Obstacle::Unconfirmed);
+        }
+        if let Some((with_data, _)) = reports(&answers).next() {
+            return self.join(&answers, with_data);
+        }
+        answers.insert(self.settings.address.clone(), self.answer());
+        let founders = initial_members(&self.settings.seeds, &answers)?;
+        let awaits_request = |it: &Answer| matches!(it, Answer::Empty(it) if it.awaits_request);
+        if answers.values().any(awaits_request)
+            && !founders.keys().eq(&self.requested)
+            && self.settings.has(Guard::BootstrapRequest)
+        {
+            return Err(Obstacle::NotRequested);
+        }
+        // One server decides. Two could choose different initial members, and the loser would be left without a majority.
+        if let Some(first) = self.settings.seeds.first().filter(|it| **it != self.settings.address)
+        {
+            return Err(Obstacle::NotFounded(first.clone()));
+        }
+        // Within one round, a server can answer and then get data, while another loses its disk and then answers. Two
+        // equal rounds show that all were empty at one moment.
+        let is_confirmed = earlier == founders || !self.settings.has(Guard::TwoRounds);
+        if is_confirmed && has_listened && self.callers.iter().all(|it| answers.contains_key(it)) {
+            return Ok(self.seat(founders, Addresses::new()));
+        }
+        self.candidates = founders;
+        Err(Obstacle::Unconfirmed)
+    }
+
+    fn join(&self, answers: &Answers, with_data: &str) -> Result<Seat, Obstacle> {
+        let reports = reports(answers).filter(|(_, it)| it.profile.status != Status::Fenced);
+        if let Some((_, it)) = reports.clone().find(|(_, it)| it.founders.contains_key(&self.id)) {
+            return Ok(self.seat(it.founders.clone(), Addresses::new()));
+        }
+        // Any stranger can contact an empty server. While a seed has data, only the clusters of seeds count.
+        let of_seeds = reports.clone().filter(|(at, _)| self.settings.seeds.contains(*at));
+        let counts = |it: &Report| {
+            of_seeds.clone().next().is_none()
+                || of_seeds.clone().any(|(_, seed)| seed.profile.shares_cluster(&it.profile))
+        };
+        // What is left of a cluster that was restored elsewhere has no leader.
+        let working = reports.filter(|(_, it)| it.profile.has_leader() && counts(it));
+        let Some((one, first)) = working.clone().next() else {
+            let leaderless = of_seeds.clone().next().map_or(with_data, |(at, _)| at);
+            return Err(Obstacle::NoLeader(leaderless.to_owned()));
+        };
+        let mut others =
+            working.clone().filter(|(_, it)| !it.profile.shares_cluster(&first.profile));
+        if let Some((other, _)) = others.next() {
+            return Err(Obstacle::TwoClusters(one.clone(), other.clone()));
+        }
+        Ok(self.seat(first.founders.clone(), contacts(&self.settings.address, working)))
+    }
+
+    fn seat(&self, founders: Addresses, contacts: Addresses) -> Seat {
+        Seat { id: self.id, first_address: self.settings.address.clone(), founders, contacts }
+    }
+}
+
+/// Returns the seeds with their ids, if every server that was asked is empty and has the same seeds.
+pub(super) fn initial_members(
+    seeds: &BTreeSet<String>,
+    answers: &Answers,
+) -> Result<Addresses, Obstacle> {
+    let mut founders = Addresses::new();
+    for (asked, answer) in answers {
+        let asked = asked.clone();
+        let empty = match answer {
+            Answer::Empty(empty) => empty,
+            Answer::Silent(why) => return Err(Obstacle::Silent(asked, why.clone())),
+            Answer::Member(_) => return Err(Obstacle::NoLeader(asked)),
+        };
+        if empty.address != asked {
+            return Err(Obstacle::OtherAddress(asked, empty.address.clone()));
+        }
+        if empty.seeds != *seeds {
+            return Err(Obstacle::OtherSeeds(asked, empty.seeds.clone()));
+        }
+        if seeds.contains(&asked)
+            && let Some(twin) = founders.insert(empty.id, asked.clone())
+        {
+            return Err(Obstacle::SameId(twin, asked));
+        }
+    }
+    Ok(founders)
+}

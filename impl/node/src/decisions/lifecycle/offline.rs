@@ -1,0 +1,240 @@
+//! What happens outside a running server: a bootstrap request, a restore, a recovery, a confirmed move, or self-healing.
+//!
+//! Each operation gets a function that sends one round of inquiries to some addresses.
+
+use std::collections::BTreeSet;
+
+use raft_core::{Index, Membership, NodeId};
+
+use super::member::{Member, NodeView};
+use super::newcomer::{Obstacle, initial_members};
+use super::record::{Fence, Record};
+use super::round::{Answers, has_answering_majority, reports, with_quorum};
+use super::settings::{Guard, Mode, Settings};
+use crate::messages::inquiry::{Answer, Status};
+use crate::types::AddressBook;
+
+/// How often a server heals before an operator has to look at its disk.
+const MAX_HEALINGS: usize = 3;
+
+/// The reason why an operation is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The address of a server with data, and the initial members of its cluster.
+    #[error(
+        "{0:?} already belongs to a cluster, so a new cluster cannot be bootstrapped. Let this \
+         server join that cluster, or correct the seeds"
+    )]
+    HasData(String, BTreeSet<NodeId>),
+    /// The seeds cannot bootstrap a cluster yet.
+    #[error(transparent)]
+    NotReady(#[from] Obstacle),
+    /// The server's own address.
+    #[error(
+        "{0:?} is not a seed, so empty seeds could bootstrap a second cluster beside it. Use \
+         `Config::manual_bootstrap` on every server, or add this address to every server's seeds"
+    )]
+    NotSeed(String),
+    /// The address of a server whose cluster has a quorum.
+    #[error(
+        "a cluster with this name is running at {0:?}, and a second one would be a split brain. \
+         Let this server join that cluster, or stop all of its servers first"
+    )]
+    ClusterRuns(String),
+    /// The directory must not count as a member.
+    #[error(transparent)]
+    Fenced(Fence),
+    /// The damaged directory may have the last copy of some writes.
+    #[error(
+        "no quorum of this server's cluster answers through the seeds. Start the other members, \
+         or salvage one if all are corrupt"
+    )]
+    NoQuorum,
+    /// The disk keeps damaging data.
+    #[error(
+        "this server has already self-healed {MAX_HEALINGS} times. Replace the disk, or remove \
+         the directories `damaged-*` to allow more"
+    )]
+    HealedTooOften,
+    /// The index at which the consistency check has outvoted this server.
+    #[error(
+        "this server's state differs from the majority's at index {0}, and a recovery would spread \
+         it. Recover another server, or restore a backup. To accept this state all the same, remove \
+         the files `findings` and `expect-findings`"
+    )]
+    Diverged(Index),
+    /// The entry is compacted, does not exist, or is no command.
+    #[error(
+        "this server has no command at index {index}; its log has the entries after {base}, up to {last}"
+    )]
+    NoCommand { index: Index, base: Index, last: Index },
+    /// The index that was to be dropped, and the index of the failure.
+    #[error(
+        "this server has stopped at the entry of index {1}, not at {0}; only the entry at which \
+         it stopped can be dropped"
+    )]
+    FailedElsewhere(Index, Index),
+    /// The index that was to be dropped.
+    #[error(
+        "this server has not stopped at exactly the entry of index {0}, so that command may have been \
+         acknowledged. Call `Service::recover` here and start the server: its error names the entry to drop"
+    )]
+    NotFailed(Index),
+}
+
+/// Returns the initial members to request from the first seed.
+///
+/// # Errors
+///
+/// Some seed is not known to be empty.
+pub fn bootstrap(
+    settings: &Settings,
+    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<BTreeSet<NodeId>, Refusal> {
+    let mut answers = ask(settings.seeds.clone());
+    let callers = answers.values().flat_map(Answer::callers).cloned().collect();
+    answers.extend(ask(callers));
+    if let Some((address, report)) = reports(&answers).next() {
+        return Err(Refusal::HasData(address.clone(), report.profile.founders.clone()));
+    }
+    Ok(initial_members(&settings.seeds, &answers)?.into_keys().collect())
+}
+
+/// Decides whether a backup may be restored, or a state imported, at a server.
+///
+/// # Errors
+///
+/// That could create a second cluster.
+pub fn restore(
+    settings: &Settings,
+    ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    permit_new_cluster(settings, &BTreeSet::new(), ask)
+}
+
+/// Decides whether a stopped server may be recovered. Returns the record to store after its log has the
+/// [new membership](recovered_membership).
+///
+/// # Errors
+///
+/// That could create a second cluster.
+pub fn recover(
+    member: &Member,
+    node: &NodeView,
+    ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<Record, Refusal> {
+    let (settings, mut peers) = (&member.settings, member.peers(node));
+    peers.extend(member.remembered_members().into_values());
+    // A directory with another address and other seeds starts a separate deployment, like a backup restored elsewhere.
+    let is_separate = !settings.assigns_address()
+        && member.has_new_address()
+        && settings.seeds.is_disjoint(&peers);
+    let former_members = match member.members(node).len() {
+        _ if is_separate => BTreeSet::new(),
+        // The recovery is being repeated.
+        1 => &peers | &member.record().former_members,
+        _ => peers,
+    };
+    permit_new_cluster(settings, &former_members, ask)?;
+    let (address, cluster) = (settings.address.clone(), member.record().cluster.clone());
+    Ok(Record { address, former_members, cluster, ..Record::default() })
+}
+
+/// Returns the configuration in which server `own` votes alone, and all other members are removed. The recovery becomes
+/// part of the cluster's identity under the name `recovery`, which has to be a random number.
+///
+/// `known` has the configuration in the log, and after it the one in the record if the log is damaged.
+pub fn recovered_membership<'m>(
+    own: NodeId,
+    known: impl IntoIterator<Item = &'m Membership>,
+    recovery: u64,
+) -> Membership {
+    let (mut book, mut recoveries) = (AddressBook::default(), BTreeSet::new());
+    for members in known {
+        let earlier = AddressBook::of(members);
+        recoveries.extend(earlier.recoveries(members));
+        book.removed.extend(earlier.removed.into_iter().chain(members.members()));
+        book.addresses.extend(earlier.addresses.into_iter().filter(|(id, _)| *id == own));
+    }
+    // It may have been removed, or was about to be.
+    book.removed.remove(&own);
+    book.note_recoveries(&recoveries, recovery);
+    Membership { context: book.encode(), ..Membership::of_voters([own].into()) }
+}
+
+/// Takes an operator's word that a stopped server has moved. Returns the record to store.
+///
+/// # Errors
+///
+/// The directory is fenced, or its original answers.
+pub fn confirm_move(
+    member: &Member,
+    node: &NodeView,
+    ask: impl FnOnce(BTreeSet<String>) -> Answers,
+) -> Result<Record, Refusal> {
+    let (mut record, answers) = (member.record().clone(), ask(member.addresses_to_ask(node)));
+    let original = reports(&answers)
+        .find(|(at, it)| it.profile.status != Status::Fenced && member.is_original(node, at, it));
+    if let Some(fence) =
+        record.fence.clone().or(original.map(|(at, _)| Fence::Duplicate(at.clone())))
+    {
+        return Err(Refusal::Fenced(fence));
+    }
+    record.move_to(&member.settings.address);
+    Ok(record)
+}
+
+/// Decides whether a server may move its damaged data aside and join under a new id, after this many earlier `attempts`.
+/// `founders` are the initial members of its cluster, if they are still known. See also [`Mode::after_healings`].
+///
+/// # Errors
+///
+/// No quorum works without this server, so the cluster may still need the data.
+pub fn heal(
+    settings: &Settings,
+    attempts: usize,
+    founders: Option<&BTreeSet<NodeId>>,
+    ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    if attempts >= MAX_HEALINGS {
+        return Err(Refusal::HealedTooOften);
+    }
+    let answers = ask_with_members(settings, settings.seeds.clone(), ask);
+    // A server believes in its leader for a moment after the quorum is gone, so the voters have to answer too.
+    let is_live = reports(&answers).any(|(_, it)| {
+        it.profile.has_leader()
+            && founders.is_none_or(|own| *own == it.profile.founders)
+            && has_answering_majority(&answers, it)
+    });
+    if is_live || !settings.has(Guard::HealingQuorum) { Ok(()) } else { Err(Refusal::NoQuorum) }
+}
+
+fn permit_new_cluster(
+    settings: &Settings,
+    members: &BTreeSet<String>,
+    ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    let Settings { address, seeds, mode, .. } = settings;
+    if *mode == Mode::Automatic && !seeds.contains(address) && settings.has(Guard::SeedsOnly) {
+        return Err(Refusal::NotSeed(address.clone()));
+    }
+    let answers = ask_with_members(settings, seeds | members, ask);
+    match with_quorum(&answers).next() {
+        Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),
+        _ => Ok(()),
+    }
+}
+
+/// Asks some addresses, and then the members that their answers name, because the former may be only a part of a quorum.
+fn ask_with_members(
+    settings: &Settings,
+    mut addresses: BTreeSet<String>,
+    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Answers {
+    addresses.remove(&settings.address);
+    let mut answers = ask(addresses);
+    let members = reports(&answers).flat_map(|(_, it)| it.members.values());
+    let others = members.filter(|it| **it != settings.address && !answers.contains_key(*it));
+    answers.extend(ask(others.cloned().collect()));
+    answers
+}

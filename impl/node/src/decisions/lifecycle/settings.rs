@@ -1,0 +1,95 @@
+//! The part of a server's configuration that the lifecycle depends on.
+
+use std::collections::BTreeSet;
+
+use crate::types::Addresses;
+
+/// The configuration of one server.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Settings {
+    /// Where the other servers reach it.
+    pub address: String,
+    /// The addresses at which it looks for its cluster. With fixed ids, those of the initial members.
+    pub seeds: BTreeSet<String>,
+    /// How its cluster is created.
+    pub mode: Mode,
+    /// The guards that are switched off. Empty in production.
+    pub without: BTreeSet<Guard>,
+}
+
+/// How a cluster is created.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Mode {
+    /// The configuration lists the initial members with their ids.
+    #[default]
+    FixedIds,
+    /// The seeds bootstrap a cluster as soon as all of them are empty.
+    Automatic,
+    /// Empty seeds bootstrap a cluster only when an operator requests it.
+    OnRequest,
+}
+
+impl Mode {
+    /// Returns the mode of a server that has moved damaged data aside this often. That data proves that a cluster exists.
+    pub fn after_healings(self, healings: usize) -> Mode {
+        if self == Mode::Automatic && healings > 0 { Mode::OnRequest } else { self }
+    }
+}
+
+/// A decision that the model checker can switch off, to show which property depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Guard {
+    /// A bootstrap needs two rounds with equal answers.
+    TwoRounds,
+    /// [`Mode::OnRequest`] waits for the request.
+    BootstrapRequest,
+    /// A server with data keeps asking its seeds and the other members.
+    KeepAsking,
+    /// In [`Mode::Automatic`], only a seed is restored or recovered.
+    SeedsOnly,
+    /// A restored or recovered server does not lead beside another cluster.
+    RivalCheck,
+    /// A member of a cluster that was recovered elsewhere is fenced.
+    Superseded,
+    /// A member that restarts does not vote while a recovered server is looking for rivals.
+    AwaitRecovery,
+    /// A directory at a new address looks for its original.
+    CopyCheck,
+    /// A voter removes nobody.
+    VotersRemoveNobody,
+    /// Dead learners are removed before their successor is added.
+    LearnersFirst,
+    /// Damaged data is moved aside only beside a live quorum.
+    HealingQuorum,
+    /// With fixed ids, the addresses of the initial members are the seeds, also after those members have left.
+    FoundersAreSeeds,
+    /// A server listens for the inquiries of a running cluster before it creates another.
+    Listening,
+    /// An empty initial member asks the others before it votes, and is fenced if they know its id.
+    ReusedId,
+    /// Members pass on the disks of the initial members, which identify the cluster.
+    FounderDisks,
+    /// The record has a copy of the membership, which survives damage to the log.
+    RememberMembers,
+    /// A joining server whose contacts have no leader turns to the members that it finds at its seeds.
+    NewContacts,
+}
+
+impl Settings {
+    /// Returns the settings of a server whose configuration lists the initial members.
+    pub fn with_fixed_ids(address: &str, founders: &Addresses, without: BTreeSet<Guard>) -> Self {
+        let seeds = founders.values().filter(|_| !without.contains(&Guard::FoundersAreSeeds));
+        let seeds = seeds.cloned().collect();
+        Settings { address: address.to_owned(), seeds, mode: Mode::FixedIds, without }
+    }
+
+    pub(super) fn has(&self, guard: Guard) -> bool {
+        !self.without.contains(&guard)
+    }
+
+    /// Returns whether an operator has written the server's id beside its address. That confirms a move, and each
+    /// configuration may name another address for the same server, for example a gateway.
+    pub(super) fn assigns_address(&self) -> bool {
+        self.mode == Mode::FixedIds
+    }
+}

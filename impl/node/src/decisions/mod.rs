@@ -1,0 +1,15 @@
+//! Everything that a server decides, as state machines that are given events and the time.
+//!
+//! Nothing here reads a clock, starts a thread, or touches a file or a socket. So the simulation and the models run
+//! this very code.
+
+mod adaptive_window;
+pub(crate) mod follower_batching;
+#[doc(hidden)]
+pub mod lifecycle;
+pub(crate) mod monitor;
+pub mod node_stepper;
+pub(crate) mod replica;
+pub mod router;
+pub(crate) mod session_table;
+pub(crate) mod task;

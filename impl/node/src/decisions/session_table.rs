@@ -1,0 +1,198 @@
+//! Which commands have been applied. The table depends on the log alone, so it is equal on all servers.
+//!
+//! The table is bounded, and forgets commands in two ways. Neither lets a late copy of an applied command through:
+//!
+//! - A client raises its *floor*, the lowest sequence number that it still waits for. The session drops the commands
+//!   below the floor, and rejects their copies as [`Overtaken`](Admission::Overtaken).
+//! - The least recently used session is evicted, and `forgotten` rises to the index of its last command. Every command is
+//!   applied after the index `since` in its envelope, so a copy of an evicted command has `since < forgotten`, and is
+//!   rejected as [`Forgotten`](Admission::Forgotten). A new session of the same client inherits that bound.
+//!
+//! A new *call* with an evicted idempotency key has a new `since`, and is applied again. That is the documented limit.
+
+use std::collections::BTreeMap;
+
+use raft_core::Index;
+use serde::{Deserialize, Serialize};
+
+use crate::messages::envelope::{Client, Envelope};
+use crate::types::QueueMap;
+
+/// What is to be done with a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    /// It has to be applied.
+    New,
+    /// It was applied at this index.
+    Repeated(Index),
+    /// Its client no longer waits for it.
+    Overtaken,
+    /// It may have been applied in a session that has ended.
+    Forgotten,
+}
+
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
+struct Session {
+    /// It has every command of its client that was applied after this index, unless that is below the floor.
+    knows_since: Index,
+    last_use: Index,
+    floor: u64,
+    /// The index of each serial number from the floor on.
+    applied: QueueMap<Index>,
+}
+
+/// Names have room of their own, so that no other command makes the cluster forget one.
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
+pub(crate) struct Table {
+    of_servers: Room,
+    named: Room,
+}
+
+/// The sessions of one kind of client.
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
+struct Room {
+    sessions: BTreeMap<Client, Session>,
+    /// The last use of the latest session that has ended.
+    forgotten: Index,
+    /// The number of commands in all sessions.
+    commands: usize,
+    by_last_use: BTreeMap<Index, Client>,
+}
+
+impl Table {
+    /// Decides about the command at an index. While its room has more than `capacity` commands, the session that was
+    /// used least recently ends. The indexes of the commands that leave the table are added to `released`.
+    pub(crate) fn admit(
+        &mut self,
+        index: Index,
+        envelope: Envelope,
+        capacity: usize,
+        released: &mut Vec<Index>,
+    ) -> Admission {
+        let room = match envelope.client {
+            Client::Server(_) => &mut self.of_servers,
+            Client::Named(_) => &mut self.named,
+        };
+        room.admit(index, envelope, capacity, released)
+    }
+
+    /// Returns the indexes of its commands.
+    pub(crate) fn indexes(&self) -> impl Iterator<Item = Index> {
+        let sessions = self.of_servers.sessions.values().chain(self.named.sessions.values());
+        sessions.flat_map(|session| session.applied.values().copied())
+    }
+}
+
+impl Room {
+    fn admit(
+        &mut self,
+        index: Index,
+        Envelope { client, serial, floor, since }: Envelope,
+        capacity: usize,
+        released: &mut Vec<Index>,
+    ) -> Admission {
+        let known = self.sessions.get(&client);
+        if let Some(first) = known.and_then(|session| session.applied.get(serial)) {
+            return Admission::Repeated(*first);
+        }
+        if known.is_some_and(|session| serial < session.floor) {
+            return Admission::Overtaken;
+        }
+        let knows_since = known.map_or(self.forgotten, |session| session.knows_since);
+        if since < knows_since {
+            return Admission::Forgotten;
+        }
+
+        let new = || Session { knows_since, last_use: index, floor, applied: QueueMap::default() };
+        let session = self.sessions.entry(client.clone()).or_insert_with(new);
+        self.by_last_use.remove(&std::mem::replace(&mut session.last_use, index));
+        self.by_last_use.insert(index, client);
+        session.floor = session.floor.max(floor);
+        while let Some(oldest) = session.applied.pop_first_if(|serial, _| serial < floor) {
+            released.push(oldest);
+            self.commands -= 1;
+        }
+        session.applied.insert(serial, index);
+        self.commands += 1;
+        self.make_room(capacity, released);
+        Admission::New
+    }
+
+    fn make_room(&mut self, capacity: usize, released: &mut Vec<Index>) {
+        while self.commands > capacity
+            && let Some((last_use, client)) = self.by_last_use.pop_first()
+            && let Some(session) = self.sessions.remove(&client)
+        {
+            self.forgotten = last_use;
+            self.commands -= session.applied.len();
+            released.extend(session.applied.values());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A table with room for two commands, and the end of its log.
+    #[derive(Default)]
+    struct Log(Table, Index, Vec<Index>);
+
+    impl Log {
+        fn admit(&mut self, client: u64, serial: u64, floor: u64, since: u64) -> Admission {
+            let (client, since) = (Client::Server(client), Index(since));
+            self.1 = self.1.next();
+            self.0.admit(self.1, Envelope { client, serial, floor, since }, 2, &mut self.2)
+        }
+    }
+
+    #[test]
+    fn commands_of_a_client_may_overtake_each_other_and_count_once() {
+        let mut log = Log::default();
+        assert_eq!(log.admit(7, 2, 1, 0), Admission::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::New);
+        assert_eq!(log.admit(7, 2, 1, 0), Admission::Repeated(Index(1)));
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Repeated(Index(2)));
+    }
+
+    #[test]
+    fn a_command_below_the_floor_is_released_and_never_applied_again() {
+        let mut log = Log::default();
+        log.admit(7, 1, 1, 0);
+        log.admit(7, 2, 2, 0);
+        assert_eq!(log.2, [Index(1)]);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Overtaken);
+    }
+
+    #[test]
+    fn a_late_copy_is_not_applied_after_its_session_has_ended_or_begun_anew() {
+        let mut log = Log::default();
+        for client in [7, 8, 9] {
+            log.admit(client, 1, 1, 0);
+        }
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+        assert_eq!(log.admit(7, 2, 1, 4), Admission::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+    }
+
+    #[test]
+    fn commands_without_a_name_push_out_no_name() {
+        let client = Client::Named("kept".to_owned());
+        let named = Envelope { client, serial: 0, floor: 0, since: Index::ZERO };
+        let mut log = Log(Table::default(), Index(1), Vec::new());
+        log.0.admit(Index(1), named.clone(), 2, &mut log.2);
+        for client in 0..5 {
+            log.admit(client, 1, 1, log.1.0);
+        }
+        assert_eq!(log.0.admit(Index(7), named, 2, &mut log.2), Admission::Repeated(Index(1)));
+    }
+
+    #[test]
+    fn the_session_that_was_used_least_recently_ends() {
+        let mut log = Log::default();
+        for (client, serial) in [(7, 1), (8, 1), (7, 2), (9, 1)] {
+            log.admit(client, serial, serial, 0);
+        }
+        assert_eq!(log.0.indexes().collect::<Vec<_>>(), [Index(3), Index(4)]);
+    }
+}

@@ -1,0 +1,142 @@
+//! The clients that wait for an answer of the replica, and the channel to each of them.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::time::Duration;
+
+use raft_core::{Bytes, Index, NodeId};
+use tokio::sync::oneshot;
+
+use crate::decisions::node_stepper::ProposalId;
+use crate::decisions::replica::Replica;
+use crate::decisions::replica::effect::{MemberChangeId, ReaderId, TransferId};
+use crate::types::{MemberChange, MemberChangeError, ProposeError, ReadError, TransferError};
+
+/// The channel for the answer to a command.
+pub type Proposer = oneshot::Sender<Result<Bytes, ProposeError>>;
+
+/// The channel for the answer to a read.
+pub type Reader = oneshot::Sender<Result<Index, ReadError>>;
+
+/// The channel for the answer to a transfer of the leadership.
+pub type Transferrer = oneshot::Sender<Result<NodeId, TransferError>>;
+
+/// The channel for the answer to a change of a member.
+pub type MemberChanger = oneshot::Sender<Result<(), MemberChangeError>>;
+
+/// The clients that wait for an answer of the replica.
+#[derive(Debug, Default)]
+pub struct Waiting {
+    proposers: HashMap<ProposalId, Proposer>,
+    readers: HashMap<ReaderId, Reader>,
+    transferrers: HashMap<TransferId, Transferrer>,
+    member_changers: HashMap<MemberChangeId, MemberChanger>,
+}
+
+impl Waiting {
+    /// Returns the number of waiting reads.
+    pub fn reads(&self) -> usize {
+        self.readers.len()
+    }
+
+    /// Gives a command to the replica. Returns the replica's id for it if the replica has accepted
+    /// it.
+    pub fn propose(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        command: Bytes,
+        answer: Proposer,
+    ) -> Option<ProposalId> {
+        match replica.propose(now, command) {
+            Ok(id) => {
+                self.proposers.insert(id, answer);
+                Some(id)
+            }
+            Err(error) => {
+                reply(Some(answer), Err(error));
+                None
+            }
+        }
+    }
+
+    /// Gives a read to the replica.
+    pub fn read(&mut self, replica: &mut Replica, now: Duration, answer: Reader) {
+        // The read would see a wrong state. The server is about to hand over.
+        if replica.differs() && replica.leads() {
+            return reply(Some(answer), Err(ReadError::NotLeader { leader: None }));
+        }
+        self.readers.insert(replica.read(now), answer);
+    }
+
+    /// Makes the replica hand over the leadership.
+    pub fn transfer(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        to: Option<NodeId>,
+        answer: Transferrer,
+    ) {
+        self.transferrers.insert(replica.transfer(now, to), answer);
+    }
+
+    /// Makes the replica change a member.
+    pub fn change_member(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        change: MemberChange,
+        answer: MemberChanger,
+    ) {
+        self.member_changers.insert(replica.change_member(now, change), answer);
+    }
+
+    /// Makes the replica forget the reads whose clients no longer wait.
+    pub fn forget_abandoned_reads(&mut self, replica: &mut Replica) {
+        replica.retain_reads(|id| still_waits(&mut self.readers, &id));
+    }
+
+    /// Makes the replica forget the changes of members that have not begun and whose operators no longer wait.
+    /// Otherwise such a change could undo what they have asked for since.
+    pub fn forget_abandoned_changes(&mut self, replica: &mut Replica) {
+        replica.retain_queued_changes(|id| still_waits(&mut self.member_changers, &id));
+    }
+
+    /// Sends a client the result of its command.
+    pub fn answer_proposal(&mut self, id: ProposalId, result: Result<Bytes, ProposeError>) {
+        reply(self.proposers.remove(&id), result);
+    }
+
+    /// Tells a client whether its read may be served.
+    pub fn answer_read(&mut self, id: ReaderId, result: Result<Index, ReadError>) {
+        reply(self.readers.remove(&id), result);
+    }
+
+    /// Tells an operator which server leads after the transfer.
+    pub fn answer_transfer(&mut self, id: TransferId, result: Result<NodeId, TransferError>) {
+        reply(self.transferrers.remove(&id), result);
+    }
+
+    /// Tells an operator whether the members are as requested.
+    pub fn answer_member_change(
+        &mut self,
+        id: MemberChangeId,
+        result: Result<(), MemberChangeError>,
+    ) {
+        reply(self.member_changers.remove(&id), result);
+    }
+}
+
+fn reply<T>(client: Option<oneshot::Sender<T>>, result: T) {
+    // The send fails only if the client no longer waits.
+    let _ = client.map(|client| client.send(result));
+}
+
+/// Returns whether a client still waits, and forgets it otherwise. A request that is not here is one of the router.
+fn still_waits<Id: Eq + Hash, T>(clients: &mut HashMap<Id, oneshot::Sender<T>>, id: &Id) -> bool {
+    let waits = clients.get(id).is_none_or(|client| !client.is_closed());
+    if !waits {
+        clients.remove(id);
+    }
+    waits
+}

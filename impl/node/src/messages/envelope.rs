@@ -1,0 +1,155 @@
+//! The bytes around a command in the log, and around its answer.
+//!
+//! An entry is the byte [`FORMAT`], an [`Envelope`] in postcard's encoding, and the command. Logs outlive the program
+//! that wrote them, so fields and variants keep their order.
+
+use raft_core::{Bytes, Entry, Index, Payload};
+use serde::{Deserialize, Serialize};
+
+use crate::types::StateMachineError;
+use crate::types::{CallError, MAX_CALL, Scratch};
+
+const FORMAT: u8 = 1;
+
+/// Whose commands a session has.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) enum Client {
+    /// Those without a name at one server, from its start to its end. The number is random.
+    Server(u64),
+    /// Those of a client in a [`Name`](crate::Name).
+    Named(String),
+}
+
+/// What tells a command from its repetitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Envelope {
+    pub(crate) client: Client,
+    pub(crate) serial: u64,
+    /// The client waits for no command with a lower serial number.
+    pub(crate) floor: u64,
+    /// An index that was committed before the command was first sent. So every copy has a later one.
+    pub(crate) since: Index,
+}
+
+impl Envelope {
+    pub(crate) fn around(&self, command: &[u8]) -> Bytes {
+        let mut bytes = Scratch::default();
+        bytes.push(FORMAT);
+        postcard::to_io(self, &mut *bytes).expect("memory takes numbers and text");
+        bytes.extend_from_slice(command);
+        bytes[..].into()
+    }
+
+    /// Returns the envelope and the command of an entry.
+    pub(crate) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
+        postcard::take_from_bytes(entry.strip_prefix(&[FORMAT])?).ok()
+    }
+}
+
+/// The bit that continues a number in postcard's encoding.
+const CONTINUED: u8 = 0x80;
+
+/// Returns the same entry, for a caller that also wants the index of its command.
+///
+/// The flag is that the variant of the [`Client`] takes two bytes for one. Postcard reads both forms alike, so a release
+/// that does not know the flag still applies the entry.
+pub(crate) fn asking_for_index(entry: &[u8]) -> Bytes {
+    [&[FORMAT, entry[1] | CONTINUED, 0], &entry[2..]].concat().into()
+}
+
+pub(crate) fn asks_for_index(entry: &[u8]) -> bool {
+    entry.get(1).is_some_and(|variant| variant & CONTINUED != 0)
+}
+
+/// An answer travels as it is, unless it begins with this byte, which no value in MessagePack does. Then a tag follows.
+const ESCAPE: u8 = 0xc1;
+
+pub(crate) mod tag {
+    pub(crate) const ANSWER: u8 = 0;
+    pub(crate) const LOST: u8 = 1;
+    pub(crate) const OVERTAKEN: u8 = 2;
+    pub(crate) const FORGOTTEN: u8 = 3;
+    /// An index in 8 bytes follows, and then the answer as it would travel alone.
+    pub(crate) const INDEXED: u8 = 4;
+}
+
+/// Returns the answer of the state machine as it travels.
+pub(crate) fn wrap_answer(answer: Bytes) -> Bytes {
+    match answer.as_slice() {
+        bytes if bytes.len() > MAX_CALL => without_answer(tag::LOST),
+        bytes @ [ESCAPE, ..] => [&[ESCAPE, tag::ANSWER], bytes].concat().into(),
+        _ => answer,
+    }
+}
+
+pub(crate) fn with_index(index: Index, wrapped: &Bytes) -> Bytes {
+    [&[ESCAPE, tag::INDEXED][..], &index.0.to_le_bytes(), wrapped.as_slice()].concat().into()
+}
+
+pub(crate) fn split_index(wrapped: &Bytes) -> Option<(Index, Bytes)> {
+    let (index, rest) =
+        wrapped.as_slice().strip_prefix(&[ESCAPE, tag::INDEXED])?.split_first_chunk()?;
+    Some((Index(u64::from_le_bytes(*index)), rest.into()))
+}
+
+pub(crate) fn without_answer(tag: u8) -> Bytes {
+    Bytes::from([ESCAPE, tag].as_slice())
+}
+
+pub(crate) fn unwrap_answer(wrapped: Bytes) -> Result<Bytes, CallError> {
+    match wrapped.as_slice() {
+        [ESCAPE, tag::ANSWER, answer @ ..] => Ok(answer.into()),
+        [ESCAPE, tag::LOST] => Err(CallError::AnswerLost),
+        [ESCAPE, tag::OVERTAKEN] => Err(CallError::Overtaken),
+        [ESCAPE, ..] => Err(CallError::Unknown),
+        _ => Ok(wrapped),
+    }
+}
+
+/// Returns the envelope and the command of an entry, if it has a command.
+pub(crate) fn open_entry(
+    index: Index,
+    entry: &Entry,
+) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {
+    let Payload::Command(bytes) = &entry.payload else { return Ok(None) };
+    let unknown = || {
+        format!(
+            "the entry at index {index} has no client session header; check that this application wrote the log"
+        )
+    };
+    Ok(Some(Envelope::open(bytes.as_slice()).ok_or_else(unknown)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_comes_back_as_it_was_also_if_it_looks_like_a_tag() {
+        for answer in
+            [&[][..], &[tag::LOST], &[ESCAPE], &[ESCAPE, tag::LOST], &[ESCAPE, tag::ANSWER, 7]]
+        {
+            assert_eq!(unwrap_answer(wrap_answer(answer.into())), Ok(answer.into()));
+        }
+    }
+
+    #[test]
+    fn an_entry_that_asks_for_its_index_has_the_same_envelope_and_command() {
+        for client in [Client::Server(u64::MAX), Client::Named("n".to_owned())] {
+            let plain = Envelope { client, serial: 1, floor: 1, since: Index(3) }.around(b"x");
+            let asking = asking_for_index(plain.as_slice());
+            assert_eq!([&plain, &asking].map(|it| asks_for_index(it.as_slice())), [false, true]);
+            assert_eq!(Envelope::open(asking.as_slice()), Envelope::open(plain.as_slice()));
+        }
+    }
+
+    /// Logs of this release have to be read by every later one.
+    #[test]
+    fn the_bytes_of_an_entry_never_change() {
+        let envelope = |client| Envelope { client, serial: 300, floor: 2, since: Index(3) };
+        let of_server = envelope(Client::Server(9)).around(b"x");
+        assert_eq!(of_server.as_slice(), [1, 0, 9, 172, 2, 2, 3, b'x']);
+        let named = envelope(Client::Named("n".to_owned())).around(b"x");
+        assert_eq!(named.as_slice(), [1, 1, 1, b'n', 172, 2, 2, 3, b'x']);
+    }
+}

@@ -1,0 +1,358 @@
+//! The question by which a server learns who runs at an address, and the answer.
+//!
+//! An inquiry takes the place of the handshake, and the connection ends after the answer. Releases before 0.2.0 end it at
+//! once. Both frames begin with what 0.2.0 sends, continue with what 0.3.0 sends, and each release ignores the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft_core::{Index, LogPosition, NodeId};
+use serde::{Deserialize, Serialize};
+
+use super::index_gap;
+use super::initial_state::Basis;
+use super::wire;
+pub use crate::types::Addresses;
+use crate::types::MAX_ADDRESS;
+
+/// The first byte of both bodies. No [`Frame`](wire::Frame) begins with it.
+const TAG: u8 = 0x7b;
+
+/// The maximum length of the body of an answer, in bytes. It has up to three lists of addresses.
+pub(crate) const MAX_ANSWER: usize = 32 << 10;
+
+/// Servers, each with the random name of its disk.
+pub type Disks = BTreeMap<NodeId, u64>;
+
+/// Asks a server of the cluster of this name for its [`Answer`].
+#[derive(Clone, Debug)]
+pub(crate) struct Inquiry {
+    pub(crate) cluster: String,
+    pub(crate) sender: Sender,
+}
+
+/// Who sends an inquiry.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) enum Sender {
+    /// An empty server, or an offline operation.
+    #[default]
+    Anonymous,
+    Member(Profile),
+    /// An operator who requests the bootstrap of a cluster with these initial members.
+    Bootstrap(BTreeSet<NodeId>),
+    /// The first seed, which bootstraps a cluster if all answers are as before.
+    Confirming,
+}
+
+/// The outcome of an inquiry.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Answer {
+    /// There was no answer, for this reason.
+    Silent(String),
+    /// The server has no log.
+    Empty(EmptyServer),
+    /// The server has a log.
+    Member(Report),
+}
+
+/// The answer of a server that looks for its cluster too.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct EmptyServer {
+    pub(crate) id: NodeId,
+    pub(crate) address: String,
+    pub(crate) seeds: BTreeSet<String>,
+    /// Whether it bootstraps only on request.
+    pub(crate) awaits_request: bool,
+    /// The servers with data that have contacted it.
+    pub(crate) callers: BTreeSet<String>,
+}
+
+/// The answer of a server with data.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Report {
+    /// Who it is.
+    pub profile: Profile,
+    /// The initial members. They travel in the [`Summary`].
+    #[serde(skip)]
+    pub(crate) founders: Addresses,
+    /// The members in its log, including the learners. Until it is one of them, also its contacts.
+    pub(crate) members: Addresses,
+    pub(crate) learners: BTreeSet<NodeId>,
+    /// The listener adds it, if the server compares initial states.
+    pub(crate) basis: Option<Basis>,
+    /// Whether its cluster has removed the sender of the inquiry for good. It travels at the end of the frame.
+    #[serde(skip)]
+    pub(crate) has_removed_asker: bool,
+}
+
+/// The identity of a server with data, and that of its cluster.
+///
+/// Three things identify a cluster: the ids of its initial members, their disks, and its recoveries. Fixed ids repeat from
+/// one cluster to the next, but the names of disks are random.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Profile {
+    /// Unknown if it runs release 0.2.0.
+    pub(crate) id: Option<NodeId>,
+    pub(crate) disk: u64,
+    /// Its address, by its own configuration.
+    pub(crate) address: String,
+    pub(crate) founders: BTreeSet<NodeId>,
+    /// The recoveries that led to its cluster. Unknown until its own log has it as a member.
+    pub(crate) recoveries: Option<BTreeSet<u64>>,
+    pub(crate) last: LogPosition,
+    pub(crate) status: Status,
+    /// The disks with which the initial members began, as far as it knows them. They travel at the end of the frame.
+    #[serde(skip)]
+    pub(crate) founder_disks: Disks,
+}
+
+/// What a server with data is doing. Variants keep their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Status {
+    Fenced,
+    /// It is at a new address, and takes no part in Raft yet.
+    Moving,
+    /// It is about to create a cluster, unless it finds a rival.
+    Claiming,
+    /// It knows no leader, or does not vote.
+    Leaderless,
+    WithLeader,
+}
+
+impl Profile {
+    pub(crate) fn has_leader(&self) -> bool {
+        self.status == Status::WithLeader
+    }
+
+    pub(crate) fn has_empty_log(&self) -> bool {
+        self.last.index == Index::ZERO
+    }
+
+    /// Returns whether the server is an established part of its cluster, so that it can speak for it.
+    pub(crate) fn is_admitted(&self) -> bool {
+        matches!(self.status, Status::Leaderless | Status::WithLeader)
+    }
+
+    /// Returns false if the two servers are known to be in different clusters.
+    pub(crate) fn shares_cluster(&self, other: &Profile) -> bool {
+        let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
+        // A restore with fixed ids can keep the initial members, but it leaves a gap.
+        let is_continuous = !index_gap::separates(self.last.index, other.last.index);
+        // A wiped server is no cluster until it has a log. What the two know of a third server does not count: one of them
+        // may have met that server only after it was wiped.
+        let began_apart = !self.has_empty_log()
+            && !other.has_empty_log()
+            && (self.knows_other_disk_of(other) || other.knows_other_disk_of(self));
+        self.founders == other.founders
+            && !began_apart
+            && both.is_none_or(|(a, b)| a == b && is_continuous)
+    }
+
+    /// Returns whether the other server has the id of an initial member that began with another disk.
+    pub(crate) fn knows_other_disk_of(&self, other: &Profile) -> bool {
+        other.id.and_then(|id| self.founder_disks.get(&id)).is_some_and(|it| *it != other.disk)
+    }
+
+    /// Returns whether the disks of their initial members prove that the two servers descend from one bootstrap.
+    pub(crate) fn shares_founder_disks(&self, other: &Profile) -> bool {
+        let compare = |(id, disk)| Some(other.founder_disks.get(id)? == disk);
+        let mut are_equal = self.founder_disks.iter().filter_map(compare).peekable();
+        are_equal.peek().is_some() && are_equal.all(|it| it)
+    }
+
+    /// Adds the disks from the end of a frame.
+    fn with_disks(self, mut founder_disks: Disks) -> Profile {
+        founder_disks.retain(|id, _| self.founders.contains(id));
+        Profile { founder_disks, ..self }
+    }
+
+    /// Returns whether the two servers run on copies of one directory.
+    pub(crate) fn is_twin_of(&self, other: &Profile) -> bool {
+        (self.id, self.disk) == (other.id, other.disk)
+            && self.address != other.address
+            && self.shares_cluster(other)
+    }
+
+    /// Returns whether the two servers could acknowledge writes that the other never sees.
+    pub(crate) fn conflicts_with(&self, other: &Profile) -> bool {
+        // An empty initial member knows of no recovery, but it is no second cluster either.
+        let is_empty = self.has_empty_log() || other.has_empty_log();
+        if is_empty && self.founders == other.founders {
+            return self.is_twin_of(other);
+        }
+        !self.shares_cluster(other) || self.is_twin_of(other)
+    }
+
+    /// Returns whether this server's cluster was recovered from that of the other.
+    pub(crate) fn is_recovered_from(&self, other: &Profile) -> bool {
+        let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
+        // A restore with fixed ids, or a recovery by release 0.2.0, forgets the recoveries before it.
+        let is_older = self.last.index < other.last.index
+            && index_gap::separates(self.last.index, other.last.index);
+        !is_older
+            && self.founders == other.founders
+            && both.is_some_and(|(own, theirs)| own != theirs && own.is_superset(theirs))
+    }
+}
+
+/// The answer of release 0.2.0.
+#[derive(Serialize, Deserialize)]
+enum Summary {
+    Empty {
+        id: NodeId,
+        address: String,
+        seeds: BTreeSet<String>,
+    },
+    /// It names its `members` only if it has a leader.
+    InCluster {
+        founders: Addresses,
+        members: Addresses,
+    },
+}
+
+impl Inquiry {
+    pub(crate) fn anonymous(cluster: &str) -> Inquiry {
+        Inquiry { cluster: cluster.to_owned(), sender: Sender::Anonymous }
+    }
+
+    /// Appends the inquiry to `out`, as a frame.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let disks = match &self.sender {
+            Sender::Member(profile) => &profile.founder_disks,
+            _ => &Disks::new(),
+        };
+        wire::encode_body(&(TAG, &self.cluster, &self.sender, disks), out);
+    }
+
+    /// Reads the body of a frame. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8]) -> Option<Inquiry> {
+        let (cluster, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let sender = match postcard::take_from_bytes(rest).unwrap_or_default() {
+            (Sender::Member(profile), _) if !is_address(&profile.address) => return None,
+            (Sender::Member(profile), rest) => {
+                Sender::Member(profile.with_disks(postcard::from_bytes(rest).unwrap_or_default()))
+            }
+            (sender, _) => sender,
+        };
+        Some(Inquiry { cluster, sender })
+    }
+}
+
+impl Answer {
+    /// Returns the servers with data to which an empty server refers.
+    pub(crate) fn callers(&self) -> impl Iterator<Item = &String> {
+        let empty = if let Answer::Empty(empty) = self { Some(empty) } else { None };
+        empty.into_iter().flat_map(|empty| &empty.callers)
+    }
+
+    /// Appends the answer to `out`, as a frame.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let summary = match self.clone() {
+            Answer::Silent(_) => return,
+            Answer::Empty(EmptyServer { id, address, seeds, .. }) => {
+                Summary::Empty { id, address, seeds }
+            }
+            Answer::Member(Report { profile, founders, members, .. }) => {
+                let members = if profile.has_leader() { members } else { Addresses::new() };
+                Summary::InCluster { founders, members }
+            }
+        };
+        let end = match self {
+            Answer::Member(it) => (&it.profile.founder_disks, it.has_removed_asker),
+            _ => (&Disks::new(), false),
+        };
+        wire::encode_body(&(TAG, summary, self, end), out);
+    }
+
+    /// Reads the body of a frame from the address that was `asked`. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8], asked: &str) -> Option<Answer> {
+        let (summary, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        match (summary, postcard::take_from_bytes(rest)) {
+            (Summary::InCluster { founders, .. }, Ok((Answer::Member(report), rest))) => {
+                let (disks, has_removed_asker) = postcard::from_bytes(rest).unwrap_or_default();
+                let profile = report.profile.with_disks(disks);
+                let report = Report { profile, founders, has_removed_asker, ..report };
+                is_address(&report.profile.address).then_some(Answer::Member(report))
+            }
+            (Summary::Empty { .. }, Ok((answer @ Answer::Empty(_), _))) => Some(answer),
+            (Summary::Empty { id, address, seeds }, _) => {
+                let (awaits_request, callers) = Default::default();
+                Some(Answer::Empty(EmptyServer { id, address, seeds, awaits_request, callers }))
+            }
+            (Summary::InCluster { founders, members }, _) => {
+                let profile = Profile {
+                    id: None,
+                    disk: 0,
+                    address: asked.to_owned(),
+                    founders: founders.keys().copied().collect(),
+                    recoveries: None,
+                    last: LogPosition::default(),
+                    status: if members.is_empty() {
+                        Status::Leaderless
+                    } else {
+                        Status::WithLeader
+                    },
+                    founder_disks: Disks::new(),
+                };
+                Some(Answer::Member(Report {
+                    profile,
+                    founders,
+                    members,
+                    learners: [].into(),
+                    basis: None,
+                    has_removed_asker: false,
+                }))
+            }
+        }
+    }
+}
+
+/// Returns whether text from another server can be stored and printed as an address.
+pub(crate) fn is_address(text: &str) -> bool {
+    text.len() <= MAX_ADDRESS && !text.contains(char::is_control)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wire::HEADER;
+    use super::*;
+
+    fn report(founder_disks: Disks) -> Report {
+        let founders: Addresses = [(NodeId(1), "one".to_owned())].into();
+        let profile = Profile {
+            id: Some(NodeId(1)),
+            disk: 7,
+            address: "one".to_owned(),
+            founders: founders.keys().copied().collect(),
+            recoveries: None,
+            last: LogPosition::default(),
+            status: Status::Leaderless,
+            founder_disks,
+        };
+        let (members, learners, basis, has_removed_asker) = Default::default();
+        Report { profile, founders, members, learners, basis, has_removed_asker }
+    }
+
+    fn body(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+        let mut frame = Vec::new();
+        encode(&mut frame);
+        frame.split_off(HEADER)
+    }
+
+    #[test]
+    fn both_frames_carry_the_disks_of_the_initial_members() {
+        let report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
+        let (profile, answer) = (report.profile.clone(), Answer::Member(report));
+        assert_eq!(Answer::decode(&body(|out| answer.encode(out)), "one"), Some(answer));
+        let inquiry = Inquiry { cluster: String::new(), sender: Sender::Member(profile.clone()) };
+        let received = Inquiry::decode(&body(|out| inquiry.encode(out))).unwrap();
+        assert!(matches!(received.sender, Sender::Member(it) if it == profile));
+    }
+
+    #[test]
+    fn an_answer_of_release_0_3_0_names_no_disk_and_no_removal() {
+        let answer = Answer::Member(report(Disks::new()));
+        let mut bytes = body(|out| answer.encode(out));
+        assert_eq!(bytes.split_off(bytes.len() - 2), [0, 0], "no disks, and false");
+        assert_eq!(Answer::decode(&bytes, "one"), Some(answer));
+    }
+}

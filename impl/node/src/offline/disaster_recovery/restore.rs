@@ -1,0 +1,189 @@
+//! Restores a backup: creates the data of a new server from a snapshot of another cluster.
+//!
+//! Every server of the new cluster has to begin with the same snapshot. The members of the old cluster are not
+//! taken over.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use raft_core::{Index, LogWrite, Snapshot, VoteRecord, Write};
+
+use crate::runtime::error::NodeError;
+use crate::runtime::startup;
+use crate::storage::directory::Directory;
+use crate::storage::index_gap::{self, Renumber};
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::storage::{GAP_AGREEMENT, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
+use crate::types::{Identity, SnapshotError, SnapshotName, SnapshotView, StateMachineError};
+
+/// The number of bytes that are copied at a time.
+const CHUNK: usize = 256 << 10;
+
+/// Creates the data of a new server whose log begins with the snapshot in the file `backup`. The file has the
+/// name that it had in the directory of snapshots. With `renumber`, the log begins behind a
+/// [gap](index_gap). `seed` is a fresh random number.
+///
+/// After an interruption the server does not start, and the directory can be removed.
+///
+/// # Errors
+///
+/// There is data already or the snapshot is damaged, and nothing is changed. Or the files cannot be created.
+pub(crate) fn create_from(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    backup: &Path,
+    renumber: Option<Renumber>,
+    seed: u64,
+) -> Result<(), NodeError> {
+    let io = |error| NodeError::File { path: backup.to_owned(), error };
+    let source = File::open(backup).map_err(io)?;
+    let text = backup.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
+    let bad_name = |()| NodeError::Snapshot(SnapshotError::BadName(text.clone()));
+    let name: SnapshotName = text.parse().map_err(bad_name)?;
+    startup::refuse_existing(&**directory)?;
+    // Otherwise a damaged backup would leave a directory in which the next attempt is refused. A pipe can be read only once.
+    if backup.is_file() && measure(backup).map_err(io)? != (name.length, name.checksum) {
+        let reason =
+            "its length or checksum is not the one in its name. Use another copy".to_owned();
+        return Err(SnapshotError::Damaged { path: backup.to_owned(), reason }.into());
+    }
+
+    directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
+    let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
+    copy(source, &*inside, &text).map_err(io)?;
+    let snapshots = SnapshotStore::new(inside, u64::MAX);
+    snapshots.verify(name)?;
+    let name = match renumber {
+        Some(renumber) => behind_gap(&snapshots, name, &identity.cluster, renumber)?,
+        None => name,
+    };
+    snapshots.sync_names()?;
+    index_gap::mark(&**directory).map_err(io)?;
+    if renumber.is_some() {
+        directory.directory(GAP_AGREEMENT).map_err(io)?;
+    }
+    begin_log(directory, identity, name, seed)
+}
+
+/// Creates a log that begins with a stored snapshot, which finishes the data.
+pub(crate) fn begin_log(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    name: SnapshotName,
+    seed: u64,
+) -> Result<(), NodeError> {
+    let io = |error| NodeError::File { path: directory.path(UNFINISHED_FILE), error };
+    let identity = Identity { backup: Some(name), ..identity.clone() };
+    let (mut log, _) = startup::create_log(directory, &identity, seed)?;
+    let (term, index) = (name.last_included.term, name.last_included.index);
+    let snapshot = Snapshot {
+        last_included_index: index,
+        last_included_term: term,
+        handle: name.handle(),
+        membership: None,
+    };
+    let write = Write {
+        vote: Some(VoteRecord { current_term: term, voted_for: None }),
+        log: Some(LogWrite::Install(snapshot)),
+    };
+    let path = directory.path(LOG_FILES[0]);
+    log.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
+    directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)
+}
+
+/// Replaces a snapshot by one of the same state at a much later index. The founders do this without each other, so
+/// the index depends only on what they have in common.
+fn behind_gap(
+    snapshots: &SnapshotStore,
+    name: SnapshotName,
+    cluster: &str,
+    renumber: Renumber,
+) -> Result<SnapshotName, SnapshotError> {
+    let choice = crc32fast::hash(format!("{cluster} {name}").as_bytes());
+    let index = index_gap::first_index(name.last_included.index, choice.into());
+    let view = renumber(Box::new(Stored { snapshots: snapshots.clone(), name }), index);
+    let renumbered = snapshots.store(&*view, name.last_included.term)?;
+    snapshots.keep_only(renumbered)?;
+    Ok(renumbered)
+}
+
+/// A snapshot on the disk, as a view of its state.
+pub(crate) struct Stored {
+    pub(crate) snapshots: SnapshotStore,
+    pub(crate) name: SnapshotName,
+}
+
+impl SnapshotView for Stored {
+    fn index(&self) -> Index {
+        self.name.last_included.index
+    }
+
+    fn write_to(&self, out: &mut dyn io::Write) -> Result<(), StateMachineError> {
+        let mut data = self.snapshots.read(self.name)?;
+        io::copy(&mut data, out)?;
+        Ok(data.finish()?)
+    }
+}
+
+/// Returns the length and the CRC-32 of a file.
+fn measure(path: &Path) -> io::Result<(u64, u32)> {
+    let (mut file, mut chunk) = (File::open(path)?, vec![0; CHUNK]);
+    let (mut length, mut checksum) = (0, crc32fast::Hasher::new());
+    while let read @ 1.. = file.read(&mut chunk)? {
+        checksum.update(&chunk[..read]);
+        length += read as u64;
+    }
+    Ok((length, checksum.finalize()))
+}
+
+fn copy(mut source: File, directory: &dyn Directory, name: &str) -> io::Result<()> {
+    let target = directory.create(name)?;
+    let (mut chunk, mut offset) = (vec![0; CHUNK], 0);
+    loop {
+        let length = source.read(&mut chunk)?;
+        if length == 0 {
+            return target.sync_data();
+        }
+        target.write(offset, &chunk[..length])?;
+        offset += length as u64;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::NodeId;
+
+    use super::*;
+    use crate::storage::directory::OsDirectory;
+    use crate::storage::log_store::Sizes;
+
+    /// Tries each of some files as the backup with the contents `ok`, and then opens the log. `None` cannot be read.
+    fn open_after(attempts: &[Option<&str>]) -> Result<(), NodeError> {
+        let home = tempfile::tempdir().unwrap();
+        let data: Arc<dyn Directory> = OsDirectory::at(&home.path().join("data")).unwrap();
+        let (cluster, node) = ("test".to_owned(), NodeId(1));
+        let identity = Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 };
+        let backup = home.path().join(format!("snapshot-1200-3-2-{:08x}", crc32fast::hash(b"ok")));
+        for contents in attempts {
+            match contents {
+                Some(contents) => std::fs::write(&backup, contents).unwrap(),
+                None => std::fs::create_dir(&backup).unwrap(),
+            }
+            let created = create_from(&data, &identity, &backup, None, 1);
+            assert_eq!(created.is_ok(), *contents == Some("ok"), "{created:?}");
+        }
+        startup::open_log(&data, &identity, 1, Sizes::default()).map(drop)
+    }
+
+    #[test]
+    fn a_server_does_not_start_after_its_creation_from_a_backup_was_interrupted() {
+        assert!(matches!(open_after(&[None]), Err(NodeError::UnfinishedData { .. })));
+    }
+
+    #[test]
+    fn a_damaged_backup_does_not_prevent_the_restore_of_an_intact_one() {
+        open_after(&[Some("no"), Some("o"), Some("ok")]).unwrap();
+    }
+}

@@ -1,0 +1,19 @@
+//! The error of a search or of an offline operation.
+
+use crate::decisions::lifecycle::Obstacle;
+use crate::decisions::lifecycle::offline::Refusal;
+use crate::runtime::error::NodeError;
+
+/// The reason why a search or an operation has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum LifecycleError {
+    /// The options, the disk or the port are at fault.
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    /// The time is over, at this obstacle.
+    #[error(transparent)]
+    GaveUp(Obstacle),
+    /// The operation is not safe.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+}

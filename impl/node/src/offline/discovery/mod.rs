@@ -1,0 +1,10 @@
+//! Executes the [lifecycle](crate::decisions::lifecycle) where no node runs: the search of a server with an empty disk for its
+//! cluster, and the offline operations.
+
+mod error;
+pub mod operations;
+mod search;
+pub mod seat_file;
+
+pub use error::LifecycleError;
+pub use search::find_seat;

@@ -1,0 +1,294 @@
+//! Executes the [offline operations](crate::decisions::lifecycle::offline). Each blocks while it asks the other servers.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use raft_core::{Log, Membership, NodeId};
+use tokio::runtime::Runtime;
+
+use super::error::LifecycleError;
+use super::search::{PAUSE, runtime};
+use super::seat_file;
+use crate::decisions::lifecycle::offline::{self, Refusal};
+use crate::decisions::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
+use crate::decisions::monitor::{StoredAlarms, stored_alarms};
+use crate::interface::options::{Network, Options};
+use crate::messages::inquiry::{Answer, Inquiry, Sender};
+use crate::net::{Connector, Inquirer};
+use crate::runtime::error::NodeError;
+use crate::runtime::running_node::{checked_startup, config, existing_directory, read_small_files};
+use crate::runtime::{record_file, startup};
+use crate::storage::SNAPSHOT_DIRECTORY;
+use crate::storage::log_store::{Files, LogStore};
+use crate::storage::small_files::SmallFiles;
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::threads::large_stack;
+use crate::types::{Alarm, Identity, Members};
+
+/// Waits until all seeds run, and has them bootstrap a cluster.
+///
+/// # Errors
+///
+/// A server has data, or the caller `gives_up`.
+pub fn bootstrap(
+    options: &Options,
+    network: &Network,
+    gives_up: &(dyn Fn() -> bool + Sync),
+) -> Result<(), LifecycleError> {
+    let settings = network.settings(options);
+    with_client(options, network, |client| {
+        let mut requested = None;
+        loop {
+            let obstacle = match offline::bootstrap(&settings, |it| client.ask(&it, |_| None)) {
+                Ok(founders) => {
+                    // Other ids are other disks, and those that were requested may have had data in between.
+                    let request = Sender::Bootstrap(requested.get_or_insert(founders).clone());
+                    client.send(&settings.seeds, request, |_| None);
+                    Obstacle::NotFounded(settings.seeds.first().cloned().unwrap_or_default())
+                }
+                Err(Refusal::HasData(_, founders)) if requested.as_ref() == Some(&founders) => {
+                    return Ok(());
+                }
+                Err(Refusal::NotReady(obstacle)) => obstacle,
+                Err(refusal) => return Err(refusal.into()),
+            };
+            if gives_up() {
+                return Err(LifecycleError::GaveUp(obstacle));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    })
+}
+
+/// Checks that a backup may be restored at this server.
+///
+/// # Errors
+///
+/// That could create a second cluster.
+pub fn permit_restore(options: &Options, network: &Network) -> Result<(), LifecycleError> {
+    with_client(options, network, |client| {
+        Ok(offline::restore(&network.settings(options), |it| client.ask(&it, |_| None))?)
+    })
+}
+
+/// Checks that a stopped server may be recovered, and then has its log rewritten.
+///
+/// # Errors
+///
+/// That could create a second cluster or spread a diverged state, or the data cannot be opened or written. The call
+/// can be repeated.
+pub fn recover<T>(
+    options: &Options,
+    network: &Network,
+    rewrite_log: impl FnOnce() -> Result<T, NodeError>,
+) -> Result<T, LifecycleError> {
+    let (stopped, lock) = Stopped::open(options, network)?;
+    stopped.recover(|| {
+        drop(lock);
+        rewrite_log()
+    })
+}
+
+/// Makes the configured address that of a stopped server's directory.
+///
+/// # Errors
+///
+/// The directory is a copy, or cannot be opened or written.
+pub fn confirm_move(options: &Options, network: &Network) -> Result<(), LifecycleError> {
+    let (Stopped { files, member, node, .. }, _lock) = Stopped::open(options, network)?;
+    let record = with_client(options, network, |client| {
+        let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
+        Ok(offline::confirm_move(&member, &node, ask)?)
+    })?;
+    Ok(record_file::write(&files, &record)?)
+}
+
+/// The lifecycle of a server that does not run.
+pub(crate) struct Stopped<'s> {
+    options: &'s Options,
+    network: &'s Network,
+    files: Arc<SmallFiles>,
+    member: Member,
+    node: NodeView,
+}
+
+impl<'s> Stopped<'s> {
+    /// Also returns the log, which locks the data.
+    fn open(options: &'s Options, network: &'s Network) -> Result<(Self, LogStore), NodeError> {
+        let directory = existing_directory(options)?;
+        let (store, state) = checked_startup(&directory, options)?.open_log(&directory)?;
+        Ok((Stopped::with_log(options, network, store.identity(), &state.log)?, store))
+    }
+
+    pub(crate) fn with_log(
+        options: &'s Options,
+        network: &'s Network,
+        identity: &Identity,
+        log: &Log,
+    ) -> Result<Self, NodeError> {
+        let files = SmallFiles::new(existing_directory(options)?);
+        let membership = config(options).membership_at(log, log.last_index());
+        let node = NodeView::at_rest(identity, Members::at_rest(membership), log.last());
+        let member = network.member(options, record_file::read(&files)?, &node);
+        Ok(Stopped { options, network, files, member, node })
+    }
+
+    /// Returns the latest configuration with which the server has run, whatever is left of its log.
+    pub(crate) fn remembered_membership(&self) -> Option<Arc<Membership>> {
+        self.member.record().cluster.membership.clone()
+    }
+
+    pub(crate) fn recover<T>(
+        self,
+        rewrite_log: impl FnOnce() -> Result<T, NodeError>,
+    ) -> Result<T, LifecycleError> {
+        let Stopped { options, network, files, member, node } = self;
+        let alarms = StoredAlarms::read(&files)
+            .map_err(NodeError::file(files.directory.path(stored_alarms::FILE)))?;
+        // A disputed state is not refused, because a recovery is how an operator settles a dispute.
+        if let Some(Alarm::Differs(index)) = alarms.differing.get(&options.id)
+            && !network.tolerates_divergence
+        {
+            return Err(Refusal::Diverged(*index).into());
+        }
+        let record = with_client(options, network, |client| {
+            let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
+            Ok(offline::recover(&member, &node, ask)?)
+        })?;
+        // The new log does not have the former members, and the old log must not lose its fence.
+        let former_members = record.former_members.clone();
+        record_file::write(&files, &Record { former_members, ..member.record().clone() })?;
+        let recovery = rewrite_log()?;
+        record_file::write(&files, &record)?;
+        Ok(recovery)
+    }
+}
+
+/// The damaged data of a server that uses discovery. No other process can open it meanwhile.
+pub struct Damaged {
+    /// The error with which a start would fail.
+    pub error: NodeError,
+    /// The initial members of its cluster, if they can still be read.
+    founders: Option<BTreeSet<NodeId>>,
+    _lock: Files,
+}
+
+/// Reads all that the start of a server with discovery would read, except its state.
+///
+/// # Errors
+///
+/// The data is in use. Other errors that are not damage are left to the start.
+pub fn find_damage(options: &Options) -> Result<Option<Damaged>, NodeError> {
+    let Ok(directory) = existing_directory(options) else { return Ok(None) };
+    let identity = startup::stored_identity(&*directory).ok().flatten();
+    let mut founders = identity.as_ref().map(|it| it.founders.clone());
+    let mut read = || {
+        let seat = match seat_file::taken(&*directory) {
+            Err(NodeError::NoData { .. }) => return Ok(()),
+            seat => seat?,
+        };
+        founders = Some(seat.founders.keys().copied().collect());
+        let options = Options { id: seat.id, founders: seat.founders, ..options.clone() };
+        let (_lock, state) = checked_startup(&directory, &options)?.open_log(&directory)?;
+        read_small_files(&SmallFiles::new(directory.clone()))?;
+        let snapshots =
+            SnapshotStore::inside(&directory, u64::MAX).map_err(NodeError::file(&options.data))?;
+        startup::verify_snapshot(&snapshots, &state)
+    };
+    let is_own = identity.is_none_or(|it| it.cluster == options.cluster);
+    let Some(error) = read().err().filter(|it| is_own && it.damaged_file().is_some()) else {
+        return Ok(None);
+    };
+    // Locking creates missing log files. This marks that there was a log, so that no start takes them for a new one.
+    let locked =
+        directory.directory(SNAPSHOT_DIRECTORY).and_then(|_| startup::open_files(&*directory));
+    let in_use = |error: std::io::Error| NodeError::OpenLog {
+        path: options.data.clone(),
+        error: error.into(),
+    };
+    Ok(Some(Damaged { error, founders, _lock: locked.map_err(in_use)? }))
+}
+
+impl Damaged {
+    /// Returns the file that is damaged.
+    pub fn path(&self) -> &Path {
+        self.error.damaged_file().unwrap_or(Path::new(""))
+    }
+
+    /// Waits until the data may be moved aside, after this many earlier `attempts`.
+    ///
+    /// # Errors
+    ///
+    /// There were too many, or the caller `gives_up`.
+    pub fn permit_healing(
+        &self,
+        options: &Options,
+        network: &Network,
+        attempts: usize,
+        gives_up: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(), LifecycleError> {
+        let (settings, founders) = (network.settings(options), self.founders.as_ref());
+        with_client(options, network, |client| {
+            loop {
+                match offline::heal(&settings, attempts, founders, |it| client.ask(&it, |_| None)) {
+                    Err(Refusal::NoQuorum) if !gives_up() => std::thread::sleep(PAUSE),
+                    permitted => return Ok(permitted?),
+                }
+            }
+        })
+    }
+}
+
+struct Client<'c> {
+    runtime: Runtime,
+    connector: Connector,
+    cluster: &'c str,
+    /// The members that earlier answers have named, by their addresses. With fixed ids, TLS needs to know whom it dials.
+    named: RefCell<BTreeMap<String, NodeId>>,
+}
+
+/// Does the work on another thread, because this one may belong to an asynchronous runtime.
+fn with_client<T: Send>(
+    options: &Options,
+    network: &Network,
+    work: impl FnOnce(&Client) -> Result<T, LifecycleError> + Send,
+) -> Result<T, LifecycleError> {
+    let (connector, cluster) = (network.connector(options), &options.cluster);
+    let named = RefCell::default();
+    large_stack::run(|| work(&Client { runtime: runtime()?, connector, cluster, named }))
+        .map_err(NodeError::file("thread"))?
+}
+
+impl Client<'_> {
+    fn ask(
+        &self,
+        addresses: &BTreeSet<String>,
+        expected: impl Fn(&str) -> Option<NodeId>,
+    ) -> Answers {
+        self.send(addresses, Sender::Anonymous, expected)
+    }
+
+    fn send(
+        &self,
+        addresses: &BTreeSet<String>,
+        sender: Sender,
+        expected: impl Fn(&str) -> Option<NodeId>,
+    ) -> Answers {
+        let inquiry = Inquiry { cluster: self.cluster.to_owned(), sender };
+        self.runtime.block_on(async {
+            let (mut inquirer, mut answers) =
+                (Inquirer::new(&self.connector, inquiry), Answers::new());
+            inquirer.ask(addresses, |at| expected(at).or(self.named.borrow().get(at).copied()));
+            while let Some((address, answer)) = inquirer.next().await {
+                if let Answer::Member(report) = &answer {
+                    let members = report.members.iter().map(|(id, at)| (at.clone(), *id));
+                    self.named.borrow_mut().extend(members);
+                }
+                answers.insert(address, answer);
+            }
+            answers
+        })
+    }
+}

@@ -1,0 +1,123 @@
+//! The rounds of inquiries of a server with an empty disk, and its answers to the inquiries of others.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use tokio::runtime::Runtime;
+use tracing::{info, warn};
+
+use super::error::LifecycleError;
+use super::seat_file::{self, Stored};
+use crate::decisions::lifecycle::{Newcomer, Obstacle, Seat};
+use crate::interface::options::{Network, Options};
+use crate::messages::inquiry::{Inquiry, Sender, is_address};
+use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening};
+use crate::runtime::error::NodeError;
+use crate::runtime::running_node::{check, directory};
+use crate::threads::lock::Locked as _;
+
+/// The pause between two rounds.
+pub(super) const PAUSE: Duration = Duration::from_millis(100);
+
+/// The time before each warning. While servers start and elect a leader, obstacles are normal.
+const WARNING: Duration = Duration::from_secs(5);
+
+/// Returns the stored seat of a server. With an empty disk, it blocks until it has found one, or `gives_up`. The id and
+/// the founders in `options` do not count. Must not be called on an asynchronous runtime.
+///
+/// # Errors
+///
+/// After any error it can be called again.
+pub fn find_seat(
+    options: &Options,
+    network: &Network,
+    gives_up: &dyn Fn() -> bool,
+) -> Result<Seat, LifecycleError> {
+    check(options)?;
+    let directory = directory(options)?;
+    let _lock = seat_file::lock(&*directory)?;
+    let id = match seat_file::open(&directory, &options.cluster, rand::random())? {
+        Stored::Seat(seat) => return Ok(seat),
+        Stored::Id(id) => id,
+    };
+    let search = Arc::new(Search {
+        newcomer: Mutex::new(Newcomer::new(Arc::new(network.settings(options)), id)),
+        cluster: options.cluster.clone(),
+        connector: network.connector(options),
+    });
+    let (port, address) = search.connector.listen(&options.cluster, options.listen)?;
+    let seat = runtime()?.block_on(async {
+        let answering = search.clone();
+        let listening = port.serve(move |incoming| answering.clone().answer(incoming));
+        tokio::spawn(listening.map_err(|error| NodeError::Listen { address, error })?);
+        search.run(gives_up).await.map_err(LifecycleError::GaveUp)
+    })?;
+    info!(%id, is_founder = seat.founders.contains_key(&id), "discovered the cluster");
+    Ok(seat_file::take(&directory, &options.cluster, seat, rand::random())?)
+}
+
+pub(super) fn runtime() -> Result<Runtime, NodeError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(NodeError::file("runtime"))
+}
+
+struct Search {
+    newcomer: Mutex<Newcomer>,
+    cluster: String,
+    connector: Connector,
+}
+
+impl Search {
+    async fn run(&self, gives_up: &dyn Fn() -> bool) -> Result<Seat, Obstacle> {
+        let began = Instant::now();
+        let mut next_warning = began + WARNING;
+        loop {
+            let has_listened = began.elapsed() >= LISTENING;
+            match self.round(has_listened).await {
+                Ok(seat) => return Ok(seat),
+                // A short timeout does not cut the listening short.
+                Err(Obstacle::Unconfirmed) if !has_listened => {}
+                Err(obstacle) if gives_up() => return Err(obstacle),
+                Err(obstacle) if Instant::now() >= next_warning => {
+                    warn!(%obstacle, "this server has no data; waiting to join or bootstrap a cluster");
+                    next_warning = Instant::now() + WARNING;
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    async fn round(&self, has_listened: bool) -> Result<Seat, Obstacle> {
+        let confirms = self.newcomer.locked().seeks_confirmation();
+        let sender = if confirms { Sender::Confirming } else { Sender::Anonymous };
+        let mut inquirer =
+            Inquirer::new(&self.connector, Inquiry { cluster: self.cluster.clone(), sender });
+        self.newcomer.locked().begin_round();
+        loop {
+            inquirer.ask(self.newcomer.locked().unanswered(), |_| None);
+            match inquirer.next().await {
+                Some((address, answer)) => self.newcomer.locked().receive(&address, answer),
+                None => return self.newcomer.locked().end_round(has_listened),
+            }
+        }
+    }
+
+    async fn answer(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
+        if let Opening::Hello(hello) = &incoming.opening {
+            if hello.cluster == self.cluster && is_address(&hello.address) {
+                self.newcomer.locked().contacted_by(&hello.address);
+            }
+            // It gets no answer: for a member, this server is still down.
+            return Ok(());
+        }
+        match incoming.sender(&self.cluster) {
+            Sender::Member(member) => self.newcomer.locked().contacted_by(&member.address),
+            Sender::Bootstrap(founders) => self.newcomer.locked().request_bootstrap(founders),
+            Sender::Confirming => self.newcomer.locked().confirm(),
+            Sender::Anonymous => {}
+        }
+        let answer = self.newcomer.locked().answer();
+        incoming.answer(&self.cluster, &answer).await
+    }
+}

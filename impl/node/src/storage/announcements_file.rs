@@ -1,0 +1,34 @@
+//! The file with what the other members have announced of their programs.
+
+use std::io;
+
+use super::checksummed;
+use super::small_files::SmallFiles;
+use crate::messages::release::Announcements;
+
+/// The file with the [`Announcements`].
+pub(crate) const FILE: &str = "programs";
+
+/// The start has refused a damaged file. One in an unknown format is ignored: the members announce themselves again.
+pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
+    let read = || {
+        files
+            .read(FILE)?
+            .map(|bytes| checksummed::decode(&bytes, "the file is corrupt"))
+            .transpose()
+    };
+    let read = read().inspect_err(|error| {
+        tracing::warn!(
+            %error, file = FILE,
+            "cannot read the file of the members' versions; ignoring it until it is rewritten"
+        );
+    });
+    read.ok().flatten().unwrap_or_default()
+}
+
+pub(crate) fn write_announcements(
+    files: &SmallFiles,
+    announcements: &Announcements,
+) -> io::Result<()> {
+    files.write(FILE, checksummed::encode(announcements)?)
+}

@@ -1,0 +1,84 @@
+//! What a program can watch of its server, without asking it.
+
+use std::sync::Arc;
+
+use raft_core::{Index, Membership, Node, NodeId, Term};
+
+/// The role of a server (section 5.1 of the Raft paper).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Role {
+    /// The server follows a leader, or is waiting for one.
+    #[default]
+    Follower,
+    /// The server is requesting votes or pre-votes.
+    Candidate,
+    /// The server considers itself the leader. A newer leader may already exist.
+    Leader,
+}
+
+/// The progress of a server that is catching up from a snapshot. It receives the whole snapshot, then restores it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RestoreProgress {
+    /// The last index that the snapshot covers.
+    pub index: Index,
+    /// The size of the snapshot in bytes.
+    pub total_bytes: u64,
+    /// The bytes received so far.
+    pub received_bytes: u64,
+    /// The bytes that the state machine has read so far.
+    pub restored_bytes: u64,
+}
+
+/// A server's local view of its status at one point in time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
+pub struct Overview {
+    /// The current role.
+    pub role: Role,
+    /// The current term.
+    pub term: Term,
+    /// The leader of the current term, if known.
+    pub leader: Option<NodeId>,
+    /// The latest membership in the server's log.
+    pub members: Arc<Membership>,
+    /// The last index applied to the state machine.
+    pub applied: Index,
+    /// Whether the server was removed from the cluster. If so, its process can exit.
+    pub is_removed: bool,
+    /// Whether the state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
+    pub differs: bool,
+    /// The progress so far, while the server is receiving or restoring a snapshot from the leader.
+    pub restore: Option<RestoreProgress>,
+    /// Whether the server is [fenced](crate::Alarm::Fenced).
+    pub is_fenced: bool,
+    /// Whether every member of a service last ran with this server's `VERSION`, and with the same variants and fields in its
+    /// commands. At an upgraded server, this shows that a rolling upgrade is complete.
+    pub all_upgraded: bool,
+}
+
+impl Overview {
+    pub(crate) fn of(node: &Node) -> Overview {
+        let role = match node.role {
+            raft_core::Role::Follower { .. } => Role::Follower,
+            raft_core::Role::PreCandidate { .. } | raft_core::Role::Candidate { .. } => {
+                Role::Candidate
+            }
+            raft_core::Role::Leader(_) => Role::Leader,
+        };
+        Overview {
+            role,
+            term: node.current_term,
+            leader: node.known_leader(),
+            members: node.membership.clone(),
+            applied: node.last_applied,
+            is_removed: false,
+            differs: false,
+            restore: None,
+            is_fenced: false,
+            all_upgraded: false,
+        }
+    }
+}
