@@ -162,7 +162,8 @@ def schema(node, path):
 
 
 def declared(sources):
-    metrics = (sources / "impl/METRICS.md").read_text()
+    pages = [sources / "impl/METRICS.md", sources / "impl/checked-raft/METRICS.md"]
+    metrics = "".join(page.read_text() for page in pages if page.exists())
     for name, kind, labels in re.findall(r"\n\| `(\w+)` \| (\w+) \|.*?\|(.*?)\|", metrics):
         yield f"metric {name}: {kind}"
         yield from (f"label {name} {it}" for it in re.findall(r"\w+", labels))

@@ -180,7 +180,7 @@ impl Config {
     /// key, all in PEM.
     ///
     /// The files are read now, and again within a second of a change. Unusable files never replace working ones. They
-    /// raise an [alarm](crate::Service::alarms), and so does a certificate that expires within 31 days.
+    /// raise an [alarm](crate::Service::alarms), and so does a certificate that is [about to expire](crate::Alarm::CertificateExpires).
     ///
     /// # Errors
     ///

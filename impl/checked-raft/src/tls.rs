@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use raft_node::certificates::{Certificates, PemFiles, expiry_alarm};
+use raft_node::metrics::ServiceScope;
 use raft_node::{Alarm, NodeError, Options, certificate_name, host};
 
 /// The certificates from PEM files, unless the application has built its own `Security` or uses no TLS.
@@ -22,16 +23,18 @@ impl Tls {
             certificate_name(options.id)
         };
         let credentials = files.load().map_err(|error| NodeError::Config(error.to_string()))?;
-        let certificates = Certificates::watched(credentials, name, Arc::default())
+        let certificates = ServiceScope::new(&options.cluster)
+            .run(|| Certificates::watched(credentials, name, Arc::default()))
             .map_err(|error| NodeError::File { path: "thread".into(), error })?;
         options.security = Some(certificates.for_peers());
         Ok(Tls(Some(certificates)))
     }
 
-    pub(crate) fn alarms(&self, options: &Options) -> Vec<Alarm> {
-        match &self.0 {
+    pub(crate) fn alarm_source(&self, options: &Options) -> impl Fn() -> Vec<Alarm> + use<> {
+        let (certificates, security) = (self.0.clone(), options.security.clone());
+        move || match &certificates {
             Some(certificates) => certificates.alarms(),
-            None => options.security.iter().filter_map(expiry_alarm).collect(),
+            None => security.iter().filter_map(expiry_alarm).collect(),
         }
     }
 }

@@ -3,29 +3,20 @@
 //! adds types to this one.
 //!
 //! raft-core contains the rules of Raft, and a model checker has explored them. This crate contains
-//! everything else. Each module uses only those below it in this table:
+//! everything else. Each directory of its sources uses only those below it in this table, which a test checks:
 //!
-//! | module | content | must not |
+//! | directory | content | must not |
 //! | --- | --- | --- |
-//! | `disaster_recovery` | a new cluster from a backup, or from one surviving server | lose data when it is interrupted |
-//! | `discovery` | the inquiries and files of a server that does not run yet | decide anything itself |
-//! | `runtime` | [`RunningNode`]: the event loop and its worker threads | stop answering while a disk hangs |
-//! | `options`, [`startup`], `error` | [`Options`], opening the data, [`NodeError`] | start with another server's data |
+//! | `offline` | discovery, backup, restore, recovery and salvage of a server that does not run | lose data when it is interrupted |
+//! | `runtime` | [`RunningNode`]: [`startup`], the event loop, the workers, the [`applier`] | stop answering while a disk hangs |
+//! | `interface` | [`Options`], [`NodeHandle`] and [`Watch`]: what the program holds | |
 //! | `net` | connections between servers: TCP, TLS, or the program's [`Transport`] | store anything of an unverified peer |
-//! | [`router`] | calls at any server: forwarding, retries, reads at followers | use a thread, a socket or a clock |
-//! | `sessions` | a state machine around the program's | apply a command twice |
-//! | [`replica`] | all decisions: timers, requests, flow control, compaction | use a thread, a socket or a clock |
-//! | [`applier`], [`metrics`] | running the state machine's tasks; the metrics | apply entries out of order |
-//! | `handle`, `call`, `overview` | [`NodeHandle`]: what the embedding program asks and watches | |
-//! | `lifecycle` | the decisions about bootstrap, joining, moves, restore and recovery | use a file, a socket or a clock |
-//! | `health` | health reports, free space, consistency checks, alarms | affect safety |
-//! | `membership` | members, their addresses, and requests to change them | use an id twice |
-//! | [`protocol`] | the frames between servers, their flow control, and the transfer of snapshots | trust received bytes |
-//! | [`storage`] | the write-ahead log and the snapshot files | report a write before it is durable |
-//! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
-//! | `fuse` | the end of all calls after a state machine has failed | let half a command become durable |
-//! | `threads`, `state_machine` | locks and panics; the trait [`StateMachine`] | |
-//! | `queue_map`, `scratch` | maps and buffers that spare each command its allocations | |
+//! | [`storage`] | the write-ahead log, the snapshots and the small files | report a write before it is durable |
+//! | `threads` | locks, panics and waiting | know anything of Raft |
+//! | `decisions` | the [`node_stepper`], the [`replica`], the [`router`], the monitor and the lifecycle | use a clock, a thread, a file or a socket |
+//! | [`metrics`] | the metrics, and the name of the service on them | |
+//! | `messages` | the [`protocol`] between servers | trust received bytes |
+//! | `types` | the plain data that all layers share, and the trait [`StateMachine`] | |
 //!
 //! The public modules need no threads. A test can run them itself, and stop between any two steps.
 //!
@@ -164,8 +155,8 @@ pub use storage::index_gap::Renumber;
 pub use types::{
     Address, AddressBook, Alarm, Bounds, Call, CallError, MAX_CALL, MAX_NAME, MemberChange,
     MemberChangeError, Members, Name, NoSpace, NodeStatus, Overview, PeerStatus, ProposeError,
-    ReadError, Replication, Reply, RestoreProgress, Role, SnapshotView, Space, StateMachine,
-    StateMachineError, TransferError,
+    ReadError, Replication, Reply, RestoreProgress, Role, SkippedElection, SnapshotView, Space,
+    StateMachine, StateMachineError, TransferError,
 };
 
 /// What servers send to each other, without the connections that carry it.
@@ -188,7 +179,7 @@ pub mod replica {
 pub use net::certificates;
 #[doc(hidden)]
 pub use {
-    decisions::lifecycle,
+    decisions::{follower_batching, lifecycle, monitor},
     former_paths::*,
     interface::handle::LogReader,
     interface::options::{Network, Storage},
@@ -201,6 +192,7 @@ pub use {
     offline::discovery,
     runtime::apply::{failed_entry::announce_entry, sessions::Sessions},
     runtime::initial_state_check::InitialStateCheck,
+    storage::digest::digest,
     threads::{large_stack, lock::Locked},
     types::{EntryRef, Order, Reopen, Scratch},
 };

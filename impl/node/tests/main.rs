@@ -1,7 +1,10 @@
 //! The tests of raft-node, as one program. They need no other process.
 
 mod embedded;
+mod layout;
 mod log_store;
+#[cfg(feature = "metrics")]
+mod metrics;
 mod node_stepper;
 mod panics;
 mod replica;

@@ -14,6 +14,7 @@ use raft_core::{
     PersistentState, Term, Write,
 };
 use raft_node::applier::Applier;
+use raft_node::follower_batching::FollowerBatching;
 use raft_node::node_stepper::{ProposalId, Task};
 use raft_node::protocol::peer_message::PeerMessage;
 use raft_node::protocol::snapshot_transfer::{Receiving, Sending};
@@ -126,7 +127,7 @@ pub trait OnDisk: StateMachine + Clone {
 
 /// A running server.
 pub struct Running<M> {
-    /// The replica, which makes all decisions.
+    /// The replica.
     pub replica: Replica,
     /// Writes that are due, oldest first.
     pub writes: VecDeque<(Mark, Write)>,
@@ -150,6 +151,7 @@ pub struct Running<M> {
     log: LogStore,
     applier: Applier,
     batch: usize,
+    batching: Option<FollowerBatching>,
 }
 
 /// The number of bytes of a snapshot in one frame. It is small, so that a small snapshot takes
@@ -223,6 +225,7 @@ impl<M: OnDisk> Running<M> {
             reader,
             free: self.free,
             batch: self.batch,
+            batching: None,
             log: open_log(&disk, setup)?.0,
         };
         Ok(Some((running, disk)))
@@ -252,6 +255,7 @@ impl<M> Running<M> {
             reader,
             free: IDLE,
             batch,
+            batching: None,
             log: started.log,
             applier: started.applier,
         }
@@ -272,14 +276,17 @@ impl<M> Running<M> {
     ///
     /// Fails if the server has to stop.
     pub fn take_orders(&mut self, now: Duration) -> Result<(), Failure> {
+        while let Some((to, messages)) = self.batching.as_mut().and_then(|it| it.take_due(now)) {
+            self.send(to, messages);
+        }
         for effect in self.replica.effects(now, self.free) {
             match effect {
                 ReplicaEffect::Send { to, message } => {
-                    let mut bytes = Vec::new();
-                    for frame in message.frames(self.batch) {
-                        wire::encode(&frame, &mut bytes);
-                    }
-                    self.sent.push(Sent::Frames(to, bytes));
+                    let messages = match &mut self.batching {
+                        Some(batching) => batching.pass(now, to, message),
+                        None => vec![message],
+                    };
+                    self.send(to, messages);
                 }
                 ReplicaEffect::SendSnapshot { to, offer } => {
                     self.sent.push(Sent::Snapshot(to, offer));
@@ -324,6 +331,26 @@ impl<M> Running<M> {
             Some(reason) => Err(format!("the node halted: {reason:?}").into()),
             None => Ok(()),
         }
+    }
+
+    fn send(&mut self, to: NodeId, messages: Vec<PeerMessage>) {
+        for message in messages {
+            let mut bytes = Vec::new();
+            for frame in message.frames(self.batch) {
+                wire::encode(&frame, &mut bytes);
+            }
+            self.sent.push(Sent::Frames(to, bytes));
+        }
+    }
+
+    pub(crate) fn batch_for_followers(&mut self) {
+        self.batching.get_or_insert_default();
+    }
+
+    /// Returns the time at which the server has work even if nothing happens.
+    pub(crate) fn deadline(&self) -> Duration {
+        let held = self.batching.as_ref().and_then(FollowerBatching::deadline);
+        self.replica.deadline(self.free).min(held.unwrap_or(Duration::MAX))
     }
 
     /// Makes the oldest `count` writes durable, in one transaction, and reports this to the
@@ -419,6 +446,9 @@ impl<M> Running<M> {
             let message =
                 PeerMessage::of(frame).ok_or("received a frame on the wrong connection")?;
             self.replica.receive(now, from, message);
+            if let Some(batching) = &mut self.batching {
+                batching.observe(now, self.replica.stepper().node());
+            }
         }
         Ok(())
     }

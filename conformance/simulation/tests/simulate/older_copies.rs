@@ -1,6 +1,7 @@
 //! A follower comes back with an older copy of its disk.
 
 use raft_core::{LeaderStability, NodeId};
+use raft_node::Alarm;
 use raft_simulation::cluster::host::Survives;
 use raft_simulation::cluster::{Cluster, Options};
 
@@ -32,7 +33,7 @@ fn the_leader_gives_it_the_entries_again_without_an_election() {
         cluster.network.duplication = 200;
         assert!(write_for(&mut cluster, 2 * SECOND) > 50, "seed {seed}");
         assert_eq!(cluster.checks().elections, elections);
-        assert_eq!(*cluster.running(leader).unwrap().replica.went_back(), [old].into());
+        assert!(cluster.alarms(leader).contains(&(old, Alarm::WentBack)));
         // From then on it stands in for the leader like any other server.
         cluster.crash(leader, Survives::Nothing).unwrap();
         cluster.start(down).unwrap();

@@ -7,6 +7,7 @@ use std::time::Instant;
 use raft_core::Index;
 use raft_node::applier::ApplyError;
 use raft_node::discovery::operations;
+use raft_node::metrics::ServiceScope;
 use raft_node::storage::ballast::Ballast;
 use raft_node::storage::directory::Directory;
 use raft_node::{CallError, InitialStateCheck, Locked as _, NodeError, RunningNode, Storage};
@@ -107,6 +108,16 @@ impl<S: Replicated> Service<S> {
         has_context: bool,
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
+        ServiceScope::new(&config.options()?.cluster)
+            .run(|| Service::launch_in_scope(config, is_cancelled, has_context, open))
+    }
+
+    fn launch_in_scope(
+        config: &Config,
+        is_cancelled: &(dyn Fn() -> bool + Sync),
+        has_context: bool,
+        open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
+    ) -> Result<Service<S>, ServiceError> {
         let ballast = Ballast::new(&config.options()?.data);
         // Self-healing has to open the state before the node does.
         let (mut open, mut opened) = (Some(open), None);
@@ -138,6 +149,8 @@ impl<S: Replicated> Service<S> {
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
         let gate = VersionGate::new::<S>(&handle, inspection);
         handle.compare_states_regularly();
+        #[cfg(feature = "tls")]
+        handle.set_alarm_source(config.tls.alarm_source(&options));
         let node = Mutex::new(Some(node));
         let validating = handle.validating(|bytes| {
             let command =
@@ -147,8 +160,6 @@ impl<S: Replicated> Service<S> {
         let options = AssertUnwindSafe(options);
         Ok(Service(Arc::new(Shared {
             options,
-            #[cfg(feature = "tls")]
-            tls: AssertUnwindSafe(config.tls.clone()),
             uses_discovery,
             handle,
             validating,

@@ -35,8 +35,6 @@ pub struct Service<S: Replicated>(Arc<Shared<S>>);
 struct Shared<S: Replicated> {
     /// They are only read. Their certificates would keep a service out of `catch_unwind`.
     options: AssertUnwindSafe<Options>,
-    #[cfg(feature = "tls")]
-    tls: AssertUnwindSafe<crate::tls::Tls>,
     uses_discovery: bool,
     handle: NodeHandle,
     /// The same for the program, which could give it any bytes as a command.
@@ -347,11 +345,7 @@ impl<S: Replicated> Service<S> {
     /// and one that has [diverged](Alarm::Differs) stops serving queries.
     pub async fn alarms(&self) -> Vec<(NodeId, Alarm)> {
         self.0.handle.status().await;
-        let alarms = self.0.handle.alarms().into_iter();
-        #[cfg(feature = "tls")]
-        let alarms = alarms
-            .chain(std::iter::repeat(self.0.options.id).zip(self.0.tls.alarms(&self.0.options)));
-        alarms.collect()
+        self.0.handle.alarms()
     }
 
     /// Returns the underlying node, for detailed status and leadership transfer.

@@ -21,6 +21,7 @@ use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{Bytes, NodeId};
+use raft_node::metrics::ServiceScope;
 use raft_node::{Announcement, CallError, NodeHandle, Release, large_stack};
 
 use crate::encoding::decode_known_fields;
@@ -55,6 +56,8 @@ pub(crate) struct VersionGate {
     has_warned: AtomicBool,
     /// Whether every member is known, or has had the time to announce itself since this server started.
     has_listened: AtomicBool,
+    /// The gate runs on the threads of callers, whose log lines do not name the service by themselves.
+    scope: ServiceScope,
 }
 
 impl VersionGate {
@@ -72,6 +75,7 @@ impl VersionGate {
             own,
             has_warned: AtomicBool::new(false),
             has_listened: AtomicBool::new(false),
+            scope: ServiceScope::current(),
         }
     }
 
@@ -134,12 +138,14 @@ impl VersionGate {
         let theirs = Announced::decode(announcement.schema.as_slice(), MAY_INVENT);
         let says_less = theirs.schema.0.is_empty() || self.own.is_extended && !theirs.is_extended;
         if says_less && !self.has_warned.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                %member,
-                "a member describes its commands in less detail than this server. If it runs \
-                 checked-raft 0.3.0 or earlier, the version gate can miss a change: upgrade it \
-                 before you use new commands, or declare them with `command_version`"
-            );
+            self.scope.clone().run(|| {
+                tracing::warn!(
+                    %member,
+                    "a member describes its commands in less detail than this server. If it runs \
+                     checked-raft 0.3.0 or earlier, the version gate can miss a change: upgrade it \
+                     before you use new commands, or declare them with `command_version`"
+                );
+            });
         }
         theirs.schema.lacks(command, &self.own.schema).map(|it| it.to_string())
     }

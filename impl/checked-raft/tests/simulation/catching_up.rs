@@ -123,5 +123,5 @@ fn a_transfer_that_is_too_slow_to_end_delays_no_command_and_raises_an_alarm() {
     scene.run.cluster.set_disk_bandwidth(scene.follower, (LOAD / 40).try_into().ok());
     assert!(!scene.catches_up_within(300));
     assert!(scene.longest_latency < 50 * MS, "{:?}", scene.longest_latency);
-    assert_eq!(scene.run.speed_alarms(scene.leader), [(scene.follower, Alarm::FallingBehind)]);
+    assert_eq!(scene.run.cluster.alarms(scene.leader), [(scene.follower, Alarm::FallingBehind)]);
 }

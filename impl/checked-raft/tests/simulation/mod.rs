@@ -4,6 +4,7 @@
 mod catching_up;
 mod fleet;
 mod founding;
+mod monitor;
 mod recovery;
 mod replacing;
 mod results;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use checked_raft::disk::Entry;
 use checked_raft::node::startup::start_with_sessions;
 use checked_raft::node::{Call, Reply};
-use checked_raft::{Alarm, CallError, NodeId, Replicated, State, encode};
+use checked_raft::{CallError, NodeId, Replicated, State, encode};
 use raft_core::Node;
 use raft_testbed::application::{Application, ExchangeId, Start};
 use raft_testbed::cluster::{Cluster, Options};
@@ -107,6 +108,7 @@ impl Run {
         println!("seed {}", options.seed);
         let random = SmallRng::seed_from_u64(options.seed);
         let mut run = Run { cluster: Cluster::new(options).unwrap(), random, results: [].into() };
+        run.cluster.batch_for_followers();
         run.pass(SECOND);
         run
     }
@@ -137,10 +139,6 @@ impl Run {
 
     fn node(&self, server: NodeId) -> &Node {
         self.cluster.running(server).unwrap().replica.stepper().node()
-    }
-
-    fn speed_alarms(&self, server: NodeId) -> Vec<(NodeId, Alarm)> {
-        self.cluster.running(server).unwrap().replica.speed_alarms(self.cluster.now())
     }
 
     /// Returns the leader, and then the followers.

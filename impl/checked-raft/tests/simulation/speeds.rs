@@ -309,7 +309,7 @@ fn a_hung_disk_or_state_machine_is_named_by_an_alarm_until_it_recovers() {
         load.run.cluster.set_disk_hangs(first, hangs);
         load.run.cluster.set_machine_stalls(second, hangs);
         load.period();
-        load.run.speed_alarms(leader)
+        load.run.cluster.alarms(leader)
     };
     let alarms = alarms_if(true);
     let is_right = |(id, alarm): &(NodeId, Alarm)| match alarm {

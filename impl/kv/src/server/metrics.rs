@@ -53,13 +53,6 @@ const METRICS: &[Metric] = &[
         "Failed client connections: invalid HTTP or TLS, aborted, or too slow.",
     ),
     gauge(
-        "raft_certificate_expiry_seconds",
-        Unit::Seconds,
-        &["file"],
-        "Time until the first certificate in the file (certificate or authority) expires; negative after that. \
-         Only with TLS.",
-    ),
-    gauge(
         "raft_store_checked",
         Unit::Count,
         &[],
@@ -105,10 +98,11 @@ pub fn all() -> impl Iterator<Item = &'static Metric> {
 /// Returns the text of the page `METRICS.md`.
 pub fn page() -> String {
     let mut text = "# Metrics\n\n\
-         What `GET /metrics` exposes, in Prometheus' text format.\n\n\
+         What `GET /metrics` exposes, in Prometheus' text format: \
+         [the metrics of every node](checked-raft/METRICS.md), which come with alert rules, and these.\n\n\
          | metric | kind | unit | labels | description |\n| --- | --- | --- | --- | --- |\n"
         .to_owned();
-    for Metric { name, kind, unit, labels, help } in all() {
+    for Metric { name, kind, unit, labels, help } in METRICS {
         let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
         let (kind, unit, labels) = (kind.name(), unit.as_str(), labels.join(", "));
         let _ = writeln!(text, "| `{name}` | {kind} | {unit} | {labels} | {help} |");

@@ -189,6 +189,9 @@ impl Server {
         let (config, handle) = (&self.settings.config, node.handle.clone());
         self.introduce(&handle)?;
         handle.compare_states_regularly();
+        if let Some(certificates) = ports.certificates.clone() {
+            handle.set_alarm_source(move || certificates.alarms());
+        }
         let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
         service.bodies.limit_to(self.settings.serving.limit(Bounds::default()).client_bytes());
         ports.clients.serve(

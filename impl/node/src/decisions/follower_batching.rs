@@ -15,8 +15,9 @@ use crate::messages::peer_message::PeerMessage;
 /// follower of the majority stalls.
 const HOLD: Duration = Duration::from_millis(2);
 
+/// The messages that a leader holds.
 #[derive(Debug, Default)]
-pub(crate) struct FollowerBatching {
+pub struct FollowerBatching {
     /// The last entry that a majority has acknowledged while it was the newest, and the time.
     acknowledged: (Index, Duration),
     /// The followers that did not have it then. None if entries are too far apart for a batch.
@@ -27,7 +28,7 @@ pub(crate) struct FollowerBatching {
 
 impl FollowerBatching {
     /// Looks at the node after it has received a message.
-    pub(crate) fn observe(&mut self, now: Duration, node: &Node) {
+    pub fn observe(&mut self, now: Duration, node: &Node) {
         let Role::Leader(leadership) = &node.role else { return };
         let newest = node.log.last_index();
         let lacking = leadership.followers.iter().filter(|(_, it)| it.match_index < newest);
@@ -52,12 +53,7 @@ impl FollowerBatching {
     }
 
     /// Takes a message for a server. Returns what is to be sent to it now, in order.
-    pub(crate) fn pass(
-        &mut self,
-        now: Duration,
-        to: NodeId,
-        message: PeerMessage,
-    ) -> Vec<PeerMessage> {
+    pub fn pass(&mut self, now: Duration, to: NodeId, message: PeerMessage) -> Vec<PeerMessage> {
         // An entry that is proposed before the previous one is acknowledged shows a second client.
         let is_next_entry = matches!(&message, PeerMessage::Message(Message::AppendEntries(request))
             if request.entries.len() == 1 && request.prev_log.index == self.acknowledged.0);
@@ -72,12 +68,12 @@ impl FollowerBatching {
     }
 
     /// Returns the time at which held messages are due.
-    pub(crate) fn deadline(&self) -> Option<Duration> {
+    pub fn deadline(&self) -> Option<Duration> {
         self.held.values().map(|(due, _)| *due).min()
     }
 
     /// Takes the messages that are due for one follower.
-    pub(crate) fn take_due(&mut self, now: Duration) -> Option<(NodeId, Vec<PeerMessage>)> {
+    pub fn take_due(&mut self, now: Duration) -> Option<(NodeId, Vec<PeerMessage>)> {
         let to = *self.held.iter().find(|(_, (due, _))| *due <= now)?.0;
         self.held.remove(&to).map(|(_, messages)| (to, messages))
     }

@@ -4,10 +4,12 @@
 //! this very code.
 
 mod adaptive_window;
-pub(crate) mod follower_batching;
+#[doc(hidden)]
+pub mod follower_batching;
 #[doc(hidden)]
 pub mod lifecycle;
-pub(crate) mod monitor;
+#[doc(hidden)]
+pub mod monitor;
 pub mod node_stepper;
 pub(crate) mod replica;
 pub mod router;

@@ -62,8 +62,7 @@ impl Waiting {
 
     /// Gives a read to the replica.
     pub fn read(&mut self, replica: &mut Replica, now: Duration, answer: Reader) {
-        // The read would see a wrong state. The server is about to hand over.
-        if replica.differs() && replica.leads() {
+        if replica.rejects_clients() {
             return reply(Some(answer), Err(ReadError::NotLeader { leader: None }));
         }
         self.readers.insert(replica.read(now), answer);

@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 
 /// Identifies one comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ComparisonId {
-    pub(crate) index: Index,
+pub struct ComparisonId {
+    /// The index at which the states are compared.
+    pub index: Index,
     /// A random number: a cluster without writes is compared at the same index each time.
     pub(crate) id: u64,
 }

@@ -4,6 +4,7 @@
 //! health reports only while its own connection has begun with [`WANTS_REPORTS`], which those releases ignore.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
@@ -17,11 +18,16 @@ use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
 /// The frame by which a server asks for health reports. Nobody leads term 0.
 pub(crate) const WANTS_REPORTS: Frame = Frame::LeaderAlive(Term::ZERO);
 
+/// The time between two reports, and the time for which a report is valid.
+pub(crate) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(3);
+
 /// The first byte of the body. No [`Frame`] begins with it.
 const TAG: u8 = 0x7f;
 
+/// What a server tells the others of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HealthReport {
+pub struct HealthReport {
     /// A random number, which changes at each start of the server.
     pub(crate) start: u64,
     /// The last index of its log at that start.

@@ -2,33 +2,27 @@
 
 #![cfg_attr(
     not(feature = "metrics"),
-    expect(
-        clippy::drop_non_drop,
-        clippy::zero_sized_map_values,
-        reason = "metrics are empty without the feature"
-    )
+    expect(clippy::drop_non_drop, reason = "metrics are empty without the feature")
 )]
 
 #[cfg(feature = "metrics")]
 mod catalog;
-#[cfg(not(feature = "metrics"))]
-#[path = "no_recorder.rs"]
+#[cfg_attr(not(feature = "metrics"), path = "no_recorder.rs")]
 pub(crate) mod recorder;
+mod service_scope;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::collections::BTreeSet;
+use std::time::Duration;
 
-#[cfg(feature = "metrics")]
-pub(crate) use ::metrics as recorder;
 use raft_core::{Index, Node, NodeId, Rejection, Role, Term};
 use tracing::info;
 
-use crate::decisions::node_stepper::NodeStepper;
-use crate::types::{RestoreProgress, TransferError};
+use crate::types::{Alarm, RestoreProgress, TransferError};
 #[cfg(feature = "metrics")]
 pub use catalog::*;
 use recorder::{Counter, Gauge};
+#[doc(hidden)]
+pub use service_scope::ServiceScope;
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,17 +36,17 @@ impl SnapshotOperation {
     const ALL: [Self; 4] = [Self::TAKE, Self::SEND, Self::RECEIVE, Self::RESTORE];
 
     fn duration(self) -> recorder::Histogram {
-        recorder::histogram!("raft_snapshot_duration_seconds", "operation" => self.0)
+        recorder::histogram("raft_snapshot_duration_seconds", &[("operation", self.0)])
     }
 
     fn size(self) -> recorder::Histogram {
-        recorder::histogram!("raft_snapshot_size_bytes", "operation" => self.0)
+        recorder::histogram("raft_snapshot_size_bytes", &[("operation", self.0)])
     }
 
     /// Records a success of the operation, with a snapshot of `length` bytes.
     #[expect(clippy::cast_precision_loss, reason = "a histogram's values are floating point")]
-    pub(crate) fn done(self, began: Instant, length: u64) {
-        self.duration().record(began.elapsed());
+    pub(crate) fn done(self, time: Duration, length: u64) {
+        self.duration().record(time);
         self.size().record(length as f64);
     }
 
@@ -62,7 +56,7 @@ impl SnapshotOperation {
     }
 
     fn failures(self) -> Counter {
-        recorder::counter!("raft_snapshot_failures_total", "operation" => self.0)
+        recorder::counter("raft_snapshot_failures_total", &[("operation", self.0)])
     }
 }
 
@@ -86,7 +80,7 @@ impl Drop for OpenConnection {
 
 /// Returns the gauge of the connections that this server has dialled (`outgoing`), or accepted (`incoming`).
 fn peer_connections(direction: &'static str) -> Gauge {
-    recorder::gauge!("raft_peer_connections", "direction" => direction)
+    recorder::gauge("raft_peer_connections", &[("direction", direction)])
 }
 
 /// The reason why a server ceased to lead.
@@ -106,7 +100,7 @@ impl StepDown {
             StepDown::NoQuorum => "no_quorum",
             StepDown::Transfer => "transfer",
         };
-        recorder::counter!("raft_step_downs_total", "reason" => reason)
+        recorder::counter("raft_step_downs_total", &[("reason", reason)])
     }
 }
 
@@ -115,24 +109,33 @@ const TRANSFER_OUTCOMES: [&str; 5] =
     ["completed", "refused", "timed_out", "other_leader", "no_leader"];
 
 fn transfers(outcome: &'static str) -> Counter {
-    recorder::counter!("raft_leadership_transfers_total", "outcome" => outcome)
+    recorder::counter("raft_leadership_transfers_total", &[("outcome", outcome)])
 }
 
-/// Counts a transfer of the leadership that was not begun.
-pub(crate) fn transfer_refused() {
-    transfers("refused").increment(1);
-}
-
-/// Counts a transfer of the leadership that was begun.
-pub(crate) fn transfer_ended(outcome: Result<(), TransferError>) {
+/// Counts a transfer of the leadership. One that was refused has no outcome.
+pub(crate) fn count_transfer(outcome: Option<Result<NodeId, TransferError>>) {
     transfers(match outcome {
-        Ok(()) => "completed",
-        Err(TransferError::TimedOut) => "timed_out",
-        Err(TransferError::OtherLeader { .. }) => "other_leader",
-        // Nobody is known to lead.
-        Err(_) => "no_leader",
+        None => "refused",
+        Some(Ok(_)) => "completed",
+        Some(Err(TransferError::TimedOut)) => "timed_out",
+        Some(Err(TransferError::OtherLeader { .. })) => "other_leader",
+        Some(Err(_)) => "no_leader",
     })
     .increment(1);
+}
+
+#[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
+pub(crate) fn set_gauge(name: &'static str, labels: &[(&'static str, &str)], value: u64) {
+    recorder::gauge(name, labels).set(value as f64);
+}
+
+/// Sets the gauge of every kind of alarm: those about the server `own`, and those about its peers.
+pub(crate) fn publish_alarms(own: NodeId, alarms: &[(NodeId, Alarm)]) {
+    for (kind, is_own) in Alarm::KINDS.iter().flat_map(|kind| [(*kind, true), (*kind, false)]) {
+        let active = alarms.iter().filter(|(id, it)| it.kind() == kind && (*id == own) == is_own);
+        let about = if is_own { "self" } else { "peers" };
+        set_gauge("raft_alarms", &[("kind", kind), ("about", about)], active.count() as u64);
+    }
 }
 
 /// The part of a node's state that shows elections and the ends of leaderships.
@@ -164,50 +167,34 @@ pub(crate) fn rejected_message(rejection: Rejection) -> Counter {
         Rejection::ContradictsCommitted => "contradicts_committed",
         Rejection::AcknowledgesUnsent => "acknowledges_unsent",
     };
-    recorder::counter!("raft_rejected_messages_total", "reason" => reason)
+    recorder::counter("raft_rejected_messages_total", &[("reason", reason)])
 }
 
 /// Returns the counter of refused, damaged or broken input on the port for servers.
 pub(crate) fn rejected_frame(reason: &'static str) -> Counter {
-    recorder::counter!("raft_rejected_frames_total", "reason" => reason)
+    recorder::counter("raft_rejected_frames_total", &[("reason", reason)])
 }
 
 /// Returns the histogram of the durations of the log's transactions.
 pub(crate) fn disk_commits() -> recorder::Histogram {
-    recorder::histogram!("raft_disk_commit_seconds")
+    recorder::histogram("raft_disk_commit_seconds", &[])
 }
 
-/// The metrics of one node.
+/// The metrics of one node. Only the counters of frequent events are looked up in advance.
 #[derive(Clone)]
 pub(crate) struct NodeMetrics {
-    handles: Arc<Handles>,
-    /// The last leader that the node knew, and its term.
-    leader: Option<(Term, NodeId)>,
-    /// The length of the last snapshot that was taken or installed, in bytes.
-    pub(crate) snapshot_bytes: u64,
-}
-
-struct Handles {
     proposals: Counter,
     received: Counter,
     overloaded: Counter,
-    pre_votes: Counter,
-    elections: Counter,
-    leader_changes: Counter,
-    term: Gauge,
-    is_leader: Gauge,
-    last_index: Gauge,
-    commit_index: Gauge,
-    applied_index: Gauge,
-    snapshot_index: Gauge,
-    log_bytes: Gauge,
-    unanswered: Gauge,
-    backpressure: Gauge,
-    /// The size of a snapshot from the leader, and the parts that are received and restored.
-    restore: [Gauge; 3],
-    /// The lag of each peer, in entries and in bytes.
-    lag: BTreeMap<NodeId, (Gauge, Gauge)>,
+    /// The last leader that the node knew, and its term.
+    leader: Option<(Term, NodeId)>,
+    /// The peers whose lag was published last.
+    peers: BTreeSet<NodeId>,
 }
+
+const PRE_VOTES: &str = "raft_pre_votes_started_total";
+const ELECTIONS: &str = "raft_elections_started_total";
+const LEADER_CHANGES: &str = "raft_leader_changes_total";
 
 impl NodeMetrics {
     /// Registers all metrics, so that each one exists before its first event.
@@ -229,65 +216,43 @@ impl NodeMetrics {
         drop(rejected_frame("refused"));
         drop(StepDown::ALL.map(StepDown::counter));
         drop(TRANSFER_OUTCOMES.map(transfers));
-        let lag = |peer: NodeId| {
-            let label = peer.0.to_string();
-            let entries = recorder::gauge!("raft_follower_lag_entries", "peer" => label.clone());
-            let bytes = recorder::gauge!("raft_follower_lag_bytes", "peer" => label);
-            (peer, (entries, bytes))
+        drop([PRE_VOTES, ELECTIONS, LEADER_CHANGES].map(|name| recorder::counter(name, &[])));
+        let mut metrics = NodeMetrics {
+            proposals: recorder::counter("raft_proposals_total", &[]),
+            received: recorder::counter("raft_messages_received_total", &[]),
+            overloaded: recorder::counter("raft_overloaded_total", &[]),
+            leader: None,
+            peers: BTreeSet::new(),
         };
-        let handles = Handles {
-            proposals: recorder::counter!("raft_proposals_total"),
-            received: recorder::counter!("raft_messages_received_total"),
-            overloaded: recorder::counter!("raft_overloaded_total"),
-            pre_votes: recorder::counter!("raft_pre_votes_started_total"),
-            elections: recorder::counter!("raft_elections_started_total"),
-            leader_changes: recorder::counter!("raft_leader_changes_total"),
-            term: recorder::gauge!("raft_term"),
-            is_leader: recorder::gauge!("raft_is_leader"),
-            last_index: recorder::gauge!("raft_last_index"),
-            commit_index: recorder::gauge!("raft_commit_index"),
-            applied_index: recorder::gauge!("raft_applied_index"),
-            snapshot_index: recorder::gauge!("raft_snapshot_index"),
-            log_bytes: recorder::gauge!("raft_log_bytes"),
-            unanswered: recorder::gauge!("raft_unanswered_proposals"),
-            backpressure: recorder::gauge!("raft_backpressure_seconds"),
-            restore: [
-                recorder::gauge!("raft_restore_size_bytes"),
-                recorder::gauge!("raft_restore_received_bytes"),
-                recorder::gauge!("raft_restore_restored_bytes"),
-            ],
-            lag: node.peers().map(lag).collect(),
-        };
-        NodeMetrics { handles: Arc::new(handles), leader: None, snapshot_bytes: 0 }
+        metrics.publish(node, 0, |_| 0);
+        NodeMetrics::publish_pace(Duration::ZERO, RestoreProgress::default());
+        metrics
     }
 
     pub(crate) fn proposed(&self, commands: usize) {
-        self.handles.proposals.increment(commands as u64);
+        self.proposals.increment(commands as u64);
     }
 
     pub(crate) fn received(&self) {
-        self.handles.received.increment(1);
+        self.received.increment(1);
     }
 
     pub(crate) fn overloaded(&self) {
-        self.handles.overloaded.increment(1);
+        self.overloaded.increment(1);
     }
 
     /// Counts and logs what a step has changed of elections and leaderships. `checks_quorum` tells
     /// whether the step checked the leader's quorum.
-    pub(crate) fn observe_step(&self, before: RoleSummary, node: &Node, checks_quorum: bool) {
+    pub(crate) fn observe_step(&mut self, before: RoleSummary, node: &Node, checks_quorum: bool) {
         let after = RoleSummary::of(node);
-        if after == before {
-            return;
-        }
         let term = node.current_term;
         if after.asks_for_pre_votes && !before.asks_for_pre_votes {
             info!(%term, "starting a pre-vote");
-            self.handles.pre_votes.increment(1);
+            recorder::counter(PRE_VOTES, &[]).increment(1);
         }
         if after.term > before.term && node.voted_for == Some(node.id()) {
             info!(%term, "starting an election");
-            self.handles.elections.increment(1);
+            recorder::counter(ELECTIONS, &[]).increment(1);
         }
         if before.leads && !after.leads {
             let reason = match (checks_quorum, before.hands_over) {
@@ -298,15 +263,10 @@ impl NodeMetrics {
             info!(%term, ?reason, "stepped down as leader");
             reason.counter().increment(1);
         }
-    }
-
-    /// Counts a leader change if the known leader or its term is new.
-    pub(crate) fn observe_leader(&mut self, node: &Node) {
-        let Some(leader) = node.known_leader() else { return };
-        let (id, term) = (node.id(), node.current_term);
+        let (id, Some(leader)) = (node.id(), node.known_leader()) else { return };
         if self.leader != Some((term, leader)) {
             self.leader = Some((term, leader));
-            self.handles.leader_changes.increment(1);
+            recorder::counter(LEADER_CHANGES, &[]).increment(1);
             if leader == id {
                 info!(%id, %term, "became leader");
             } else {
@@ -315,70 +275,66 @@ impl NodeMetrics {
         }
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
-    pub(crate) fn publish_pace(&self, delay: Duration, restore: RestoreProgress) {
-        self.handles.backpressure.set(delay.as_secs_f64());
-        let bytes = [restore.total_bytes, restore.received_bytes, restore.restored_bytes];
-        for (gauge, bytes) in self.handles.restore.iter().zip(bytes) {
-            gauge.set(bytes as f64);
-        }
+    pub(crate) fn publish_pace(delay: Duration, restore: RestoreProgress) {
+        recorder::gauge("raft_backpressure_seconds", &[]).set(delay.as_secs_f64());
+        set_gauge("raft_restore_size_bytes", &[], restore.total_bytes);
+        set_gauge("raft_restore_received_bytes", &[], restore.received_bytes);
+        set_gauge("raft_restore_restored_bytes", &[], restore.restored_bytes);
     }
 
     /// Resets the gauges that only a leader raises.
     pub(crate) fn publish_stopped(&self) {
-        let Handles { is_leader, unanswered, backpressure, lag, .. } = &*self.handles;
-        let lags = lag.values().flat_map(|(entries, bytes)| [entries, bytes]);
-        lags.chain([is_leader, unanswered, backpressure]).for_each(|gauge| gauge.set(0.0));
+        self.peers.iter().for_each(|peer| publish_lag(*peer, (0, 0)));
+        for name in ["raft_is_leader", "raft_unanswered_proposals", "raft_backpressure_seconds"] {
+            set_gauge(name, &[], 0);
+        }
     }
 
     /// Sets the gauges. `bytes_behind` returns the size of the log behind an index.
-    #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
-    pub(crate) fn publish(&self, stepper: &NodeStepper, bytes_behind: impl Fn(Index) -> u64) {
-        let (node, handles) = (stepper.node(), &self.handles);
-        handles.term.set(node.current_term.0 as f64);
-        handles.is_leader.set(if node.is_leader() { 1.0 } else { 0.0 });
-        handles.last_index.set(node.log.last_index().0 as f64);
-        handles.commit_index.set(node.commit_index.0 as f64);
-        handles.applied_index.set(node.last_applied.0 as f64);
-        handles.snapshot_index.set(node.log.base().index.0 as f64);
-        handles.log_bytes.set(bytes_behind(Index::ZERO) as f64);
-        handles.unanswered.set(stepper.unanswered() as f64);
-        for (peer, (entries, bytes)) in &handles.lag {
-            let lag = lag(node, *peer, &bytes_behind).unwrap_or_default();
-            entries.set(lag.entries as f64);
-            bytes.set(lag.bytes as f64);
+    pub(crate) fn publish(
+        &mut self,
+        node: &Node,
+        unanswered: usize,
+        bytes_behind: impl Fn(Index) -> u64,
+    ) {
+        set_gauge("raft_term", &[], node.current_term.0);
+        set_gauge("raft_is_leader", &[], node.is_leader().into());
+        set_gauge("raft_last_index", &[], node.log.last_index().0);
+        set_gauge("raft_commit_index", &[], node.commit_index.0);
+        set_gauge("raft_applied_index", &[], node.last_applied.0);
+        set_gauge("raft_snapshot_index", &[], node.log.base().index.0);
+        set_gauge("raft_log_bytes", &[], bytes_behind(Index::ZERO));
+        set_gauge("raft_unanswered_proposals", &[], unanswered as u64);
+        // A recorder cannot remove the gauge of a removed member, so that ends at 0.
+        let former = std::mem::replace(&mut self.peers, node.peers().collect());
+        for &peer in former.union(&self.peers) {
+            publish_lag(peer, lag(node, peer, &bytes_behind).unwrap_or_default());
         }
     }
 }
 
-/// The part of a leader's log that a follower is not known to have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Lag {
-    entries: u64,
-    /// The size of the missing entries that the log still holds. `log_bytes` if the follower lacks
-    /// all of the log's entries.
-    bytes: u64,
+fn publish_lag(peer: NodeId, (entries, bytes): (u64, u64)) {
+    let peer = peer.0.to_string();
+    set_gauge("raft_follower_lag_entries", &[("peer", &peer)], entries);
+    set_gauge("raft_follower_lag_bytes", &[("peer", &peer)], bytes);
 }
 
-/// Returns the lag of a peer, or none if this server does not lead.
-fn lag(node: &Node, peer: NodeId, bytes_behind: impl Fn(Index) -> u64) -> Option<Lag> {
+/// Returns the entries of a leader's log that a follower is not known to have, and the size of those that are not compacted.
+fn lag(node: &Node, peer: NodeId, bytes_behind: impl Fn(Index) -> u64) -> Option<(u64, u64)> {
     let Role::Leader(leadership) = &node.role else { return None };
     let matched = leadership.followers.get(&peer)?.match_index;
-    let bytes = bytes_behind(matched);
-    Some(Lag { entries: node.log.last_index().since(matched), bytes })
+    Some((node.log.last_index().since(matched), bytes_behind(matched)))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use raft_core::{
         AppendEntriesReply, AppendOutcome, Bytes, Config, Input, LeaderStability, Limits, Message,
         Paper, ReadRound, RequestVoteReply,
     };
 
     use super::*;
-    use crate::decisions::node_stepper::ProposalId;
+    use crate::decisions::node_stepper::{NodeStepper, ProposalId};
     use crate::types::log_bytes;
 
     const OTHERS: [NodeId; 2] = [NodeId(2), NodeId(3)];
@@ -420,8 +376,8 @@ mod tests {
         let all = log_bytes(node.log.entries());
         assert_eq!(all, 3 * 64 + 4 + 7);
         let behind = |index: Index| log_bytes(node.log.entries_from(index.next(), usize::MAX));
-        let ahead = Lag { entries: 2, bytes: 2 * 64 + 4 + 7 };
+        let ahead = (2, 2 * 64 + 4 + 7);
         assert_eq!(lag(node, OTHERS[0], behind), Some(ahead));
-        assert_eq!(lag(node, OTHERS[1], behind), Some(Lag { entries: 3, bytes: all }));
+        assert_eq!(lag(node, OTHERS[1], behind), Some((3, all)));
     }
 }

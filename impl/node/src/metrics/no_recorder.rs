@@ -15,11 +15,8 @@ impl Unrecorded {
     pub(crate) fn record<T>(&self, _: T) {}
 }
 
-macro_rules! unrecorded {
-    ($name:literal $(, $label:literal => $value:expr)*) => {{
-        $(let _ = &$value;)*
-        $crate::metrics::recorder::Unrecorded
-    }};
+pub(crate) fn unrecorded(_name: &str, _labels: &[(&str, &str)]) -> Unrecorded {
+    Unrecorded
 }
 
 pub(crate) use {Unrecorded as Counter, Unrecorded as Gauge, Unrecorded as Histogram};

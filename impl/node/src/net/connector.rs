@@ -16,7 +16,6 @@ use super::transport::Transport;
 use super::{Connection, GREETING, NetError, Security};
 use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
 use crate::messages::wire::{Frame, WireError};
-use crate::runtime::error::NodeError;
 
 /// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
 /// Without this limit, a connection that a partition has cut would be restored only after the
@@ -104,25 +103,31 @@ impl Connector {
         &self,
         cluster: &str,
         address: SocketAddr,
-    ) -> Result<(Port, SocketAddr), NodeError> {
+    ) -> Result<(Port, SocketAddr), ListenError> {
         match self {
             Connector::Tcp(security, naming) => {
-                let failed = |error| NodeError::Listen { address, error };
-                let socket = bind(address).map_err(failed)?;
-                socket.set_nonblocking(true).map_err(failed)?;
-                let bound = socket.local_addr().map_err(failed)?;
+                let socket = bind(address)?;
+                socket.set_nonblocking(true)?;
+                let bound = socket.local_addr()?;
                 Ok((Port::Tcp(socket, security.clone(), *naming), bound))
             }
             Connector::Program(transport) => {
-                let taken = || {
-                    NodeError::Config(format!(
-                        "a server of {cluster:?} is already running on this transport"
-                    ))
-                };
-                Ok((Port::Program(transport.listen(cluster).ok_or_else(taken)?), address))
+                let port = transport.listen(cluster);
+                Ok((
+                    Port::Program(port.ok_or_else(|| ListenError::Taken(cluster.to_owned()))?),
+                    address,
+                ))
             }
         }
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ListenError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("a server of {0:?} is already running on this transport")]
+    Taken(String),
 }
 
 /// Waits a second for a port that is taken. After a restart within one process, a child process that is just being started

@@ -236,8 +236,8 @@ impl Link {
             outgoing,
             wake,
             fails,
-            sent: recorder::counter!("raft_messages_sent_total", "peer" => peer.clone()),
-            dropped: recorder::counter!("raft_messages_dropped_total", "peer" => peer),
+            sent: recorder::counter("raft_messages_sent_total", &[("peer", &peer)]),
+            dropped: recorder::counter("raft_messages_dropped_total", &[("peer", &peer)]),
         }
     }
 

@@ -10,7 +10,6 @@ use std::sync::{Arc, Mutex};
 use raft_core::NodeId;
 
 use crate::messages::wire::Hello;
-use crate::runtime::error::NodeError;
 use crate::storage::checksummed::{decode_lines, encode_lines};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
@@ -19,7 +18,7 @@ use crate::threads::lock::Locked as _;
 const SERVERS: usize = 1024;
 
 /// The name of the file in the data directory that holds the disks of the other servers.
-const PEERS_FILE: &str = "peers";
+pub(crate) const PEERS_FILE: &str = "peers";
 
 /// The peers whose greetings were accepted.
 #[derive(Debug)]
@@ -44,8 +43,8 @@ impl KnownPeers {
     /// # Errors
     ///
     /// The file cannot be read, or is damaged.
-    pub(crate) fn open(files: Arc<SmallFiles>) -> Result<KnownPeers, NodeError> {
-        let disks = read(&files).map_err(NodeError::file(files.directory.path(PEERS_FILE)))?;
+    pub(crate) fn open(files: Arc<SmallFiles>) -> io::Result<KnownPeers> {
+        let disks = read(&files)?;
         let known = Mutex::new(Peers { disks, addresses: BTreeMap::new() });
         Ok(KnownPeers { files, known, writing: Mutex::default() })
     }

@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tracing::{info, warn};
 
+use super::SharedMonitor;
 use super::incoming::{Credentials, Incoming, Opening};
 use super::refusals::Origin;
 use super::stream::{Naming, certificate_name, host};
@@ -23,7 +24,6 @@ use super::{
 };
 use crate::decisions::lifecycle::handshake::{Mismatch, verdict};
 use crate::decisions::lifecycle::{Participation, is_drawn};
-use crate::decisions::monitor::SharedMonitor;
 use crate::messages::flow_control::{PING, Reassembly};
 use crate::messages::forwarded::Forwarded;
 use crate::messages::health_report::{HealthReport, WANTS_REPORTS};
@@ -278,13 +278,13 @@ impl Listener {
     }
 
     async fn pass_on(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
-        let connected = self.monitor.connected(from);
+        let _connected = self.monitor.connected(from);
         let (mut fragments, mut wants_reports) = (Reassembly::default(), false);
         loop {
             let arrived = match connection.receive_whole(&mut fragments).await? {
                 Some(frame) if frame == WANTS_REPORTS && !wants_reports => {
                     wants_reports = true;
-                    connected.asks_for_reports();
+                    self.monitor.lock().asks_for_reports(from);
                     continue;
                 }
                 Some(frame) if frame == PING => {
@@ -293,7 +293,7 @@ impl Listener {
                 }
                 None => {
                     if let Some(report) = HealthReport::decode(&connection.buffer) {
-                        connected.receive_report(report);
+                        self.monitor.lock().receive_report(from, report);
                         continue;
                     }
                     let forwarded = Forwarded::decode(&connection.buffer);

@@ -18,6 +18,7 @@ mod listen;
 mod refusals;
 mod resolver;
 mod shared_lifecycle;
+mod shared_monitor;
 mod snapshot;
 pub mod snapshot_transfer;
 mod stream;
@@ -33,15 +34,16 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 
-pub(crate) use connector::Connector;
+pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
 pub(crate) use incoming::{Incoming, Opening};
 pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT};
-pub(crate) use known_peers::KnownPeers;
+pub(crate) use known_peers::{KnownPeers, PEERS_FILE};
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals, printable};
 use resolver::OnLookupError;
 pub(crate) use shared_lifecycle::SharedLifecycle;
+pub(crate) use shared_monitor::SharedMonitor;
 use snapshot::Reception;
 pub(crate) use snapshot::SnapshotLink;
 pub(crate) use stream::Naming;
@@ -52,6 +54,7 @@ pub use transport::Transport;
 
 use crate::messages::flow_control::Reassembly;
 use crate::messages::wire::{self, Frame, HEADER, Header, Hello, WireError};
+use crate::metrics::ServiceScope;
 use crate::types::Scratch;
 
 /// The time limit for the whole greeting, with connecting. The first lookup of a host name has its own.
@@ -249,9 +252,12 @@ impl Connection {
 
 /// Runs file operations on a thread where they do not delay other tasks.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| match error.try_into_panic() {
-        // The calling task has to panic as well.
-        Ok(panic) => std::panic::resume_unwind(panic),
-        Err(error) => io::Error::other(error),
+    let scope = ServiceScope::current();
+    tokio::task::spawn_blocking(|| scope.run(work)).await.map_err(|error| {
+        match error.try_into_panic() {
+            // The calling task has to panic as well.
+            Ok(panic) => std::panic::resume_unwind(panic),
+            Err(error) => io::Error::other(error),
+        }
     })
 }

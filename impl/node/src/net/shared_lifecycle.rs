@@ -8,11 +8,11 @@ use raft_core::NodeId;
 use tokio::sync::watch;
 
 use super::KnownPeers;
+use super::SharedMonitor;
 use crate::decisions::lifecycle::{Member, NodeView};
-use crate::decisions::monitor::SharedMonitor;
-use crate::interface::watch::Watch;
 use crate::messages::inquiry::Profile;
 use crate::threads::lock::Locked as _;
+use crate::types::Overview;
 use crate::types::{Alarm, Identity, MAX_VOTERS, Members};
 
 /// The time for which a server counts as seen. It is longer than a round of inquiries can take.
@@ -27,7 +27,7 @@ pub(crate) struct SharedLifecycle {
     pub(crate) member: watch::Sender<Member>,
     pub(crate) identity: Identity,
     pub(crate) members: watch::Receiver<Members>,
-    pub(crate) watch: Watch,
+    pub(crate) overview: watch::Receiver<Overview>,
     pub(crate) monitor: SharedMonitor,
     pub(crate) known_peers: Arc<KnownPeers>,
     /// The servers that have recently asked or answered this one, by their addresses.
@@ -41,7 +41,7 @@ impl SharedLifecycle {
         let contacts = self.member.borrow().seat().contacts.clone();
         NodeView {
             contacts,
-            has_leader: self.watch.now().leader.is_some(),
+            has_leader: self.overview.borrow().leader.is_some(),
             known_disks: self.known_peers.disks(),
             ..NodeView::at_rest(&self.identity, members, last)
         }

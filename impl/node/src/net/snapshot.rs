@@ -174,7 +174,7 @@ impl Sender {
         }
         match silent(connection.receive(MAX_BODY)).await? {
             Frame::SnapshotStored => {
-                SnapshotOperation::SEND.done(began, name.length);
+                SnapshotOperation::SEND.done(began.elapsed(), name.length);
                 Ok(())
             }
             Frame::Refused(why) => Err(NetError::Refused(why)),
@@ -259,7 +259,7 @@ async fn receive_and_store(
     }
     let length = receiving.here();
     blocking(move || receiving.finish().map(|()| drop(turn))).await??;
-    SnapshotOperation::RECEIVE.done(began, length);
+    SnapshotOperation::RECEIVE.done(began.elapsed(), length);
     let message = PeerMessage::Message(Message::InstallSnapshot(offer));
     if inbox.send(FromPeer::Message(from, message)).await.is_err() {
         return Ok(());

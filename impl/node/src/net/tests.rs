@@ -14,19 +14,18 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
+use super::SharedMonitor;
 use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
     Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
 use crate::decisions::lifecycle::NodeView;
-use crate::decisions::monitor::SharedMonitor;
 use crate::interface::options::{Network, Options};
-use crate::interface::watch::Watch;
 use crate::messages::flow_control::PING;
 use crate::messages::health_report::WANTS_REPORTS;
 use crate::messages::peer_message::FromPeer;
 use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
-use crate::storage::directory::OsDirectory;
+use crate::storage::directory::{OsDirectory, is_damage};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
@@ -118,7 +117,7 @@ impl One {
             )),
             identity,
             members: known,
-            watch: Watch(watch::channel(Overview::default()).1),
+            overview: watch::channel(Overview::default()).1,
             monitor: SharedMonitor::default(),
             known_peers: known_peers.clone(),
             seen: std::sync::Mutex::default(),
@@ -324,7 +323,7 @@ fn a_list_of_disks_gets_a_checksum_and_is_then_refused_with_any_bit_flipped_or_i
         (0..8 * intact.len()).map(flipped).chain((0..intact.len()).map(|it| intact[..it].to_vec()))
     {
         std::fs::write(&path, bytes).unwrap();
-        assert_eq!(KnownPeers::open(files.clone()).unwrap_err().damaged_file(), Some(&*path));
+        assert!(is_damage(&KnownPeers::open(files.clone()).unwrap_err()));
     }
 }
 

@@ -15,7 +15,7 @@ use crate::messages::inquiry::Inquiry;
 use crate::messages::wire::MAX_BODY;
 
 /// The time for each requirement.
-const PATIENCE: Duration = Duration::from_secs(10);
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of streams that are open at once.
 const STREAMS: u8 = 8;
@@ -65,7 +65,7 @@ impl Transport {
 
 async fn require<T>(what: &str, test: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let result =
-        timeout(PATIENCE, test).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        timeout(STEP_TIMEOUT, test).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
     result.map_err(|it| {
         io::Error::new(it.kind(), format!("the transport fails the requirement \"{what}\": {it}"))
     })

@@ -7,14 +7,16 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use crate::decisions::monitor::SharedMonitor;
 use crate::decisions::replica::HOUSEKEEPING;
+use crate::interface::handle::SharedHooks;
 use crate::messages::release::Announcements;
-use crate::metrics::recorder;
+use crate::metrics::set_gauge;
+use crate::net::SharedMonitor;
 use crate::storage::announcements_file::write_announcements;
 use crate::storage::ballast::{self, Ballast};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
 use crate::types::Space;
@@ -36,16 +38,21 @@ impl DiskMaintenance {
         ballast: Option<Arc<Ballast>>,
         snapshots: SnapshotStore,
         monitor: SharedMonitor,
+        hooks: SharedHooks,
         supervisor: &Supervisor,
     ) -> DiskMaintenance {
         let (goes_on, ended) = sync_channel(0);
-        let mut stored = monitor.lock().stored_alarms.clone();
+        let mut stored = monitor.lock().stored_alarms().clone();
         let mut announced = monitor.lock().announcements.clone();
         let watch = move || {
             loop {
-                if let Err(error) =
-                    measure(&files.directory.path(""), ballast.as_deref(), &snapshots, &monitor)
-                {
+                if let Err(error) = measure(
+                    &files.directory.path(""),
+                    ballast.as_deref(),
+                    &snapshots,
+                    &monitor,
+                    &hooks,
+                ) {
                     tracing::debug!(%error, "cannot determine the free disk space");
                 }
                 let applied = monitor.lock().own.applied;
@@ -54,7 +61,7 @@ impl DiskMaintenance {
                 }
                 let is_last =
                     system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout);
-                let stored_alarms = monitor.lock().stored_alarms.clone();
+                let stored_alarms = monitor.lock().stored_alarms().clone();
                 // After a failure, the next round tries again.
                 if stored_alarms != stored && stored_alarms.write(&files).is_ok() {
                     stored = stored_alarms;
@@ -80,17 +87,16 @@ fn store_announcements(files: &SmallFiles, monitor: &SharedMonitor, stored: &mut
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a gauge's values are floating point")]
 fn measure(
     data: &Path,
     ballast: Option<&Ballast>,
     snapshots: &SnapshotStore,
     monitor: &SharedMonitor,
+    hooks: &SharedHooks,
 ) -> io::Result<()> {
-    let (applied, needed, adjustment) = {
-        let monitor = monitor.lock();
-        (monitor.own.applied, monitor.needed_space, monitor.adjustment.clone())
-    };
+    let applied = monitor.lock().own.applied;
+    let (needed, adjustment) =
+        (monitor.lock().summary.needed_space, hooks.locked().adjust_space.clone());
     let free = free_bytes(data)?;
     let missing = ballast.map_or(0, |it| it.refill(ballast::SIZE, free));
     // A state in memory gives space back only through a snapshot, so a small one may use the ballast.
@@ -100,9 +106,9 @@ fn measure(
     // A snapshot that is being written uses the reserve, so that part is not reserved once more.
     let reserve = LEAST_RESERVE + missing + needed.saturating_sub(snapshots.bytes()?);
     let space = Space { free, reserve };
-    let space = adjustment.map_or(space, |adjustment| adjustment.0(space));
-    recorder::gauge!("raft_disk_free_bytes").set(space.free as f64);
-    recorder::gauge!("raft_disk_reserve_bytes").set(space.reserve as f64);
+    let space = adjustment.map_or(space, |adjustment| adjustment(space));
+    set_gauge("raft_disk_free_bytes", &[], space.free);
+    set_gauge("raft_disk_reserve_bytes", &[], space.reserve);
     monitor.lock().measured = Some((space, applied));
     Ok(())
 }

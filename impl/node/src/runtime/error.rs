@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use raft_core::HaltReason;
 
 use super::apply::applier::ApplyError;
+use crate::net::ListenError;
 use crate::storage::directory::is_damage;
 use crate::storage::log_store::LogStoreError;
 use crate::types::SnapshotError;
@@ -115,6 +116,13 @@ impl NodeError {
             | NodeError::OpenSnapshot(SnapshotError::Io { path, error })
             | NodeError::File { path, error } => is_damage(error).then_some(path),
             _ => None,
+        }
+    }
+
+    pub(crate) fn listen(address: SocketAddr) -> impl FnOnce(ListenError) -> NodeError {
+        move |error| match error {
+            ListenError::Io(error) => NodeError::Listen { address, error },
+            ListenError::Taken(_) => NodeError::Config(error.to_string()),
         }
     }
 

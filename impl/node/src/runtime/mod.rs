@@ -8,6 +8,7 @@ mod event_loop;
 pub(crate) mod initial_state_check;
 mod inquiries;
 mod node_thread;
+mod peers;
 pub(crate) mod record_file;
 pub(crate) mod running_node;
 #[cfg(test)]

@@ -18,7 +18,7 @@ const NAME: &str = "raft-event-loop";
 
 /// The time for which a drop waits for the node. Without a limit, a state machine that waits for the dropping thread
 /// would cause a deadlock.
-const PATIENCE: Duration = Duration::from_secs(30);
+const DROP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The first thread of a node, which outlives all others. The [`RunningNode`](crate::RunningNode) and its handles
 /// share it, and the last of them stops the node.
@@ -79,7 +79,7 @@ impl Drop for NodeThread {
         if thread.is_current() {
             return;
         }
-        if system::receive(&ended, PATIENCE) == Err(RecvTimeoutError::Timeout) {
+        if system::receive(&ended, DROP_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
             tracing::error!(
                 "a dropped node has not stopped: it is still waiting for its disk or state \
                  machine, and its data directory stays in use meanwhile. Look for a hung disk or \

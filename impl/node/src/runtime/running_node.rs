@@ -4,9 +4,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
-use raft_core::Config;
+use raft_core::{Config, Node};
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 
@@ -14,22 +14,25 @@ use super::apply::applier::Applier;
 use super::apply::sessions::REMEMBERED;
 use super::disk_maintenance::DiskMaintenance;
 use super::error::NodeError;
-use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
+use super::event_loop::{EventLoop, Inboxes, Outboxes, Workers};
 use super::initial_state_check::{self, InitialStateCheck, refuse_foreign_index};
 use super::inquiries::Inquiries;
 use super::node_thread::{FailureLog, NodeThread};
+use super::peers::Peers;
 use super::record_file;
 use super::scrubber::Scrubber;
 use super::startup::{self, Started, Startup};
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine, WorkerEvent};
 use crate::decisions::lifecycle::{NodeView, Record};
-use crate::decisions::monitor::{SharedMonitor, StoredAlarms, stored_alarms};
-use crate::interface::handle::{NodeHandle, Routing};
+use crate::decisions::monitor::Monitor;
+use crate::interface::handle::{NodeHandle, Routing, SharedHooks};
 use crate::interface::options::{Network, Options, Storage};
 use crate::interface::watch::Watch;
 use crate::messages::initial_state::Basis;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
+use crate::net::{PEERS_FILE, SharedMonitor};
+use crate::storage::alarms_file;
 use crate::storage::announcements_file::{self, read_announcements};
 use crate::storage::directory::{Directory, OsDirectory};
 use crate::storage::failure_note::FailureNote;
@@ -39,6 +42,7 @@ use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{SEAT_FILE, index_gap};
 use crate::threads::large_stack;
 use crate::threads::panic_supervisor::{Supervisor, describe};
+use crate::types::StoredAlarms;
 use crate::types::{Identity, Members, Overview, StateMachine};
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
@@ -226,11 +230,14 @@ impl RunningNode {
         let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
 
         let connector = network.connector(&options);
-        let (port, address) = connector.listen(&options.cluster, options.listen)?;
+        let (port, address) = connector
+            .listen(&options.cluster, options.listen)
+            .map_err(NodeError::listen(options.listen))?;
 
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
         let (calls, call_queue) = mpsc::channel(REQUESTS);
+        let (log_reads, log_read_queue) = mpsc::channel(INBOX);
         let (overview, watch) = watch::channel(Overview::of(&node));
         let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
         let (ticks, ticked) = watch::channel(None);
@@ -240,17 +247,26 @@ impl RunningNode {
             member: watch::Sender::new(network.member(&options, stored.clone(), &view)),
             identity,
             members: known_members,
-            watch: Watch(watch.clone()),
+            overview: watch.clone(),
             monitor: monitor.clone(),
             known_peers,
             seen: Mutex::default(),
         });
         let member = Some(lifecycle.member.subscribe());
-        handle.routing =
-            Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
-        monitor.lock().stored_alarms = stored_alarms;
-        monitor.lock().tolerates_divergence = network.tolerates_divergence;
-        monitor.lock().announcements = read_announcements(&files);
+        handle.routing = Routing {
+            calls,
+            log_reads,
+            watch: Watch(watch),
+            ticked,
+            member,
+            has_sessions,
+            validate: None,
+        };
+        *monitor.lock() = first_monitor(&node, stored_alarms, &files, &network);
+        if has_sessions {
+            monitor.lock().addresses.store_automatically(options.address.clone());
+        }
+        let outboxes = Outboxes { members, overview, ticks, hooks: handle.hooks.clone() };
         let run = move |failures: &FailureLog| {
             let runtime = runtime().map_err(NodeError::file("runtime"))?;
             let entered = runtime.enter();
@@ -268,25 +284,25 @@ impl RunningNode {
             );
             let inquiries = Inquiries::new(&lifecycle, &connector, &files, stored);
             supervisor.task("raft-inquiries", inquiries.run());
-            let parts = (log, applier, snapshots);
-            let workers = start_workers(parts, files, storage, monitor, supervisor, events);
             let (identity, address) = (lifecycle.identity.clone(), options.address.clone());
-            let others = OtherServers {
-                dial_context: DialContext { identity, address, connector, refusals },
-                lifecycle,
-                members,
-                overview,
-                ticks,
-                stores_moves: has_sessions,
+            let peers = Peers {
+                all: [].into(),
+                dial: DialContext { identity, address, connector, refusals },
+                founders: options.founders.clone(),
                 contacts: network.seat.map(|seat| seat.contacts),
+                lifecycle,
+                supervisor: supervisor.clone(),
             };
-            let event_loop = EventLoop::new(&options, node, others, workers, trace);
+            let (parts, shared) = ((log, applier, snapshots), (monitor, outboxes.hooks.clone()));
+            let workers = start_workers(parts, files, storage, shared, supervisor, events);
+            let event_loop = EventLoop::new(&options, node, peers, outboxes, workers, trace);
             let inboxes = Inboxes {
                 panics,
                 from_workers,
                 from_peers,
                 requests: request_queue,
                 calls: call_queue,
+                log_reads: log_read_queue,
             };
             drop(entered);
             event_loop.run(runtime, inboxes, failures)
@@ -316,11 +332,26 @@ fn runtime() -> io::Result<Runtime> {
     Ok(runtime)
 }
 
+fn first_monitor(
+    node: &Node,
+    alarms: StoredAlarms,
+    files: &SmallFiles,
+    network: &Network,
+) -> Monitor {
+    #[cfg(feature = "metrics")]
+    crate::metrics::describe(crate::metrics::METRICS);
+    let mut monitor =
+        Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
+    monitor.alarms.tolerate_divergence(network.tolerates_divergence);
+    monitor.announcements = read_announcements(files);
+    monitor
+}
+
 fn start_workers(
     (log, applier, snapshots): (LogStore, Applier, SnapshotStore),
     files: Arc<SmallFiles>,
     storage: Storage,
-    monitor: SharedMonitor,
+    (monitor, hooks): (SharedMonitor, SharedHooks),
     supervisor: Supervisor,
     events: mpsc::Sender<WorkerEvent>,
 ) -> Workers {
@@ -328,8 +359,14 @@ fn start_workers(
     let machine = Machine::start(applier, &supervisor, events.clone());
     let scrubber =
         Scrubber::start(disk.store(), files.clone(), monitor.clone(), &supervisor, &events);
-    let maintenance =
-        DiskMaintenance::start(files, storage.ballast, snapshots.clone(), monitor, &supervisor);
+    let maintenance = DiskMaintenance::start(
+        files,
+        storage.ballast,
+        snapshots.clone(),
+        monitor,
+        hooks,
+        &supervisor,
+    );
     Workers { disk, machine, maintenance, scrubber, snapshots, supervisor, events }
 }
 
@@ -340,8 +377,12 @@ pub(crate) fn read_small_files(
     for name in [SEAT_FILE, initial_state_check::FILE, announcements_file::FILE] {
         files.read_verified(name).map_err(at(name))?;
     }
-    let alarms = StoredAlarms::read(files).map_err(at(stored_alarms::FILE))?;
-    Ok((Arc::new(KnownPeers::open(files.clone())?), record_file::read(files)?, alarms))
+    let alarms = StoredAlarms::read(files).map_err(at(alarms_file::FILE))?;
+    Ok((
+        Arc::new(KnownPeers::open(files.clone()).map_err(at(PEERS_FILE))?),
+        record_file::read(files)?,
+        alarms,
+    ))
 }
 
 /// Returns the parameters of a start, if the data belong to this server.

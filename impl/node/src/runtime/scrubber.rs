@@ -9,8 +9,8 @@ use tokio::sync::mpsc;
 
 use super::error::NodeError;
 use super::workers::WorkerEvent;
-use crate::decisions::monitor::SharedMonitor;
-use crate::decisions::monitor::consistency_check::pause_after;
+use crate::decisions::replica::scrub::pause_after;
+use crate::net::SharedMonitor;
 use crate::storage::log_store::{LogStore, LogStoreError};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
@@ -87,7 +87,7 @@ fn scrub(
     let scrubbed = log.locked().repair(directory, &extents)?;
     let report = |name: &str, obstacle: Option<&std::io::Error>| {
         let path = directory.path(name);
-        monitor.lock().note_disk_damage(match obstacle {
+        monitor.lock().alarms.note_disk_damage(match obstacle {
             None => {
                 format!("{} was corrupt or missing, and was rewritten from memory", path.display())
             }

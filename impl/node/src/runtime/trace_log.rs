@@ -14,10 +14,10 @@ use crate::decisions::node_stepper::Observe;
 use crate::storage::directory::for_the_owner_alone;
 
 /// The time for which the node waits for a write. After that the file lags behind, until the disk has caught up.
-const PATIENCE: Duration = Duration::from_millis(100);
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The time for which the end of a node waits for a write. A pipe that nobody reads must not prevent that end.
-const LAST_PATIENCE: Duration = Duration::from_secs(5);
+const LAST_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of bytes that may wait for the disk. The file ends if there are more.
 const BACKLOG: usize = 64 << 20;
@@ -74,7 +74,7 @@ impl TraceLog {
             self.complain(Err(io::Error::other("the trace log's disk is too slow")));
         } else if !self.is_writing && !self.out.is_empty() {
             self.is_writing = self.writes.send(std::mem::take(&mut self.out)).is_ok();
-            self.await_write(PATIENCE);
+            self.await_write(FLUSH_TIMEOUT);
         }
     }
 
@@ -103,10 +103,10 @@ impl TraceLog {
 
 impl Drop for TraceLog {
     fn drop(&mut self) {
-        self.await_write(LAST_PATIENCE);
+        self.await_write(LAST_FLUSH_TIMEOUT);
         if !self.is_writing {
             self.flush();
-            self.await_write(LAST_PATIENCE);
+            self.await_write(LAST_FLUSH_TIMEOUT);
         }
         // Without its sender, the thread ends.
         self.writes = sync_channel(0).0;

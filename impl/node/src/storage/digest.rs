@@ -7,7 +7,7 @@ use crate::messages::digest::Digest;
 use crate::types::SnapshotView;
 
 /// Reads a view at the rate of a snapshot, `rate` bytes per second, as long as its digest is `wanted`.
-pub(crate) fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bool) -> Digest {
+pub fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bool) -> Digest {
     let mut out =
         Hashed { checksum: crc32fast::Hasher::new(), limit: RateLimit::new(rate), wanted };
     match view.write_canonical(&mut out) {

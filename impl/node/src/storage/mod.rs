@@ -1,5 +1,6 @@
 //! The data directory of a server: the log, the snapshots, and the names of their files.
 
+pub(crate) mod alarms_file;
 pub(crate) mod announcements_file;
 #[doc(hidden)]
 pub mod ballast;

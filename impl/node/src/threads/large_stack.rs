@@ -7,6 +7,8 @@ use std::cell::Cell;
 use std::panic::resume_unwind;
 use std::{io, thread};
 
+use crate::metrics::ServiceScope;
+
 /// The size of a stack. It is address space: only the pages that are used take memory.
 pub const SIZE: usize = if usize::BITS < 64 { 16 << 20 } else { 128 << 20 };
 
@@ -47,7 +49,7 @@ pub(crate) fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<thread::JoinHandle<T>> {
-    builder(name).spawn(|| marked(work))
+    builder(name).spawn(marked(work))
 }
 
 pub(crate) fn spawn_scoped<'s, T: Send + 's>(
@@ -55,14 +57,17 @@ pub(crate) fn spawn_scoped<'s, T: Send + 's>(
     name: &str,
     work: impl FnOnce() -> T + Send + 's,
 ) -> io::Result<thread::ScopedJoinHandle<'s, T>> {
-    builder(name).spawn_scoped(scope, || marked(work))
+    builder(name).spawn_scoped(scope, marked(work))
 }
 
 fn builder(name: &str) -> thread::Builder {
     thread::Builder::new().name(name.to_owned()).stack_size(SIZE)
 }
 
-fn marked<T>(work: impl FnOnce() -> T) -> T {
-    IS_LARGE.set(true);
-    work()
+fn marked<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+    let scope = ServiceScope::current();
+    || {
+        IS_LARGE.set(true);
+        scope.run(work)
+    }
 }

@@ -1,17 +1,22 @@
 //! Alarms: problems with a member that need an operator. The status of raft-kv lists them as `findings`.
+//!
+//! [`decisions::monitor`](crate::decisions::monitor) raises and clears them.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use raft_core::Index;
+use raft_core::{Index, NodeId};
+use serde::{Deserialize, Serialize};
 
 use super::membership::Address;
 use super::space::Space;
 
 /// A problem that a server has detected with a member, and that needs an operator.
 ///
-/// Its `Display` says what happened to that member, and the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Its `Display` says what happened to that member, and the remedy. It is serialized under the name of its [`kind`](Alarm::kind).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Alarm {
     /// The member came back without entries that it had acknowledged. It may have caught up since.
@@ -68,8 +73,8 @@ pub enum Alarm {
     /// The member is too slow for the load, so the leader has compacted entries that it lacks. It catches up from a snapshot
     /// when it can. Until then, one more failure can stall the cluster. Check its link, disk and CPU.
     FallingBehind,
-    /// A TLS certificate that this server uses or trusts expires within 31 days, or has expired. Open connections
-    /// outlive a certificate, but new ones fail. Renew it.
+    /// A TLS certificate that this server uses or trusts has expired, or has less than a tenth of its lifetime and less than 31
+    /// days left. Open connections outlive a certificate, but new ones fail. Renew it.
     CertificateExpires {
         /// The file or configuration that contains the certificate.
         source: String,
@@ -79,6 +84,17 @@ pub enum Alarm {
     /// This server's PEM files cannot be loaded, or its peers would reject them. Contains the file and the reason. The
     /// server keeps the certificates that it has. Correct the files before it restarts.
     CertificateUnusable(String),
+}
+
+/// The alarms that outlast a restart. A server whose state differs would otherwise serve clients again.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoredAlarms {
+    /// The servers whose state has differed, and was not found equal since.
+    pub(crate) differing: BTreeMap<NodeId, Alarm>,
+    /// The servers that have lost entries, each with the time at which that was noticed, in seconds since 1970.
+    pub(crate) went_back: BTreeMap<NodeId, u64>,
+    /// The server whose snapshot this one has installed, until all voters were found to agree.
+    pub(crate) copied_from: Option<NodeId>,
 }
 
 impl fmt::Display for Alarm {
@@ -130,6 +146,9 @@ impl fmt::Display for Alarm {
             Alarm::CertificateExpires { source, left } if left.is_zero() => {
                 write!(f, "a certificate has expired ({source})")
             }
+            Alarm::CertificateExpires { source, left } if left.as_secs() < 7200 => {
+                write!(f, "a certificate expires in {} minutes ({source})", left.as_secs() / 60)
+            }
             Alarm::CertificateExpires { source, left } => {
                 write!(f, "a certificate expires in {} hours ({source})", left.as_secs() / 3600)
             }
@@ -141,7 +160,31 @@ impl fmt::Display for Alarm {
     }
 }
 
+/// Lists the variants once, for the name of an alarm and for all names.
+macro_rules! kinds {
+    ($($variant:ident $name:literal)*) => {
+        pub(crate) const KINDS: &[&str] = &[$($name),*];
+
+        /// Returns the name of the variant in snake case, as in the label `kind` of the metric `raft_alarms`.
+        pub fn kind(&self) -> &'static str {
+            match self {
+                $(Alarm::$variant { .. } => $name,)*
+            }
+        }
+    };
+}
+
 impl Alarm {
+    kinds! {
+        WentBack "went_back" Differs "differs" Disputed "disputed" NotReached "not_reached"
+        Refused "refused" Stranger "stranger" Moved "moved" LowSpace "low_space" Slow "slow"
+        SnapshotFailed "snapshot_failed" OrderDiffers "order_differs"
+        SnapshotDamaged "snapshot_damaged" LogFull "log_full" SplitBrain "split_brain"
+        Fenced "fenced" DiskDamaged "disk_damaged" SlowDisk "slow_disk"
+        SlowStateMachine "slow_state_machine" FallingBehind "falling_behind"
+        CertificateExpires "certificate_expires" CertificateUnusable "certificate_unusable"
+    }
+
     fn remedy(&self) -> &'static str {
         match self {
             Alarm::WentBack => "Find out what reverted its disk, and replace the server",

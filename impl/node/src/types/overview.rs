@@ -31,6 +31,35 @@ pub struct RestoreProgress {
     pub restored_bytes: u64,
 }
 
+/// The reason why an election timeout has started no election.
+///
+/// The last four reasons leave the election to better candidates, for at most [`PASSED_OVER`](crate::PASSED_OVER) timeouts in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum SkippedElection {
+    /// The server is fenced, or has just started and is still asking its peers whether it may take part.
+    Lifecycle,
+    /// The process or its machine was paused, so messages from the leader may be waiting unread.
+    WasPaused,
+    /// An earlier election is waiting for the fsync of a vote that it needs.
+    AwaitsFsync,
+    /// The server's state differs from the majority's.
+    Diverged,
+    /// The server is draining or shutting down.
+    Draining,
+    /// The server is restoring a snapshot, so it could answer no client.
+    Restoring,
+    /// The server is not a voter.
+    NotVoter,
+}
+
+impl SkippedElection {
+    pub(crate) fn is_limited(self) -> bool {
+        !matches!(self, Self::Lifecycle | Self::WasPaused | Self::AwaitsFsync)
+    }
+}
+
 /// A server's local view of its status at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -57,6 +86,8 @@ pub struct Overview {
     /// Whether every member of a service last ran with this server's `VERSION`, and with the same variants and fields in its
     /// commands. At an upgraded server, this shows that a rolling upgrade is complete.
     pub all_upgraded: bool,
+    /// Why the latest election timeout has started no election. It is `None` again once a leader or a candidate is heard.
+    pub skipped_election: Option<SkippedElection>,
 }
 
 impl Overview {
@@ -74,11 +105,7 @@ impl Overview {
             leader: node.known_leader(),
             members: node.membership.clone(),
             applied: node.last_applied,
-            is_removed: false,
-            differs: false,
-            restore: None,
-            is_fenced: false,
-            all_upgraded: false,
+            ..Overview::default()
         }
     }
 }

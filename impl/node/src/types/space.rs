@@ -20,7 +20,12 @@ pub struct Space {
 impl Space {
     /// Returns whether no more than the reserve is free.
     pub fn is_short(self) -> bool {
-        self.free <= self.reserve
+        self.room() == 0
+    }
+
+    /// Returns the free space beyond the reserve.
+    pub(crate) fn room(self) -> u64 {
+        self.free.saturating_sub(self.reserve)
     }
 }
 

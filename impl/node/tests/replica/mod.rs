@@ -35,8 +35,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const IDLE: IdleWorkers = IdleWorkers { disk: true, machine: true };
 
 /// One of three servers, with its answers to clients. Its disk and its state machine take no time.
-struct Server {
-    replica: Replica,
+pub(crate) struct Server {
+    pub(crate) replica: Replica,
     log: LogStore,
     /// Answers to clients and operators, and addresses to check for them.
     answers: Vec<ReplicaEffect>,
@@ -54,7 +54,7 @@ fn empty_log() -> LogStore {
 
 impl Server {
     /// Returns a server that has never run, at time 0.
-    fn starts(stability: LeaderStability, bounds: Bounds) -> Server {
+    pub(crate) fn starts(stability: LeaderStability, bounds: Bounds) -> Server {
         let node = one_of_three(stability);
         let replica = Replica::new(node, Timing::default(), bounds, Duration::ZERO, 1, None);
         Server { replica, log: empty_log(), answers: Vec::new(), sent: Vec::new() }
@@ -62,7 +62,7 @@ impl Server {
 
     /// Returns a leader of term 1 at the time of one second, without pre-vote and check quorum. Server
     /// 2 has its blank entry.
-    fn leads() -> Server {
+    pub(crate) fn leads() -> Server {
         Server::leads_with(LeaderStability::off(), 5 * SECOND)
     }
 
@@ -98,7 +98,7 @@ impl Server {
         self.receive(now, Message::AppendEntriesReply(reply));
     }
 
-    fn advance(&mut self, now: Duration) {
+    pub(crate) fn advance(&mut self, now: Duration) {
         self.replica.advance(now, false);
         self.work(now);
     }
@@ -107,7 +107,7 @@ impl Server {
         loop {
             let effects = self.replica.effects(now, IDLE);
             if effects.is_empty() {
-                return;
+                return self.replica.assert_invariants();
             }
             for effect in effects {
                 match effect {

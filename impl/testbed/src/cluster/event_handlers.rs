@@ -113,10 +113,13 @@ impl<A: Application> Cluster<A> {
 
     fn apply(&mut self, id: NodeId) -> Result<(), Failure> {
         let host = &mut self.hosts[place(id)];
-        let Some((running, clock)) = host.up(self.now) else { return Ok(()) };
+        let clock = host.clock(self.now);
+        let Some(running) = &mut host.running else { return Ok(()) };
         running.free.machine = true;
         let steps = match running.tasks.front() {
-            Some(Task::Apply { entries, .. }) => entries.len(),
+            Some(Task::Apply { first, entries }) => {
+                entries.len().min(host.monitoring.entries_before_digest(*first))
+            }
             Some(Task::Restore(_)) => 1,
             None => 0,
         };
@@ -125,7 +128,7 @@ impl<A: Application> Cluster<A> {
             recorded.extend((0..steps).map(|_| Action::Apply { server: id }));
         }
         drop(checks);
-        match running.apply(clock, usize::MAX)? {
+        match running.apply(clock, steps)? {
             None => {}
             Some(Applied::Entries { first, entries, answers }) => {
                 let wrong = !A::follow(&mut host.reference, first, &entries, &answers);
@@ -189,6 +192,7 @@ impl<A: Application> Cluster<A> {
         let host = &mut self.hosts[place(id)];
         let clock = host.clock(self.now);
         let Some(running) = host.running.as_mut().filter(|_| !host.paused) else { return };
+        host.monitoring.monitor.pass_reports(clock, &mut running.replica);
         if let Some(frontend) = &mut host.frontend {
             frontend.advance(&mut running.replica, clock, &mut host.volatile.proposed);
         }
@@ -196,11 +200,9 @@ impl<A: Application> Cluster<A> {
         if let Some(names) = running.replica.begin_scrub(clock) {
             running.replica.end_scrub(clock, running.snapshots.scrub(&names, || true));
         }
-        if let Err(failure) = running.take_orders(clock) {
+        if let Err(failure) = self.monitor(id).and_then(|()| self.take_effects(id)) {
             return self.stop(id, &failure);
         }
-        self.transfers.end_unless(id, running.replica.led_term());
-        self.spread_condition(id);
         self.see_to_orders(id);
         self.tell_all(id);
         self.send_all(id);
@@ -209,13 +211,26 @@ impl<A: Application> Cluster<A> {
         let host = &mut self.hosts[place(id)];
         host.look_at_timer(clock);
         let Some((running, frontend, _)) = host.serving(self.now) else { return };
-        let deadline = running.replica.deadline(running.free);
+        let deadline = running.deadline();
         let deadline = frontend.deadline(&running.replica).map_or(deadline, |it| it.min(deadline));
         let wake = host.when(deadline).max(self.now);
         if host.volatile.wakes_at.is_none_or(|time| wake < time) {
             host.volatile.wakes_at = Some(wake);
             self.events.push(wake, Event::Wake(id));
         }
+    }
+
+    /// Takes the effects of a server's replica, and asserts the invariants of its parts.
+    fn take_effects(&mut self, id: NodeId) -> Result<(), Failure> {
+        let host = &mut self.hosts[place(id)];
+        let clock = host.clock(self.now);
+        let Some(running) = &mut host.running else { return Ok(()) };
+        running.take_orders(clock)?;
+        let replica = &running.replica;
+        replica.assert_invariants();
+        host.monitoring.monitor.assert_invariants(replica);
+        self.transfers.end_unless(id, replica.led_term().filter(|_| replica.may_share_state()));
+        Ok(())
     }
 
     fn see_to_orders(&mut self, id: NodeId) {

@@ -5,13 +5,13 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload, PersistentState, Term, TermAt, Write};
-use raft_node::ServerHealth;
 use raft_node::node_stepper::ProposalId;
 use raft_node::replica::Observer;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 
 use super::event::Event;
+use super::monitoring::Monitoring;
 use crate::application::{Application, Frontend, Proposed, Start};
 use crate::disk::Disk;
 use crate::failure::Failure;
@@ -99,8 +99,7 @@ pub struct Host<A: Application> {
     pub(super) troubles: Troubles,
     /// The task that waits until the state machine does not stall any more.
     pub(super) stalled: Option<Event>,
-    /// The condition that it has told last, and when.
-    pub(super) health_report: (Duration, ServerHealth),
+    pub(super) monitoring: Monitoring,
     /// The expected state of the state machine.
     pub reference: A::Reference,
     /// The state of the disk that was reported durable.
@@ -136,7 +135,7 @@ impl<A: Application> Host<A> {
             volatile: Volatile::default(),
             troubles: Troubles::default(),
             stalled: None,
-            health_report: (Duration::ZERO, ServerHealth::default()),
+            monitoring: Monitoring::default(),
             reference,
             durable: PersistentState::default(),
             left: PersistentState::default(),
@@ -206,6 +205,7 @@ impl<A: Application> Host<A> {
         self.stopped = None;
         self.paused = false;
         self.volatile = Volatile::default();
+        self.monitoring.restart(&running, seed);
         (self.running, self.frontend) = (Some(running), Some(frontend));
         Ok(())
     }

@@ -10,8 +10,8 @@ mod connections;
 mod event;
 mod event_handlers;
 mod faults;
-mod health;
 pub mod host;
+mod monitoring;
 pub mod network;
 mod snapshot_time;
 mod snapshot_transfer;
@@ -151,6 +151,7 @@ pub struct Cluster<A: Application> {
     random: SmallRng,
     checks: Arc<Mutex<Checks>>,
     exchanges: u64,
+    compares_states: bool,
     answered: Vec<Answered<Response<A>>>,
 }
 
@@ -196,6 +197,7 @@ impl<A: Application> Cluster<A> {
             checks: Arc::default(),
             application,
             exchanges: 0,
+            compares_states: false,
             answered: Vec::new(),
             options,
         };
@@ -398,6 +400,15 @@ impl<A: Application> Cluster<A> {
     /// Fails if the server is down, or cannot read.
     pub fn get(&self, id: NodeId, query: &A::Query) -> Result<A::Reply, Failure> {
         A::query(&self.running(id).ok_or("the server is down")?.reader, query)
+    }
+
+    /// Makes the leaders that run now batch entries for the followers that a commit does not wait for.
+    #[doc(hidden)]
+    pub fn batch_for_followers(&mut self) {
+        self.hosts
+            .iter_mut()
+            .filter_map(|host| host.running.as_mut())
+            .for_each(Running::batch_for_followers);
     }
 
     /// Lets a server take a snapshot.

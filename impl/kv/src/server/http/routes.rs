@@ -28,7 +28,7 @@ use super::health::Health;
 use super::origin_check::{self, Allowlist, SessionOwner};
 use super::read_pool::ReadPool;
 use super::reply::{self, Refusal};
-use super::status::{alarm, describe};
+use super::status::{WithElection, alarm, describe};
 use super::{backup, parameters, version_gate};
 use crate::api::{
     ComparisonStarted, Drained, LeadershipTransferred, Members, NewMember, SnapshotStarted,
@@ -446,7 +446,9 @@ async fn status(State(service): Shared) -> Reply {
         .collect();
     let comparison = comparison::latest(&service.node);
     let versions = version_gate::versions(&service.node, &status);
-    Ok(reply::json(StatusCode::OK, &StatusReport { status, findings, comparison, versions }))
+    let report = StatusReport { status, findings, comparison, versions };
+    let skipped_election = service.node.watch().now().skipped_election;
+    Ok(reply::json(StatusCode::OK, &WithElection { report, skipped_election }))
 }
 
 async fn verify(State(service): Shared, uri: Uri) -> Reply {

@@ -3,10 +3,19 @@
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::{Address, Alarm, NodeStatus, Replication, Space};
+use raft_node::{Address, Alarm, NodeStatus, Replication, SkippedElection, Space};
+use serde::Serialize;
 
 use crate::api::{self, AlarmKind, Vote};
 use crate::config::Config;
+
+/// The answer to a request for the status. The released type cannot get another field.
+#[derive(Serialize)]
+pub(super) struct WithElection {
+    #[serde(flatten)]
+    pub(super) report: api::StatusReport,
+    pub(super) skipped_election: Option<SkippedElection>,
+}
 
 pub(crate) fn describe(
     config: &Config,

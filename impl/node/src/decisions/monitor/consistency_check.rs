@@ -3,24 +3,28 @@
 //! Equal states are written as equal bytes. So the leader names an index, and each server computes a digest of the
 //! snapshot that it would take at that index. A state may leave the [`Order`] of its lists out of the digest. That is
 //! compared apart, and a difference takes no server out of service.
+//!
+//! # Invariants
+//!
+//! - There is a comparison only while this server has a part in one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft_core::{Index, Membership, NodeId};
 
-use crate::messages::digest::Digest;
-use crate::types::Order;
+use super::peer_reports::PeerReports;
+use crate::decisions::replica::Replica;
+use crate::decisions::replica::scrub::pause_after;
+use crate::messages::digest::{ComparisonId, Digest};
+use crate::messages::health_report::HealthReport;
+use crate::types::{Alarm, Order, StoredAlarms};
 
-/// The pause between two regular comparisons, as a multiple of the time that reading the state takes, and its limits.
-const PAUSE_FACTOR: u32 = 100;
-const SHORTEST_PAUSE: Duration = Duration::from_secs(10);
-const LONGEST_PAUSE: Duration = Duration::from_secs(20_000);
+/// The time that a server has to learn of a comparison and to reach its index.
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns the pause after a regular comparison for which reading the state has taken this long.
-pub(crate) fn pause_after(reading: Duration) -> Duration {
-    reading.saturating_mul(PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
-}
+/// The time for which a regular comparison waits for the end of snapshots, which read the whole state too.
+const SNAPSHOT_WAIT: Duration = Duration::from_mins(1);
 
 /// The digests of all members at one index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,11 +39,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    pub(crate) fn new(
-        index: Index,
-        digests: BTreeMap<NodeId, Digest>,
-        members: &Membership,
-    ) -> Comparison {
+    fn new(index: Index, digests: BTreeMap<NodeId, Digest>, members: &Membership) -> Comparison {
         let mut known = digests.values().filter(|digest| matches!(digest, Digest::Known { .. }));
         let agreed = known
             .find(|digest| members.has_majority(|id| digests.get(&id) == Some(digest)))
@@ -65,7 +65,7 @@ impl Comparison {
     }
 
     /// Returns the servers whose state differs from another one in its order alone, unless a majority has that order.
-    pub(crate) fn reordered(
+    pub(super) fn reordered(
         &self,
         order: impl Fn(NodeId) -> Option<Order>,
         members: &Membership,
@@ -78,6 +78,182 @@ impl Comparison {
                 && !members.has_majority(|id| state(id) == Some(own))
         };
         servers().filter(|id| state(*id).is_some_and(is_reordered)).collect()
+    }
+}
+
+/// This server's part in the consistency checks.
+#[derive(Debug, Default)]
+pub(crate) struct ConsistencyCheck {
+    /// Whether a comparison was asked for and has not begun.
+    is_wanted: bool,
+    /// Whether this server begins comparisons by itself while it leads, and when the next one is due.
+    repeats: bool,
+    next_round: Duration,
+    /// The latest comparison, the time at which it began here, and this server's result.
+    round: Option<(ComparisonId, Digest)>,
+    began: Duration,
+    order: Order,
+    comparison: Option<Comparison>,
+}
+
+impl ConsistencyCheck {
+    pub(crate) fn request(&mut self) {
+        self.is_wanted = true;
+    }
+
+    pub(super) fn repeat(&mut self) {
+        self.repeats = true;
+    }
+
+    /// Returns the latest comparison, unless another one is about to begin.
+    pub(crate) fn latest(&self) -> Option<&Comparison> {
+        self.comparison.as_ref().filter(|_| !self.is_wanted)
+    }
+
+    pub(super) fn own(&self) -> (Option<(ComparisonId, Digest)>, Order) {
+        (self.round, self.order)
+    }
+
+    fn is_pending(&self) -> bool {
+        matches!(self.round, Some((_, Digest::Pending)))
+    }
+
+    pub(super) fn is_overdue(&self, now: Duration) -> bool {
+        self.is_pending() && now >= self.began + DIGEST_TIMEOUT
+    }
+
+    /// Returns whether this server works on its digest for a comparison.
+    pub(crate) fn awaits(&self, round: ComparisonId) -> bool {
+        self.round == Some((round, Digest::Pending))
+    }
+
+    /// Notes this server's digest. Returns whether it was awaited.
+    pub(super) fn note_digest(
+        &mut self,
+        round: ComparisonId,
+        digest: Digest,
+        order: Option<Order>,
+    ) -> bool {
+        let is_awaited = self.awaits(round);
+        if is_awaited {
+            (self.round, self.order) = (Some((round, digest)), order.unwrap_or(self.order));
+        }
+        is_awaited
+    }
+
+    /// Forgets a digest from before a snapshot was installed. It says nothing about the new state.
+    pub(super) fn forget_digest(&mut self) {
+        if let Some((_, digest @ Digest::Known { .. })) = &mut self.round {
+            *digest = Digest::Missing;
+        }
+    }
+
+    /// Ends the work on this server's digest, because the server stops.
+    pub(crate) fn cancel(&mut self) {
+        self.round = None;
+    }
+
+    /// Returns the comparison that begins now, if one does. `start` is the random number of this process.
+    pub(super) fn advance(
+        &mut self,
+        now: Duration,
+        replica: &Replica,
+        peers: &PeerReports,
+        start: u64,
+    ) -> Option<ComparisonId> {
+        self.plan_regular_round(now, replica);
+        let node = replica.stepper().node();
+        let round = if replica.leads() {
+            let begins = !self.is_pending() && std::mem::take(&mut self.is_wanted);
+            let id = self.round.map_or(0, |(latest, _)| latest.id).wrapping_add(start | 1);
+            begins.then(|| ComparisonId { index: node.log.last_index(), id })?
+        } else {
+            if std::mem::take(&mut self.is_wanted) {
+                // An earlier result must not pass for the one that was asked for.
+                (self.round, self.comparison) = (None, None);
+            }
+            let (round, _) = peers.report(node.known_leader()?)?.digest?;
+            self.round.is_none_or(|(own, _)| own != round).then_some(round)?
+        };
+        (self.round, self.began) = (Some((round, Digest::Pending)), now);
+        Some(round)
+    }
+
+    /// Asks for a comparison if a regular one is due. The longer the state takes to read, the rarer they are.
+    fn plan_regular_round(&mut self, now: Duration, replica: &Replica) {
+        let node = replica.stepper().node();
+        let takes_snapshot = |id| replica.health_of(now, id).is_some_and(|it| it.takes_snapshot);
+        let is_due = || {
+            now >= self.next_round + SNAPSHOT_WAIT
+                || now >= self.next_round && !node.peers().chain([node.id()]).any(takes_snapshot)
+        };
+        if self.is_pending() {
+            self.next_round = now + pause_after(now.saturating_sub(self.began));
+        } else if !replica.leads() || is_due() {
+            self.is_wanted |= replica.leads() && self.repeats;
+            self.next_round = self.next_round.max(now + pause_after(Duration::ZERO));
+        }
+    }
+
+    /// Compares the digests that are known by now. `report` is this server's.
+    pub(super) fn compare(
+        &mut self,
+        now: Duration,
+        (own, report): (NodeId, &HealthReport),
+        members: &Membership,
+        peers: &PeerReports,
+        stored: &StoredAlarms,
+    ) -> Option<&Comparison> {
+        let (round, own_digest) = report.digest?;
+        let digest = |id| match peers.report(id).filter(|it| it.level() == report.level()) {
+            _ if id == own => own_digest,
+            Some(other @ &HealthReport { digest: Some((of, digest)), .. }) if of == round => {
+                match digest {
+                    Digest::Known { .. } if !other.digests_like(report) => Digest::Missing,
+                    _ => digest,
+                }
+            }
+            Some(_) if now < self.began + DIGEST_TIMEOUT => Digest::Pending,
+            _ => Digest::Missing,
+        };
+        let digests = members.members().into_iter().map(|id| (id, digest(id))).collect();
+        let mut comparison = Comparison::new(round.index, digests, members);
+        let copied_from =
+            |id| if id == own { stored.copied_from } else { peers.report(id)?.copied_from };
+        if self.rests_on_copies(&comparison, members, stored, |id| copied_from(id).unwrap_or(id)) {
+            comparison.agreed = None;
+        }
+        Some(self.comparison.insert(comparison))
+    }
+
+    /// Returns whether a majority exists only because some of its servers have copied one server's state, while an
+    /// independent server contradicts it. A copy is no evidence that its `origin` is right.
+    fn rests_on_copies(
+        &self,
+        comparison: &Comparison,
+        members: &Membership,
+        stored: &StoredAlarms,
+        origin: impl Fn(NodeId) -> NodeId,
+    ) -> bool {
+        let agrees = |id: &NodeId| comparison.digests.get(id) == comparison.agreed.as_ref();
+        let contradicts = |id: &&NodeId| match stored.differing.get(id) {
+            _ if agrees(id) => false,
+            Some(alarm) => matches!(alarm, Alarm::Disputed(_)),
+            // Without regular comparisons, a snapshot may have been copied months ago.
+            None => self.repeats && matches!(comparison.digests[id], Digest::Known { .. }),
+        };
+        let agreeing = || members.voters.iter().copied().filter(agrees);
+        let is_first_of_its_origin =
+            |id| agreeing().find(|it| origin(*it) == origin(id)).is_none_or(|it| it == id);
+        comparison.digests.keys().filter(contradicts).any(|other| {
+            !members.has_majority(|id| {
+                agrees(&id) && (is_first_of_its_origin(id) || origin(id) == origin(*other))
+            })
+        })
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(self.comparison.is_none() || self.round.is_some());
     }
 }
 

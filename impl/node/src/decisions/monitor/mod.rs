@@ -1,12 +1,249 @@
-//! What servers tell each other outside Raft: progress, free space, releases, and digests of their states.
+//! What servers tell each other outside Raft, and what follows from it: consistency checks, new addresses and alarms.
 //!
-//! It decides who should lead and whether the state may grow, and it raises alarms for operators. No safety
-//! property of Raft depends on it.
+//! A [`Monitor`] stands beside a [`Replica`]. In each turn, its host [passes the reports on](Monitor::pass_reports),
+//! advances the replica, and [advances](Monitor::advance) the monitor before it takes the replica's effects: a leader names
+//! the index of a consistency check before it sends later entries, and a follower heeds that index before it applies them.
+//! No safety property of Raft depends on the monitor.
 
-pub(crate) mod consistency_check;
-mod shared;
-pub(crate) mod stored_alarms;
+mod address_changes;
+mod alarms;
+mod consistency_check;
+mod links;
+mod peer_reports;
+#[cfg(test)]
+mod tests;
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft_core::{Index, LogPosition, Node, NodeId};
+
+use super::lifecycle::Fence;
+use super::replica::Replica;
+use super::replica::consensus::Consensus as _;
+use super::replica::health::Summary;
+pub use crate::messages::digest::ComparisonId;
+use crate::messages::digest::Digest;
+pub use crate::messages::health_report::HealthReport;
+use crate::messages::health_report::REPORT_INTERVAL;
+use crate::messages::release::{Announcement, Announcements};
+pub use crate::types::StoredAlarms;
+use crate::types::{Alarm, Members, NodeStatus, Order, Overview, Replication, SnapshotName, Space};
+use address_changes::AddressChanges;
+use alarms::Alarms;
 pub use consistency_check::Comparison;
-pub(crate) use shared::{Adjustment, DAMAGE_ALARM, DIGEST_TIMEOUT, Monitor, SharedMonitor};
-pub(crate) use stored_alarms::StoredAlarms;
+use consistency_check::ConsistencyCheck;
+pub use links::{Link, Links, Refused};
+use peer_reports::PeerReports;
+
+/// An effect of a monitor.
+#[derive(Debug)]
+pub enum MonitorEffect {
+    /// Send a health report to these servers. It may be lost.
+    Report(Vec<NodeId>, Box<HealthReport>),
+    /// Compute the digest of the state at the index of a consistency check, then call [`Monitor::digested`].
+    Digest(ComparisonId),
+    /// Report the digest as missing, unless the state has reached that index.
+    GiveUpDigest,
+    /// Make the state machine durable.
+    SyncState,
+}
+
+/// What a server knows of the others beyond Raft.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    /// This server's latest health report, with the news for the next one.
+    pub(crate) own: HealthReport,
+    /// Whether the next report is due at once, and when it is due otherwise.
+    pub(crate) is_urgent: bool,
+    next_report: Duration,
+    pub(crate) peers: PeerReports,
+    pub(crate) consistency: ConsistencyCheck,
+    pub(crate) addresses: AddressChanges,
+    pub(crate) alarms: Alarms,
+    pub(crate) summary: Summary,
+    /// What this server has announced, if it belongs to a service, and what the others have.
+    pub(crate) program: Option<Announcement>,
+    pub(crate) announcements: Announcements,
+    all_upgraded: bool,
+    /// This server, if another one has told it that it was removed.
+    pub(crate) removed: Option<NodeId>,
+    /// The last entry of this server's log.
+    pub(crate) last_entry: LogPosition,
+    /// The backups in the handshakes of members that were rejected.
+    pub(crate) refused_backups: BTreeMap<NodeId, SnapshotName>,
+    /// A measurement of the disk for the replica, with an index that was applied before it.
+    pub(crate) measured: Option<(Space, Index)>,
+    pub(crate) wants_sync: bool,
+}
+
+impl Monitor {
+    /// Creates the monitor of a server that starts. `start` is a fresh random number, and `epoch` is the time from 1970 to
+    /// the origin of the replica's time.
+    pub fn new(node: &Node, start: u64, epoch: Duration, stored: StoredAlarms) -> Monitor {
+        let started_with = node.log.last_index();
+        let own =
+            HealthReport { start, started_with, takes_calls: true, ..HealthReport::default() };
+        let alarms = Alarms::new(epoch, stored);
+        Monitor { own, alarms, last_entry: node.log.last(), ..Monitor::default() }
+    }
+
+    /// Notes that a connection for messages from a server has opened or closed.
+    pub fn set_connected(&mut self, from: NodeId, is_open: bool) {
+        self.peers.set_connected(from, is_open);
+    }
+
+    /// Notes that a connected server has asked for health reports.
+    pub fn asks_for_reports(&mut self, from: NodeId) {
+        self.peers.asks_for_reports(from);
+        self.is_urgent = true;
+    }
+
+    /// Takes the health report of a connected server.
+    pub fn receive_report(&mut self, from: NodeId, report: HealthReport) {
+        if let Some(announcement) = self.peers.announcement(from, &report) {
+            self.announcements.insert(from, announcement);
+            self.is_urgent = true;
+        }
+        if self.peers.went_back(from, &report) {
+            self.alarms.note_went_back(from);
+            tracing::error!(
+                server = %from,
+                "a member restarted with an older copy of its data; find out what reverted its \
+                 disk, and replace the server"
+            );
+        }
+        self.peers.receive(from, report);
+    }
+
+    /// Makes this server begin consistency checks from time to time while it leads.
+    pub fn compare_regularly(&mut self) {
+        self.consistency.repeat();
+    }
+
+    /// Takes this server's digest, unless another consistency check has begun.
+    pub fn digested(&mut self, round: ComparisonId, digest: Digest, order: Option<Order>) {
+        self.is_urgent |= self.consistency.note_digest(round, digest, order);
+    }
+
+    /// Returns the alarms that have to be on the disk.
+    pub fn stored_alarms(&self) -> &StoredAlarms {
+        self.alarms.stored()
+    }
+
+    /// Gives the replica the health in the reports that have arrived.
+    pub fn pass_reports(&mut self, now: Duration, replica: &mut Replica) {
+        self.peers.advance(now, |from, health| replica.note_health(now, from, health));
+    }
+
+    /// Does what is due. `links` is called only when a report is due.
+    pub fn advance(
+        &mut self,
+        now: Duration,
+        replica: &mut Replica,
+        links: impl FnOnce(&Replica) -> Links,
+    ) -> Vec<MonitorEffect> {
+        self.alarms.set_time(now);
+        if let Some(sender) = replica.take_snapshot_sender() {
+            let original = self.peers.report(sender).and_then(|it| it.copied_from);
+            self.alarms.note_copy_of(original.unwrap_or(sender));
+            self.consistency.forget_digest();
+        }
+        if let Some((space, applied)) = self.measured.take() {
+            replica.space_measured(space, applied);
+            self.summary = replica.summary(now);
+        }
+        let node = replica.stepper().node();
+        (self.own.applied, self.last_entry) = (node.last_applied, node.log.last());
+        let round = self.consistency.advance(now, replica, &self.peers, self.own.start);
+        let is_due = std::mem::take(&mut self.is_urgent)
+            || now >= self.next_report
+            || round.is_some()
+            || self.own.health.as_ref().is_none_or(|it| it.urgent() != replica.urgent_health(now))
+            || self.summary.has_caught_up != replica.has_caught_up()
+            || self.summary.leads != replica.leads();
+        let mut effects = Vec::from_iter(round.map(MonitorEffect::Digest));
+        effects.extend(std::mem::take(&mut self.wants_sync).then_some(MonitorEffect::SyncState));
+        if is_due {
+            effects.extend(self.consistency.is_overdue(now).then_some(MonitorEffect::GiveUpDigest));
+            let links = links(replica);
+            effects.push(self.report(now, replica, &links));
+        }
+        effects
+    }
+
+    /// Draws the conclusions from the reports of the others, and returns its own.
+    fn report(&mut self, now: Duration, replica: &mut Replica, links: &Links) -> MonitorEffect {
+        let (id, members) = (replica.id(), Members::of(replica.stepper().node()));
+        self.next_report = now + REPORT_INTERVAL;
+        (self.own.digest, self.own.order) = self.consistency.own();
+        let (own, membership) = ((id, &self.own), &*members.membership);
+        if let Some(it) =
+            self.consistency.compare(now, own, membership, &self.peers, self.alarms.stored())
+        {
+            self.alarms.follow_comparison(own, membership, &self.peers, it);
+        }
+        replica.set_verdict(self.alarms.verdict(id));
+        replica.take_went_back().into_iter().for_each(|it| self.alarms.note_went_back(it));
+        self.announcements.retain(|id, _| !members.have_removed(*id));
+        let is_upgraded = |id| self.announcements.get(&id) == self.program.as_ref();
+        self.all_upgraded = self.program.is_some()
+            && !membership.voters.is_empty()
+            && replica.stepper().node().peers().all(is_upgraded);
+        self.own.reached = links.reached().map(|(id, at)| (id, at.clone())).collect();
+        self.addresses.advance(now, replica, &members, &self.own, &self.peers, links);
+        self.removed =
+            (links.is_removed || replica.fence().is_some_and(Fence::is_removal)).then_some(id);
+        self.summary = replica.summary(now);
+        let health = replica.health(now);
+        alarms::log_slowness(&self.own.health.replace(health).unwrap_or_default(), &health);
+        (self.own.copied_from, self.own.restores) =
+            (self.stored_alarms().copied_from, replica.restores());
+        let receivers = links.dialled().filter(|id| self.peers.wants_reports(*id));
+        MonitorEffect::Report(receivers.collect(), Box::new(self.own.clone()))
+    }
+
+    /// Returns whether a server is connected and reporting, and is not known to be at another address than its usual one.
+    pub(crate) fn is_in_contact(&self, server: NodeId) -> bool {
+        self.peers.is_reporting(server) && !self.own.reached.contains_key(&server)
+    }
+
+    pub(crate) fn overview(&self, replica: &Replica, members: &Members) -> Overview {
+        let is_removed = self.removed.is_some() || members.have_removed(replica.id());
+        Overview { is_removed, all_upgraded: self.all_upgraded, ..replica.overview() }
+    }
+
+    /// Returns the replica's status, corrected by what the connections and the reports show, and the active alarms.
+    pub fn status(
+        &self,
+        now: Duration,
+        replica: &Replica,
+        links: &Links,
+    ) -> (NodeStatus, Vec<(NodeId, Alarm)>) {
+        let mut status = replica.status(now);
+        let alarms = self.alarms.active(replica, &status, &self.peers, &self.addresses, links);
+        for (&id, peer) in &mut status.peers {
+            let link = links.peers.get(&id).cloned().unwrap_or_default();
+            let is_refused =
+                alarms.iter().any(|it| it.0 == id && matches!(it.1, Alarm::Refused(_)));
+            peer.refused = link.refused.filter(|_| is_refused).map(|it| it.reason);
+            (peer.refuses, peer.receives_snapshot) = (link.refuses, link.receives_snapshot);
+            let has_state = self.peers.has_applied(id, replica.due_applied())
+                && !self.stored_alarms().differing.contains_key(&id);
+            peer.replication = peer.replication.map(|by_answers| match by_answers {
+                _ if peer.refused.is_some() || peer.refuses.is_some() => Replication::Refused,
+                _ if peer.receives_snapshot => Replication::Snapshot,
+                Replication::Current if !self.peers.is_connected(id) => Replication::Silent,
+                Replication::Current if !has_state => Replication::Behind,
+                by_answers => by_answers,
+            });
+        }
+        (status, alarms)
+    }
+
+    /// Panics if a part has broken one of its invariants. The simulation calls this after every step.
+    pub fn assert_invariants(&self, replica: &Replica) {
+        self.consistency.assert_invariants();
+        self.alarms.assert_invariants(replica);
+    }
+}

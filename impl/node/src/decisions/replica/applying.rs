@@ -1,18 +1,25 @@
 //! The work of the state machine: batches of entries that are bounded by time, and the pause for a snapshot.
+//!
+//! # Invariants
+//!
+//! - The state machine is given only committed entries.
+//! - A batch or a restore is timed only while the state machine has a task.
 
 use std::time::Duration;
 
-use raft_core::{Entry, Index, Input};
+use raft_core::{Entry, Index, NodeId};
 
+use super::context::Context;
 use super::effect::ReplicaEffect;
 use super::job_times::{Job, JobTimes};
-use super::speeds::SPEED_UP;
-use super::{APPLY_DELAY, Replica};
+use super::leader_speed::SPEED_UP;
 use crate::decisions::adaptive_window::Window;
-use crate::decisions::task::{Done, ENTRIES_AT_ONCE, Task};
-use crate::messages::server_health::{Fitness, JobHealth};
-use crate::runtime::apply::applier;
-use crate::types::log_bytes;
+use crate::decisions::task::{self, ENTRIES_AT_ONCE, Task};
+use crate::messages::server_health::JobHealth;
+use crate::types::{RestoreProgress, log_bytes};
+
+/// The time for which a follower's state machine waits for more entries.
+pub const APPLY_DELAY: Duration = Duration::from_millis(10);
 
 /// A batch should take this fraction of the request timeout, because its first command is answered only with its last.
 const BATCHES_PER_TIMEOUT: u32 = 50;
@@ -36,32 +43,134 @@ pub(super) enum View {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Applying {
-    pub(super) times: JobTimes,
+    times: JobTimes,
     batch: Window,
     /// The time at which the state machine was last given a task.
-    pub(super) began: Duration,
+    began: Duration,
     /// The last index of that task, while the state machine works on it.
     last: Option<Index>,
     /// The time from the beginning of that task until another server has first reported that index as applied.
     applied_elsewhere_in: Option<Duration>,
-    /// The time at which the running restore last made progress, and its bytes then.
-    restored: Option<(Duration, u64)>,
-    pub(super) view: View,
+    /// The highest index for which a read at this server waits.
+    awaited: Index,
+    restore: Option<RestoreProgress>,
+    /// The time at which the running restore last made progress.
+    restored_at: Option<Duration>,
+    view: View,
     /// How long the latest view has blocked the state machine.
-    pub(super) snapshot_pause: Option<Duration>,
+    snapshot_pause: Option<Duration>,
 }
 
 impl Applying {
+    /// Returns an effect that joins the tasks which the state machine may begin. While no read waits for
+    /// a follower's state machine, it gets more entries at a time.
+    pub(super) fn next_task(
+        &mut self,
+        now: Duration,
+        cx: &mut Context,
+        backlog_bytes: u64,
+    ) -> Option<ReplicaEffect> {
+        let (node, most) = (cx.node(), self.batch.size().min(ENTRIES_AT_ONCE));
+        let is_awaited = cx.leads() || self.awaited > node.last_applied;
+        let is_full = node.commit_index.since(node.last_applied) >= most as u64;
+        if !is_awaited && !is_full && now < self.deadline() {
+            return None;
+        }
+        let mut task = cx.stepper.take_task()?;
+        while let Some(next) = cx.stepper.take_task() {
+            if let Some(next) = task::join(&mut task, next) {
+                cx.stepper.put_back(next);
+                break;
+            }
+        }
+        self.last = Some(match &mut task {
+            Task::Apply { first, entries } => {
+                shorten_batch(cx, *first, entries, most, backlog_bytes);
+                self.times.begin(Job {
+                    began: now,
+                    entries: entries.len(),
+                    is_small: entries.len() == 1,
+                });
+                first.prev().plus(entries.len())
+            }
+            Task::Restore(snapshot) => {
+                self.restored_at = Some(now);
+                snapshot.last_included_index
+            }
+        });
+        (self.began, self.applied_elsewhere_in) = (now, None);
+        Some(ReplicaEffect::Apply { task, alone: cx.stepper.unanswered() <= 1 })
+    }
+
+    /// Returns the time until which a follower's entries may wait for more.
+    pub(super) fn deadline(&self) -> Duration {
+        self.began + APPLY_DELAY
+    }
+
+    pub(super) fn end_task(&mut self, now: Duration, cx: &Context) {
+        (self.last, self.restored_at) = (None, None);
+        let Some(job) = self.times.end(now) else { return };
+        // A state machine that syncs in each call would gain nothing from smaller batches.
+        let overhead = self.health(now, cx).overhead;
+        let budget = (cx.bounds.request_timeout / BATCHES_PER_TIMEOUT).max(overhead + overhead / 2);
+        self.batch.resize(job.entries, self.times.last(), budget);
+        if self.times.last() > budget {
+            // Only a batch of one entry can show that the overhead has risen.
+            self.batch.limit_to(job.entries - 1);
+        }
+    }
+
+    pub(super) fn end_period(&mut self) -> bool {
+        self.times.end_period()
+    }
+
+    pub(super) fn await_index(&mut self, index: Index) {
+        self.awaited = self.awaited.max(index);
+    }
+
     pub(super) fn note_applied_elsewhere(&mut self, now: Duration, index: Index) {
         if self.last.is_some_and(|last| index >= last) {
             self.applied_elsewhere_in.get_or_insert(now.saturating_sub(self.began));
         }
     }
 
-    pub(super) fn note_restored(&mut self, now: Duration, bytes: u64) {
-        if self.restored.is_some_and(|(_, before)| before != bytes) {
-            self.restored = Some((now, bytes));
+    pub(super) fn note_restore(&mut self, now: Duration, progress: Option<RestoreProgress>) {
+        if std::mem::replace(&mut self.restore, progress) != progress {
+            self.restored_at = self.restored_at.and(Some(now));
         }
+    }
+
+    pub(super) fn restore(&self) -> Option<RestoreProgress> {
+        self.restore
+    }
+
+    pub(super) fn view(&self) -> View {
+        self.view
+    }
+
+    pub(super) fn set_view(&mut self, view: View) {
+        self.view = view;
+    }
+
+    /// Notes how long a view has blocked the state machine. The task that has waited for it begins only now.
+    pub(super) fn note_pause(&mut self, now: Duration, time: Duration) {
+        self.snapshot_pause = Some(time);
+        if self.times.restart(now) {
+            self.began = now;
+        }
+    }
+
+    pub(super) fn snapshot_pause(&self) -> Option<Duration> {
+        self.snapshot_pause
+    }
+
+    /// Returns whether a view takes longer than an election, which needs four writes. Before its first view, a server goes
+    /// by the others.
+    pub(super) fn expects_long_pause(&self, now: Duration, cx: &Context, write: Duration) -> bool {
+        let of_peers =
+            || cx.node().peers().filter_map(|id| cx.peers.speed_of(now, id)?.snapshot_pause).min();
+        let long = (cx.bounds.disk_timeout / 2).max(write.saturating_mul(4));
+        self.snapshot_pause.or_else(of_peers).is_some_and(|pause| pause >= long)
     }
 
     /// Returns for how long the state machine has been taking a view, unless it is still at an earlier task.
@@ -69,173 +178,70 @@ impl Applying {
         let View::Requested(since) = self.view else { return None };
         (self.last.is_none() || self.began > since).then(|| now.saturating_sub(since))
     }
-}
 
-impl Replica {
-    /// Returns an effect that joins the tasks which the state machine may begin. While no read waits for
-    /// a follower's state machine, it gets more entries at a time.
-    pub(super) fn next_task(&mut self, now: Duration) -> Option<ReplicaEffect> {
-        let (node, most) = (self.stepper.node(), self.applying.batch.size().min(ENTRIES_AT_ONCE));
-        let is_awaited = self.leads() || self.awaited > node.last_applied;
-        let is_full = node.commit_index.since(node.last_applied) >= most as u64;
-        if !is_awaited && !is_full && now.saturating_sub(self.applying.began) < APPLY_DELAY {
-            return None;
-        }
-        let mut task = self.stepper.take_task()?;
-        while let Some(next) = self.stepper.take_task() {
-            if let Some(next) = applier::join(&mut task, next) {
-                self.stepper.put_back(next);
-                break;
-            }
-        }
-        self.applying.last = Some(match &mut task {
-            Task::Apply { first, entries } => {
-                self.shorten_batch(*first, entries, most);
-                self.applying.times.running =
-                    Some(Job { began: now, entries: entries.len(), is_small: entries.len() == 1 });
-                first.prev().plus(entries.len())
-            }
-            Task::Restore(snapshot) => {
-                self.applying.restored = Some((now, 0));
-                snapshot.last_included_index
-            }
-        });
-        (self.applying.began, self.applying.applied_elsewhere_in) = (now, None);
-        Some(ReplicaEffect::Apply { task, alone: self.stepper.unanswered() <= 1 })
+    pub(super) fn last_time(&self) -> Duration {
+        self.times.last()
     }
 
-    /// Puts back the entries beyond `most`, and beyond the bytes that a state machine may copy at once.
-    fn shorten_batch(&mut self, first: Index, entries: &mut Vec<Entry>, most: usize) {
-        let (mut bytes, limit) = (0, self.bounds.client_bytes() as u64);
-        let fits = |entry: &&[Entry]| {
-            bytes += log_bytes(entry);
-            bytes <= limit
-        };
-        let count = if self.backlog.bytes <= limit {
-            most
-        } else {
-            entries.chunks(1).take(most).take_while(fits).count().max(1)
-        };
-        // After a start, one task has the whole log. In pieces, it is moved only once.
-        while entries.len() > count {
-            let from = entries.len().saturating_sub(ENTRIES_AT_ONCE).max(count);
-            self.stepper.put_back(Task::Apply {
-                first: first.plus(from),
-                entries: entries.split_off(from),
-            });
-        }
-    }
-
-    /// Reports that the state machine has completed its task.
-    pub fn applied(&mut self, now: Duration, done: Done) {
-        (self.applying.last, self.applying.restored) = (None, None);
-        if let Some(job) = self.applying.times.end(now) {
-            // A state machine that syncs in each call would gain nothing from smaller batches.
-            let overhead = self.machine_health(now).overhead;
-            let budget =
-                (self.bounds.request_timeout / BATCHES_PER_TIMEOUT).max(overhead + overhead / 2);
-            self.applying.batch.resize(job.entries, self.apply_time(), budget);
-            if self.apply_time() > budget {
-                // Only a batch of one entry can show that the overhead has risen.
-                self.applying.batch.limit_to(job.entries - 1);
-            }
-        }
-        self.observe_latency(now, done.index);
-        self.stepper.answer_applied(done.index, done.answers);
-        self.input(now, Input::Applied { index: done.index });
-    }
-
-    pub(crate) fn apply_time(&self) -> Duration {
-        self.applying.times.last()
-    }
-
-    /// Asks for the view that is wanted. A leader that expects a long pause transfers its leadership first.
-    pub(super) fn request_view(&mut self, now: Duration) -> Option<ReplicaEffect> {
-        let has_successor =
-            || self.successor(now).is_some_and(|(_, fitness)| fitness == Fitness::Fit);
-        // The next leader would send another snapshot, so a large one would never arrive.
-        let helps_a_follower = || self.catching_up.values().any(|it| it.advances);
-        match self.applying.view {
-            View::Wanted
-                if self.expects_long_pause(now) && has_successor() && !helps_a_follower() =>
-            {
-                tracing::info!(
-                    "transferring leadership, because a snapshot will pause the state machine"
-                );
-                self.applying.view = View::AwaitsTransfer;
-                self.transfer(now, None);
-                None
-            }
-            View::AwaitsTransfer if self.is_handing_over() => None,
-            View::Wanted | View::AwaitsTransfer => {
-                self.applying.view = View::Requested(now);
-                Some(ReplicaEffect::TakeView)
-            }
-            View::None | View::Requested(_) => None,
-        }
-    }
-
-    /// Returns whether a view takes longer than an election. Before its first view, a server goes by the others.
-    fn expects_long_pause(&self, now: Duration) -> bool {
-        let of_peers = || {
-            self.stepper
-                .node()
-                .peers()
-                .filter_map(|id| self.speed_of(now, id)?.snapshot_pause)
-                .min()
-        };
-        let long = (self.bounds.disk_timeout / 2).max(self.disk.last().saturating_mul(4));
-        self.applying.snapshot_pause.or_else(of_peers).is_some_and(|pause| pause >= long)
-    }
-
-    /// Reports how long a view has blocked the state machine. The task that has waited for it begins only now.
-    pub(crate) fn view_taken_in(&mut self, now: Duration, time: Duration) {
-        self.applying.snapshot_pause = Some(time);
-        if let Some(job) = &mut self.applying.times.running {
-            (job.began, self.applying.began) = (now, now);
-        }
-    }
-
-    pub(super) fn machine_health(&self, now: Duration) -> JobHealth {
-        let mut health = self.applying.times.health(now, self.bounds.disk_timeout);
-        let restoring = self.applying.restored.map(|(since, _)| now.saturating_sub(since));
-        if let Some(time) = restoring.or(self.applying.paused_for(now)) {
-            health.alarm =
-                (time >= self.bounds.disk_timeout.saturating_mul(STALLED_SNAPSHOT)).then_some(time);
+    pub(super) fn health(&self, now: Duration, cx: &Context) -> JobHealth {
+        let (timeout, restoring) = (cx.bounds.disk_timeout, self.restored_at);
+        let mut health = self.times.health(now, timeout);
+        if let Some(time) = restoring.map(|it| now.saturating_sub(it)).or(self.paused_for(now)) {
+            health.alarm = (time >= timeout.saturating_mul(STALLED_SNAPSHOT)).then_some(time);
         }
         health
     }
 
     /// Returns a low estimate of the time that the committed entries behind the running batch will take.
-    pub(super) fn backlog_time(&self) -> Duration {
-        let waiting =
-            self.applying.last.map_or(0, |last| self.stepper.node().commit_index.since(last));
-        let batches = waiting / self.applying.batch.size() as u64;
-        self.applying
-            .times
-            .shortest_recent()
-            .saturating_mul(u32::try_from(batches).unwrap_or(u32::MAX))
+    pub(super) fn backlog_time(&self, cx: &Context) -> Duration {
+        let waiting = self.last.map_or(0, |last| cx.node().commit_index.since(last));
+        let batches = u32::try_from(waiting / self.batch.size() as u64).unwrap_or(u32::MAX);
+        self.times.shortest_recent().saturating_mul(batches)
     }
 
     /// Returns whether a new command would have to wait long for the state machine.
-    pub(super) fn machine_hangs(&self, now: Duration) -> bool {
-        self.applying.times.elapsed(now) >= self.bounds.disk_timeout
-            || self.applying.paused_for(now).is_some() && self.expects_long_pause(now)
+    pub(super) fn hangs(&self, now: Duration, cx: &Context, write: Duration) -> bool {
+        self.times.elapsed(now) >= cx.bounds.disk_timeout
+            || self.paused_for(now).is_some() && self.expects_long_pause(now, cx, write)
     }
 
-    /// Returns whether the state machine hangs at a task that takes the successor much less time. A successor of a
+    /// Returns whether the state machine hangs at a task that takes a successor much less time. A successor of a
     /// release without health reports is believed to be faster.
-    pub(super) fn is_machine_outrun(&self, now: Duration) -> bool {
-        let timeouts = if self.applying.paused_for(now).is_some() { LONGEST_PAUSE } else { 1 };
-        let elapsed = self.applying.times.elapsed(now);
+    pub(super) fn is_outrun(&self, now: Duration, cx: &Context, successor: NodeId) -> bool {
+        let timeouts = if self.paused_for(now).is_some() { LONGEST_PAUSE } else { 1 };
+        let elapsed = self.times.elapsed(now);
         let is_fast = |time: Duration| time <= elapsed / SPEED_UP;
-        let is_faster = |(id, _)| {
-            self.health_of(now, id).is_none_or(|it| {
-                is_fast(it.speed.machine.latest)
-                    && self.applying.applied_elsewhere_in.is_some_and(is_fast)
+        elapsed >= cx.bounds.disk_timeout.saturating_mul(timeouts)
+            && cx.peers.of(now, successor).is_none_or(|it| {
+                is_fast(it.speed.machine.latest) && self.applied_elsewhere_in.is_some_and(is_fast)
             })
-        };
-        elapsed >= self.bounds.disk_timeout.saturating_mul(timeouts)
-            && self.successor(now).is_some_and(is_faster)
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context) {
+        assert!(self.last <= Some(cx.node().commit_index));
+        assert!(self.last.is_some() || self.restored_at.is_none() && !self.times.is_running());
+    }
+}
+
+/// Puts back the entries beyond `most`, and beyond the bytes that a state machine may copy at once.
+fn shorten_batch(
+    cx: &mut Context,
+    first: Index,
+    entries: &mut Vec<Entry>,
+    most: usize,
+    backlog: u64,
+) {
+    let (mut bytes, limit) = (0, cx.bounds.client_bytes() as u64);
+    let fits = |entry: &&[Entry]| {
+        bytes += log_bytes(entry);
+        bytes <= limit
+    };
+    let count =
+        if backlog <= limit { most } else { entries.chunks(1).take(most).take_while(fits).count() };
+    // After a start, one task has the whole log. In pieces, it is moved only once.
+    while entries.len() > count.max(1) {
+        let from = entries.len().saturating_sub(ENTRIES_AT_ONCE).max(count).max(1);
+        cx.stepper
+            .put_back(Task::Apply { first: first.plus(from), entries: entries.split_off(from) });
     }
 }

@@ -1,21 +1,29 @@
-//! How far the state machine is behind.
+//! How far the state machine is behind, and when a follower therefore accepts no entries.
+//!
+//! # Invariants
+//!
+//! - The backlog has only committed entries, and it has bytes exactly if it has entries.
 
-use raft_core::{Index, Log, LogPosition, Node, TermAt};
+use raft_core::{Index, LogPosition, Node, TermAt};
 
-use crate::types::log_bytes;
+use super::context::Context;
+use super::log_size::bytes_between;
+
+/// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by this.
+const BACKLOG_SHARE: u64 = 8;
 
 /// The committed entries that wait for the state machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backlog {
     applied: Index,
     committed: Index,
-    pub(super) bytes: u64,
+    bytes: u64,
     /// The bytes that were applied, and those that were accepted, since the backlog has exceeded its limit.
     repaid: u64,
     borrowed: u64,
     /// The term of the first leader that was heard after the start, and its commit index then.
     goal: Option<LogPosition>,
-    pub(super) has_caught_up: bool,
+    has_caught_up: bool,
 }
 
 impl Backlog {
@@ -24,10 +32,32 @@ impl Backlog {
         self.goal.get_or_insert(committed);
     }
 
-    /// Returns whether entries may be accepted although the backlog is over its limit: half as many as are applied. Catching up
-    /// can overshoot the limit by minutes of work, and a quorum that needs this server must not stand still meanwhile.
-    pub(super) fn has_credit(&self) -> bool {
-        self.repaid > 2 * self.borrowed
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub(super) fn has_caught_up(&self) -> bool {
+        self.has_caught_up
+    }
+
+    /// Returns whether too many entries, or too many bytes, wait for the state machine.
+    pub(super) fn is_long(&self, cx: &Context) -> bool {
+        is_over_limit(cx, cx.node().commit_index.since(cx.node().last_applied), self.bytes)
+    }
+
+    /// Returns whether the disk or the state machine is too far behind for more entries from the leader.
+    pub(super) fn refuses_entries(&self, cx: &Context, takes_snapshot: bool) -> bool {
+        let is_log_full = cx.log.bytes() + cx.log.replaced() >= cx.bounds.log_bytes;
+        // Over its limit, a follower accepts half as much as it applies. Catching up can overshoot the limit by minutes of
+        // work, and a quorum that needs this server must not stand still meanwhile.
+        let has_credit = self.repaid > 2 * self.borrowed;
+        match () {
+            () if cx.log.unwritten() > 2 * cx.bounds.client_bytes() as u64 => true,
+            // A restore can take long, and a follower that accepted no entries would not count for any majority.
+            () if cx.restores() => is_log_full,
+            // Without a snapshot, a full log may need the next entry before any of it is committed.
+            () => self.is_long(cx) && !has_credit || is_log_full && takes_snapshot,
+        }
     }
 
     pub(super) fn note_accepted(&mut self, bytes: u64, was_over_limit: bool) {
@@ -57,15 +87,13 @@ impl Backlog {
             self.has_caught_up |= node.last_applied >= goal.index && term >= goal.term;
         }
     }
+
+    pub(super) fn assert_invariants(&self, cx: &Context) {
+        assert!(self.committed <= cx.node().commit_index);
+        assert_eq!(self.bytes > 0, self.applied < self.committed);
+    }
 }
 
-/// Returns the size of the entries behind `after` and up to `last` that are not compacted.
-pub(super) fn bytes_between(log: &Log, after: Index, last: Index) -> u64 {
-    let after = after.max(log.base().index);
-    if after >= last {
-        return 0;
-    }
-    log_bytes(
-        log.entries_from(after.next(), usize::try_from(last.since(after)).unwrap_or(usize::MAX)),
-    )
+pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {
+    entries > cx.bounds.apply_backlog || bytes > cx.bounds.log_bytes / BACKLOG_SHARE
 }

@@ -44,7 +44,7 @@ struct Period {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct JobTimes {
-    pub(super) running: Option<Job>,
+    running: Option<Job>,
     /// The times of the latest jobs, newest first.
     recent: [Duration; SLOW_JOBS],
     last_end: Duration,
@@ -53,6 +53,19 @@ pub(super) struct JobTimes {
 }
 
 impl JobTimes {
+    pub(super) fn begin(&mut self, job: Job) {
+        self.running = Some(job);
+    }
+
+    /// Lets the running job begin only now. Returns whether there is one.
+    pub(super) fn restart(&mut self, now: Duration) -> bool {
+        self.running.as_mut().map(|job| job.began = now).is_some()
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     /// Ends the running job, and returns it.
     pub(super) fn end(&mut self, now: Duration) -> Option<Job> {
         let time = self.elapsed(now);

@@ -3,24 +3,41 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use raft_core::{Index, Node};
+use raft_core::{Index, Log, Node};
 
-use super::backlog::bytes_between;
+use crate::types::log_bytes;
 
 /// The time over which the growth is averaged.
 const MEMORY: Duration = Duration::from_secs(2);
+
+/// The time by which a follower that is current may lag, besides the heartbeat that tells it what is committed.
+pub(super) const LAG: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct LogSize {
     /// Committed indexes, each with the size of the log up to it, counted from any origin. Such entries never change.
     marks: VecDeque<(Index, u64)>,
-    /// The bytes that are committed in a second.
-    pub(super) growth: u64,
+    /// The time of each measurement within about [`LAG`], and the last index of the log then.
+    ends: VecDeque<(Duration, Index)>,
+    measured_at: Duration,
+    bytes: u64,
+    growth: u64,
+    unmeasured: u64,
+    unwritten: u64,
+    replaced: u64,
 }
 
 impl LogSize {
-    /// Counts what was committed in the time that has `passed` since the last call.
-    pub(super) fn update(&mut self, node: &Node, passed: Duration) {
+    pub(super) fn new(node: &Node, now: Duration) -> LogSize {
+        LogSize { bytes: log_bytes(node.log.entries()), measured_at: now, ..LogSize::default() }
+    }
+
+    pub(super) fn measure(&mut self, now: Duration, node: &Node, heartbeat: Duration) {
+        let passed = now.saturating_sub(std::mem::replace(&mut self.measured_at, now));
+        self.ends.push_back((now, node.log.last_index()));
+        while self.ends.get(1).is_some_and(|(time, _)| *time + LAG + heartbeat <= now) {
+            self.ends.pop_front();
+        }
         let (last, total) = self.marks.back().copied().unwrap_or_default();
         let added = bytes_between(&node.log, last, node.commit_index);
         if node.commit_index > last {
@@ -29,6 +46,56 @@ impl LogSize {
         while self.marks.pop_front_if(|(index, _)| *index < node.log.base().index).is_some() {}
         let recent = u128::from(self.growth) * MEMORY.as_millis() + u128::from(added) * 1000;
         self.growth = u64::try_from(recent / (MEMORY + passed).as_millis()).unwrap_or(u64::MAX);
+        (self.bytes, self.unmeasured) = (self.behind(node, Index::ZERO), 0);
+        self.unwritten = self.behind(node, node.durable_index());
+        if node.last_applied >= node.log.base().index {
+            self.replaced = 0;
+        }
+    }
+
+    pub(super) fn note_appended(&mut self, bytes: u64) {
+        self.unmeasured += bytes;
+    }
+
+    /// Notes that the last step has compacted the log, or has replaced it by a leader's snapshot.
+    pub(super) fn note_new_base(&mut self, node: &Node) {
+        if node.last_applied < node.log.base().index {
+            self.replaced += self.bytes;
+        }
+        self.bytes = self.behind(node, Index::ZERO);
+    }
+
+    pub(super) fn measured_at(&self) -> Duration {
+        self.measured_at
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Returns the bytes that are committed in a second.
+    pub(super) fn growth(&self) -> u64 {
+        self.growth
+    }
+
+    /// Returns the bytes that were appended since the last measurement.
+    pub(super) fn unmeasured(&self) -> u64 {
+        self.unmeasured
+    }
+
+    /// Returns the bytes of the entries that are not durable yet.
+    pub(super) fn unwritten(&self) -> u64 {
+        self.unwritten
+    }
+
+    /// Returns the size of the logs that a leader's snapshots have replaced. They wait for the state machine until the restore.
+    pub(super) fn replaced(&self) -> u64 {
+        self.replaced
+    }
+
+    /// Returns where the log has ended [`LAG`] ago.
+    pub(super) fn earlier_end(&self, node: &Node) -> Index {
+        self.ends.front().map_or(node.log.last_index(), |(_, end)| node.log.last_index().min(*end))
     }
 
     /// Returns the size of the entries behind an index that are not compacted.
@@ -39,6 +106,17 @@ impl LogSize {
             next.copied().zip(self.marks.back().copied()).unwrap_or(((index, 0), (index, 0)));
         bytes_between(log, index, first) + (to - from) + bytes_between(log, last, log.last_index())
     }
+}
+
+/// Returns the size of the entries behind `after` and up to `last` that are not compacted.
+pub(super) fn bytes_between(log: &Log, after: Index, last: Index) -> u64 {
+    let after = after.max(log.base().index);
+    if after >= last {
+        return 0;
+    }
+    log_bytes(
+        log.entries_from(after.next(), usize::try_from(last.since(after)).unwrap_or(usize::MAX)),
+    )
 }
 
 #[cfg(test)]
@@ -74,7 +152,7 @@ mod tests {
                 3..5 => node.log.truncate_from(between(node.commit_index, last).next()),
                 5..12 => node.commit_index = between(node.commit_index, last),
                 12..16 => node.last_applied = between(node.last_applied, node.commit_index),
-                16..22 => size.update(&node, MEMORY),
+                16..22 => size.measure(Duration::ZERO, &node, LAG),
                 _ => node.log.append([Entry {
                     term: Term(1),
                     payload: Payload::Command(vec![0; step % 50].into()),
@@ -83,7 +161,7 @@ mod tests {
             backlog.update(&node);
             let (log, index) = (&node.log, between(base.prev(), last));
             assert_eq!(size.behind(&node, index), bytes_between(log, index, log.last_index()));
-            assert_eq!(backlog.bytes, bytes_between(log, node.last_applied, node.commit_index));
+            assert_eq!(backlog.bytes(), bytes_between(log, node.last_applied, node.commit_index));
         }
     }
 }

@@ -12,11 +12,11 @@ use raft_core::{AppendEntriesReply, AppendOutcome, Index, Node, NodeId, ReadRoun
 /// The number of refusals in a row, and their time, after which a leader begins a round of its own. Most late
 /// refusals are followed by an acknowledgement before that.
 const REFUSALS: u32 = 5;
-const PATIENCE: Duration = Duration::from_millis(200);
+const DOUBT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// What an answer shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Evidence {
+pub(super) enum Evidence {
     /// Only an answer in a new round of reads can tell.
     NeedsRound,
     /// The follower has lost entries.
@@ -34,7 +34,7 @@ struct Doubt {
 
 /// The followers that have lost entries, or may have.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LostEntries {
+pub(super) struct LostEntries {
     /// The term of the doubts.
     term: Term,
     doubts: BTreeMap<NodeId, Doubt>,
@@ -43,7 +43,7 @@ pub(crate) struct LostEntries {
 
 impl LostEntries {
     /// Looks at an answer before `node` gets it.
-    pub(crate) fn examine(
+    pub(super) fn examine(
         &mut self,
         now: Duration,
         node: &Node,
@@ -74,21 +74,21 @@ impl LostEntries {
             return Some(Evidence::Proof);
         }
         doubt.refusals = doubt.refusals.saturating_add(1);
-        let persists = doubt.refusals >= REFUSALS && now >= doubt.since + PATIENCE;
+        let persists = doubt.refusals >= REFUSALS && now >= doubt.since + DOUBT_TIMEOUT;
         (persists && round == doubt.round).then_some(Evidence::NeedsRound)
     }
 
     /// Returns whether the last answer of a follower denies entries that it has acknowledged.
-    pub(crate) fn is_in_doubt(&self, follower: NodeId) -> bool {
+    pub(super) fn is_in_doubt(&self, follower: NodeId) -> bool {
         self.doubts.contains_key(&follower)
     }
 
-    pub(crate) fn take_proven(&mut self) -> BTreeSet<NodeId> {
+    pub(super) fn take_proven(&mut self) -> BTreeSet<NodeId> {
         std::mem::take(&mut self.proven)
     }
 
     /// Returns the followers that have lost entries since they were last taken.
-    pub(crate) fn proven(&self) -> &BTreeSet<NodeId> {
+    pub(super) fn proven(&self) -> &BTreeSet<NodeId> {
         &self.proven
     }
 }

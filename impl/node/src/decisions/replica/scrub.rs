@@ -1,112 +1,81 @@
-//! Scrubbing: a server reads its snapshots from time to time, and replaces one that is damaged or missing.
+//! When a server scrubs its snapshots: it reads them from time to time, and replaces one that is damaged or missing.
 //!
 //! Otherwise the damage would show when it is too late: at the next start, when the state in memory is gone. A handle
 //! means the same bytes for ever, so the replacement has a higher index. In an idle cluster the leader appends an entry
 //! for that.
+//!
+//! # Invariants
+//!
+//! - Scrubs do not overlap: one begins only after the latest has ended.
 
 use std::time::Duration;
 
-use raft_core::{Index, Membership, NodeId};
+/// The pause between two readings of a whole state or file, as a multiple of the time that one takes, and its limits.
+const PAUSE_FACTOR: u32 = 100;
+const SHORTEST_PAUSE: Duration = Duration::from_secs(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(20_000);
 
-use super::{Replica, Snapshotting};
-use crate::decisions::monitor::DAMAGE_ALARM;
-use crate::decisions::monitor::consistency_check::pause_after;
-use crate::types::{SnapshotError, SnapshotName};
-
-/// The pause between two scrubs while a follower waits for the snapshot, as a multiple of the time that one takes, and
-/// its minimum.
+/// The same while a follower waits for the snapshot.
 const OFFERED_FACTOR: u32 = 4;
 const OFFERED_PAUSE: Duration = Duration::from_secs(1);
 
+/// Returns the pause after a scrub or a consistency check whose reading has taken this long.
+pub(crate) fn pause_after(reading: Duration) -> Duration {
+    reading.saturating_mul(PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scrub {
-    /// The beginning and the end of the latest one. None if the caller of the replica does not scrub.
+    /// The beginning and the end of the latest scrub. None if the caller of the replica does not scrub.
     latest: Option<(Duration, Duration)>,
     running_since: Option<Duration>,
     is_wanted: bool,
-    /// The index of a damaged snapshot, until the log on the disk builds on a later one.
-    pub(super) damaged: Option<Index>,
     /// The latest damage, and when it was found.
-    found: Option<(Duration, String)>,
+    damage: Option<(Duration, String)>,
 }
 
-impl Replica {
-    /// Returns the snapshots that this server needs: the one at the base of its log, and a later one.
-    fn needed_snapshots(&self) -> impl Iterator<Item = SnapshotName> {
-        let base = SnapshotName::of(self.stepper.node().log.snapshot()).ok();
-        base.into_iter().chain(match self.snapshotting {
-            Snapshotting::Stored(name) if name.last_included.index > self.base => Some(name),
-            _ => None,
-        })
+impl Scrub {
+    /// Returns whether a scrub begins now. None does while a known damage is being repaired.
+    pub(super) fn begin_if_due(&mut self, now: Duration, is_repairing: bool) -> bool {
+        let (began, ended) = *self.latest.get_or_insert_default();
+        let is_due = self.is_wanted || now >= ended + pause_after(ended.saturating_sub(began));
+        let begins = is_due && self.running_since.is_none() && !is_repairing;
+        if begins {
+            (self.running_since, self.is_wanted) = (Some(now), false);
+        }
+        begins
     }
 
-    /// Returns the snapshots to read, if a scrub is due. Then [`end_scrub`](Replica::end_scrub) has to follow.
-    #[doc(hidden)]
-    pub fn begin_scrub(&mut self, now: Duration) -> Option<Vec<SnapshotName>> {
-        let (began, ended) = *self.scrub.latest.get_or_insert((Duration::ZERO, Duration::ZERO));
-        let is_due =
-            self.scrub.is_wanted || now >= ended + pause_after(ended.saturating_sub(began));
-        if !is_due || self.scrub.running_since.is_some() || self.scrub.damaged.is_some() {
-            return None;
-        }
-        (self.scrub.running_since, self.scrub.is_wanted) = (Some(now), false);
-        Some(self.needed_snapshots().collect())
+    pub(super) fn end(&mut self, now: Duration) {
+        self.latest = self.running_since.take().map(|began| (began, now));
     }
 
-    /// Reports the snapshots that a scrub has found damaged or missing.
-    #[doc(hidden)]
-    pub fn end_scrub(&mut self, now: Duration, damaged: Vec<(SnapshotName, SnapshotError)>) {
-        self.scrub.latest = self.scrub.running_since.take().map(|began| (began, now));
-        for (name, error) in damaged {
-            // Any other one was removed on purpose.
-            if self.needed_snapshots().any(|needed| needed == name) {
-                tracing::error!(%error, "a snapshot is corrupt or missing; taking a new one. Inspect the disk");
-                self.scrub.damaged = self.scrub.damaged.max(Some(name.last_included.index));
-                self.scrub.found = Some((now, error.to_string()));
-            }
-            if self.snapshotting == Snapshotting::Stored(name) {
-                self.snapshotting = Snapshotting::Idle;
-            }
-        }
+    pub(super) fn note_damage(&mut self, now: Duration, what: String) {
+        self.damage = Some((now, what));
+    }
+
+    pub(super) fn damage(&self) -> Option<&(Duration, String)> {
+        self.damage.as_ref()
     }
 
     /// Returns whether a scrub that began at this time or later has ended. Asks for one otherwise.
-    pub(crate) fn scrub_since(&mut self, time: Duration) -> bool {
-        let is_done = self.scrub.latest.is_none_or(|(began, _)| began >= time);
-        self.scrub.is_wanted |= !is_done && self.scrub.running_since < Some(time);
+    pub(super) fn is_done_since(&mut self, time: Duration) -> bool {
+        let is_done = self.latest.is_none_or(|(began, _)| began >= time);
+        self.is_wanted |= !is_done && self.running_since < Some(time);
         is_done
     }
 
-    /// Scrubs more often while a follower that runs is offered the snapshot: a damaged one never arrives.
-    pub(super) fn scrub_for(&mut self, now: Duration, follower: NodeId) {
-        let Scrub { latest: Some((began, ended)), running_since: None, .. } = self.scrub else {
-            return;
-        };
-        let pause = OFFERED_PAUSE.max(ended.saturating_sub(began) * OFFERED_FACTOR);
-        self.scrub.is_wanted |= now >= ended + pause && self.health_of(now, follower).is_some();
-    }
-
-    /// Returns what was wrong with a snapshot, if that is not repaired yet or was found lately.
-    pub(crate) fn snapshot_damage(&self, now: Duration) -> Option<String> {
-        let (time, what) = self.scrub.found.as_ref()?;
-        (self.scrub.damaged.is_some() || now < *time + DAMAGE_ALARM).then(|| what.clone())
-    }
-
-    /// Returns whether a damaged snapshot cannot be replaced before another entry is applied.
-    pub(crate) fn awaits_entry(&self) -> bool {
-        self.scrub.damaged >= Some(self.stepper.node().last_applied)
-    }
-
-    /// Appends an entry that changes nothing, if this server leads and a member awaits one.
-    pub(super) fn append_if_awaited(&mut self, now: Duration) {
-        let node = self.stepper.node();
-        let awaits = |id| {
-            self.health_of(now, id)
-                .is_some_and(|it| it.log.awaits_entry && it.applied == node.log.last_index())
-        };
-        if node.is_leader() && node.peers().chain([node.id()]).any(awaits) {
-            // After a refusal, the next housekeeping tries again.
-            let _ = self.change_members(now, Membership::clone(&node.membership));
+    /// Scrubs more often while a running follower is offered the snapshot: a damaged one never arrives.
+    pub(super) fn note_offer(&mut self, now: Duration) {
+        if let Scrub { latest: Some((began, ended)), running_since: None, .. } = *self {
+            let pause = OFFERED_PAUSE.max(ended.saturating_sub(began) * OFFERED_FACTOR);
+            self.is_wanted |= now >= ended + pause;
         }
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.running_since.zip(self.latest).is_none_or(|(began, (_, ended))| began >= ended)
+        );
     }
 }

@@ -215,14 +215,19 @@ impl Timers {
     /// one. A timer that recurs starts anew. A timer that measures silence starts anew without
     /// effect if it ran out too long ago. `random` is a fresh random number.
     pub fn expire(&mut self, now: Duration, node: &Node, random: u64) -> Option<Timer> {
-        let expired: Vec<_> = self.running(node).filter(|(_, until)| *until <= now).collect();
-        for (timer, until) in expired {
+        while let Some((timer, is_late)) = self.expired(now, node) {
             self.restart(timer, now, node, random);
-            if !timer.measures_silence() || now.saturating_sub(until) < STOOD_STILL {
+            if !is_late {
                 return Some(timer);
             }
         }
         None
+    }
+
+    /// Returns a timer that has run out, and whether that is too long ago to say anything about the silence of others.
+    pub(super) fn expired(&self, now: Duration, node: &Node) -> Option<(Timer, bool)> {
+        let (timer, until) = self.running(node).find(|(_, until)| *until <= now)?;
+        Some((timer, timer.measures_silence() && now >= until + STOOD_STILL))
     }
 
     /// Starts an expired timer anew.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raft_core::{NodeId, Term};
 
-use super::consensus::Consensus;
+use crate::decisions::replica::consensus::Consensus;
 use crate::types::MemberChange;
 
 #[derive(Clone, Debug, Hash)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 
-use super::consensus::Consensus;
+use crate::decisions::replica::consensus::Consensus;
 use crate::decisions::replica::effect::ReplicaEffect;
 use crate::messages::forwarded::{Ask, Outcome};
 use crate::types::{MAX_COMMAND, ProposeError, QueueMap};

@@ -19,7 +19,6 @@
 //!   replica, or of a ticket that expires. The refusal of a retry says nothing about the attempts before it.
 //! - A read index is requested after all reads that share it have arrived.
 
-mod consensus;
 mod contacts;
 mod in_flight;
 mod leader;
@@ -34,7 +33,10 @@ use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId, Term};
 
+use crate::decisions::lifecycle::Participation;
 use crate::decisions::replica::Replica;
+#[doc(hidden)]
+pub use crate::decisions::replica::consensus::Consensus;
 use crate::decisions::replica::effect::ReplicaEffect;
 use crate::messages::envelope::Client;
 use crate::messages::forwarded::{Ask, Forwarded, Outcome, Part};
@@ -42,8 +44,6 @@ use crate::messages::wire::BATCH_BYTES;
 use crate::types::{
     Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, QueueMap, Reply,
 };
-#[doc(hidden)]
-pub use consensus::Consensus;
 use contacts::Contacts;
 use in_flight::InFlight;
 use leader::{CallId, Served};
@@ -71,8 +71,9 @@ pub struct Router<T, R = Replica> {
     last_number: u64,
     /// The calls with a higher number are new, and due without a plan.
     last_planned: u64,
-    /// The callers of those calls, and the bytes of their commands.
-    load: (usize, usize),
+    /// The callers of the open calls, and the bytes of their commands.
+    callers: usize,
+    bytes: usize,
     /// The serial numbers of the commands without a name among them.
     serials: QueueMap<()>,
     last_serial: u64,
@@ -132,7 +133,8 @@ impl<T, R: Consensus> Router<T, R> {
             calls: QueueMap::default(),
             last_number: 0,
             last_planned: 0,
-            load: (0, 0),
+            callers: 0,
+            bytes: 0,
             serials: QueueMap::default(),
             last_serial: 0,
             due: BTreeSet::new(),
@@ -169,7 +171,7 @@ impl<T, R: Consensus> Router<T, R> {
                     last.is_read() && last.attempts == 0 && now < last.began + TOGETHER
                 };
                 if let Some(last) = self.calls.last_mut().filter(is_joinable) {
-                    self.load.0 += 1;
+                    self.callers += 1;
                     return last.other_callers.push(Caller::Program(caller));
                 }
                 Ask::Read
@@ -180,6 +182,10 @@ impl<T, R: Consensus> Router<T, R> {
     }
 
     fn refusal(&self, replica: &R, call: &Call) -> Option<CallError> {
+        // A removed server that does not lead cannot serve a call anyway, and its errors are the usual ones.
+        if let Some(fence) = replica.fence().filter(|it| it.needs_operator() || replica.leads()) {
+            return Some(CallError::Fenced(fence.to_string()));
+        }
         let is_full = match call {
             _ if replica.is_stopping() => return Some(CallError::Stopped),
             Call::Command(name, command) | Call::IndexedCommand(name, command) => {
@@ -187,7 +193,7 @@ impl<T, R: Consensus> Router<T, R> {
                 if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
                     return Some(CallError::TooLarge);
                 }
-                self.load.1 + bytes > replica.bounds().client_bytes()
+                self.bytes + bytes > replica.bounds().client_bytes()
                     || self.last_serial >= self.floor() + WINDOW
             }
             Call::ChangeMember(change) => {
@@ -201,7 +207,7 @@ impl<T, R: Consensus> Router<T, R> {
             Call::Snapshot => self.snapshots.is_full(),
             Call::Read => false,
         };
-        (is_full || self.load.0 >= replica.bounds().unanswered).then_some(CallError::Overloaded)
+        (is_full || self.callers >= replica.bounds().unanswered).then_some(CallError::Overloaded)
     }
 
     fn open_command(
@@ -232,7 +238,7 @@ impl<T, R: Consensus> Router<T, R> {
 
     fn open(&mut self, call: OpenCall<T>) {
         self.last_number += 1;
-        self.load = (self.load.0 + 1, self.load.1 + call.bytes);
+        (self.callers, self.bytes) = (self.callers + 1, self.bytes + call.bytes);
         self.calls.insert(self.last_number, call);
     }
 
@@ -262,7 +268,8 @@ impl<T, R: Consensus> Router<T, R> {
         if call.change().is_some() {
             self.tickets.retain(|_, of| *of != number);
         }
-        self.load = (self.load.0 - 1 - call.other_callers.len(), self.load.1 - call.bytes);
+        (self.callers, self.bytes) =
+            (self.callers - 1 - call.other_callers.len(), self.bytes - call.bytes);
         if let Some(serial) = call.own_serial {
             self.serials.remove(serial);
         }
@@ -288,6 +295,9 @@ impl<T, R: Consensus> Router<T, R> {
 
     /// Handles the calls of another server, or its replies.
     pub fn receive(&mut self, replica: &mut R, now: Duration, from: NodeId, it: Forwarded) {
+        if replica.participation() == Participation::None {
+            return;
+        }
         for (number, part) in it.parts {
             let call = CallId { server: from, session: it.session, number };
             match part {
@@ -325,7 +335,7 @@ impl<T, R: Consensus> Router<T, R> {
         !replica.leads()
             && members.contains(&self.own)
             && !members.contains(&server)
-            && self.load.0 < replica.bounds().unanswered
+            && self.callers < replica.bounds().unanswered
     }
 
     /// Takes the replica's answer to a call. Gives any other effect back.

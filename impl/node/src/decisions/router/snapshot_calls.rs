@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raft_core::Index;
 
-use super::consensus::Consensus;
+use crate::decisions::replica::consensus::Consensus;
 use crate::types::{CallError, Reply};
 
 /// The number of calls that may wait.

@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use raft_core::{Bytes, Index, NodeId};
+use raft_core::{Bytes, Entry, Index, NodeId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::NodeHandle;
 use crate::decisions::lifecycle::Member;
 use crate::interface::watch::Watch;
+use crate::messages::health_report::REPORT_INTERVAL;
 use crate::types::{Call, CallError, MemberChange, Name, Overview, ProposeError, Reply, Role};
 
 /// The channel for the reply to a call.
@@ -16,8 +17,8 @@ pub(crate) type Caller = oneshot::Sender<Result<Reply, CallError>>;
 
 pub(crate) type PendingCall = (Call, Caller);
 
-/// The usual time between two ticks of a node.
-pub(crate) const TICK: Duration = Duration::from_millis(200);
+/// The request of a subscriber for the entries after an index.
+pub(crate) type LogRead = (Index, oneshot::Sender<Vec<Entry>>);
 
 /// Why the other servers accept no connection of this one.
 #[derive(Clone, Debug)]
@@ -34,8 +35,9 @@ type Validate = fn(&[u8]) -> Result<(), CallError>;
 #[derive(Clone, Debug)]
 pub(crate) struct Routing {
     pub(crate) calls: mpsc::Sender<PendingCall>,
+    pub(crate) log_reads: mpsc::Sender<LogRead>,
     pub(crate) watch: Watch,
-    /// Is sent at each tick. A handle runs on any executor, so it has no other timer.
+    /// Is sent at each tick, which is a health report. A handle runs on any executor, so it has no other timer.
     pub(crate) ticked: watch::Receiver<Option<Refusal>>,
     pub(crate) member: Option<watch::Receiver<Member>>,
     pub(crate) has_sessions: bool,
@@ -46,8 +48,17 @@ impl Default for Routing {
     /// Returns a way that leads nowhere.
     fn default() -> Routing {
         let watch = Watch(watch::channel(Overview::default()).1);
-        let (calls, ticked) = (mpsc::channel(1).0, watch::channel(None).1);
-        Routing { calls, watch, ticked, member: None, has_sessions: false, validate: None }
+        let (calls, log_reads, ticked) =
+            (mpsc::channel(1).0, mpsc::channel(1).0, watch::channel(None).1);
+        Routing {
+            calls,
+            log_reads,
+            watch,
+            ticked,
+            member: None,
+            has_sessions: false,
+            validate: None,
+        }
     }
 }
 
@@ -136,7 +147,7 @@ impl NodeHandle {
         tokio::select! {
             biased;
             result = future => Ok(result),
-            tick = self.tick_at_which(|| began.elapsed() + TICK >= limit) => tick.and(Err(CallError::Overloaded)),
+            tick = self.tick_at_which(|| began.elapsed() + REPORT_INTERVAL >= limit) => tick.and(Err(CallError::Overloaded)),
         }
     }
 

@@ -9,7 +9,7 @@ use crate::decisions::lifecycle::{Fence, JoinStep, Member};
 use crate::types::{Address, CallError, MemberChange, MemberChangeError};
 
 /// The time that a join waits for the state even without patience: enough for an election.
-const LEAST_PATIENCE: Duration = Duration::from_secs(1);
+const SHORTEST_JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time that a join waits for the leader to store a new address. It stores none while the former one still works.
 const MOVE: Duration = Duration::from_secs(3);
@@ -137,7 +137,7 @@ impl NodeHandle {
     fn gives_up_joining(&self, own: NodeId, patience: Duration) -> impl Fn() -> bool + Copy {
         let began = Instant::now();
         move || {
-            began.elapsed() >= patience.max(LEAST_PATIENCE)
+            began.elapsed() >= patience.max(SHORTEST_JOIN_TIMEOUT)
                 || self.members().have_removed(own)
                 || self.routing.ticked.borrow().as_ref().is_some_and(|it| it.is_final)
                 || self.fence().is_some_and(|it| it.is_permanent())

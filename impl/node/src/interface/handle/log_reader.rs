@@ -1,25 +1,29 @@
 //! Reading applied commands back from the log, for a change feed.
 
-use raft_core::{Bytes, Index};
-use tokio::sync::oneshot;
+use raft_core::{Bytes, Entry, Index, Log};
+use tokio::sync::{mpsc, oneshot};
 
 use super::NodeHandle;
-use crate::decisions::monitor::SharedMonitor;
+use super::calls::LogRead;
 use crate::interface::watch::Watch;
 use crate::messages::envelope::open_entry;
+use crate::types::log_bytes;
+
+/// The bytes of entries that a subscriber reads from the log at a time.
+const READ_AT_ONCE: u64 = 4 << 20;
 
 /// Reads the log of a node with sessions. Unlike a handle, it does not keep the node running.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct LogReader {
-    monitor: SharedMonitor,
+    reads: mpsc::Sender<LogRead>,
     pub watch: Watch,
 }
 
 impl NodeHandle {
     #[doc(hidden)]
     pub fn log_reader(&self) -> LogReader {
-        LogReader { monitor: self.monitor.clone(), watch: self.watch() }
+        LogReader { reads: self.routing.log_reads.clone(), watch: self.watch() }
     }
 }
 
@@ -28,9 +32,8 @@ impl LogReader {
     /// earlier commands. Returns nothing if they are compacted, or the node has stopped.
     pub async fn entries_after(&self, index: Index) -> Vec<Option<Bytes>> {
         let ((answer, answered), mut watch) = (oneshot::channel(), self.watch.clone());
-        if !watch.has_ended() {
-            self.monitor.lock().log_readers.push((index, answer));
-        }
+        // The send fails only if the node has stopped.
+        let _ = self.reads.send((index, answer)).await;
         let entries = tokio::select! {
             biased;
             entries = answered => entries.unwrap_or_default(),
@@ -43,4 +46,16 @@ impl LogReader {
             })
             .collect()
     }
+}
+
+/// Returns the next entries after an index, or none if they are compacted.
+pub(crate) fn batch_after(log: &Log, after: Index) -> Vec<Entry> {
+    let rest =
+        if after < log.base().index { &[] } else { log.entries_from(after.next(), usize::MAX) };
+    let mut bytes = 0;
+    let fits = |entry: &&[Entry]| {
+        bytes += log_bytes(entry);
+        bytes <= READ_AT_ONCE
+    };
+    rest.chunks(1).take_while(fits).flatten().cloned().collect()
 }

@@ -5,21 +5,26 @@ mod joining;
 mod log_reader;
 mod programs;
 
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 use std::panic::RefUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::decisions::monitor::{Adjustment, Comparison, SharedMonitor};
+use crate::decisions::monitor::Comparison;
+use crate::decisions::replica::Replica;
+use crate::net::SharedMonitor;
+use crate::threads::lock::Locked as _;
 use crate::types::{
     Address, Alarm, MAX_COMMAND, MemberChange, MemberChangeError, Members, NoSpace, Space,
 };
 use crate::types::{NodeStatus, ProposeError, ReadError, TransferError};
-pub(crate) use calls::{Caller, PendingCall, Refusal, Routing, TICK};
+pub(crate) use calls::{Caller, LogRead, PendingCall, Refusal, Routing};
 pub use log_reader::LogReader;
+pub(crate) use log_reader::batch_after;
 
 /// A request of a [`NodeHandle`] to the node, with the channel for the answer.
 #[derive(Debug)]
@@ -42,6 +47,30 @@ pub enum Request {
     Shutdown,
 }
 
+/// The program's callbacks, which the runtime calls, and the latest alarms.
+#[derive(Default)]
+pub(crate) struct Hooks {
+    pub(crate) adjust_space: Option<Arc<dyn Fn(Space) -> Space + Send + Sync>>,
+    pub(crate) alarm_source: Option<Arc<dyn Fn() -> Vec<Alarm> + Send + Sync>>,
+    pub(crate) alarms: Vec<(NodeId, Alarm)>,
+}
+
+pub(crate) type SharedHooks = Arc<Mutex<Hooks>>;
+
+impl Debug for Hooks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Hooks")
+    }
+}
+
+impl Replica {
+    /// Brings up to date what a handle answers without a request: [`NodeHandle::has_caught_up`],
+    /// [`NodeHandle::awaits_space`], [`NodeHandle::space`] and [`NodeHandle::claim_space`].
+    pub fn inform(&self, now: Duration, handle: &NodeHandle) {
+        handle.monitor.lock().summary = self.summary(now);
+    }
+}
+
 /// A handle for using a running node. Cheap to clone. The node stops when its last handle and its
 /// [`RunningNode`](crate::RunningNode) are dropped.
 #[derive(Clone, Debug)]
@@ -49,6 +78,7 @@ pub struct NodeHandle {
     requests: mpsc::Sender<Request>,
     members: watch::Receiver<Members>,
     pub(crate) monitor: SharedMonitor,
+    pub(crate) hooks: SharedHooks,
     pub(crate) routing: Routing,
     /// What waits for the end of the node when it is dropped. That has to be after `requests`.
     pub(crate) owner: Option<Arc<dyn Debug + Send + Sync + RefUnwindSafe>>,
@@ -58,8 +88,8 @@ impl NodeHandle {
     /// Creates a handle for a node that takes its requests from the other end of the first channel, and
     /// sends its members on the second one.
     pub fn new(requests: mpsc::Sender<Request>, members: watch::Receiver<Members>) -> NodeHandle {
-        let (monitor, routing) = Default::default();
-        NodeHandle { requests, members, monitor, routing, owner: None }
+        let (monitor, hooks, routing) = Default::default();
+        NodeHandle { requests, members, monitor, hooks, routing, owner: None }
     }
 
     /// Returns the members of the cluster, as the latest configuration in the log of this server says.
@@ -142,13 +172,13 @@ impl NodeHandle {
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
     /// start. That stays so, also during an election.
     pub fn has_caught_up(&self) -> bool {
-        self.monitor.lock().has_caught_up
+        self.monitor.lock().summary.has_caught_up
     }
 
     /// Returns whether this server is behind the others with no more than its reserve free. Its leader sends it only
     /// what fits, so the cluster cannot count on it.
     pub fn awaits_space(&self) -> bool {
-        self.monitor.lock().awaits_space
+        self.monitor.lock().summary.awaits_space
     }
 
     /// Asks for the space for a command of this length, before it is [proposed](NodeHandle::propose). Commands that
@@ -158,7 +188,7 @@ impl NodeHandle {
     ///
     /// The leader has only its reserve left, or so many voters that the others are no majority.
     pub fn claim_space(&self, length: usize) -> Result<(), NoSpace> {
-        let leads = self.monitor.lock().leads;
+        let leads = self.monitor.lock().summary.leads;
         if leads { self.claim_space_anywhere(length) } else { Ok(()) }
     }
 
@@ -169,24 +199,29 @@ impl NodeHandle {
     /// As for `claim_space`.
     #[doc(hidden)]
     pub fn claim_space_anywhere(&self, length: usize) -> Result<(), NoSpace> {
-        self.monitor.lock().headroom.as_mut().map_or(Ok(()), |headroom| headroom.claim(length))
+        self.monitor
+            .lock()
+            .summary
+            .headroom
+            .as_mut()
+            .map_or(Ok(()), |headroom| headroom.claim(length))
     }
 
     /// Raises [`Alarm::DiskDamaged`].
     #[doc(hidden)]
     pub fn report_disk_damage(&self, what: String) {
-        self.monitor.lock().note_disk_damage(what);
+        self.monitor.lock().alarms.note_disk_damage(what);
     }
 
     /// Returns the space on the disk of a member, if it has reported it lately.
     pub fn space(&self, server: NodeId) -> Option<Space> {
-        self.monitor.lock().spaces.get(&server).copied()
+        self.monitor.lock().summary.spaces.get(&server).copied()
     }
 
     /// Corrects each measurement of this server's space, for example by what the state machine needs. `adjust` is
     /// called ten times a second, on a thread that may wait for the disk.
     pub fn adjust_space(&self, adjust: impl Fn(Space) -> Space + Send + Sync + 'static) {
-        self.monitor.lock().adjustment = Some(Adjustment(Arc::new(adjust)));
+        self.hooks.locked().adjust_space = Some(Arc::new(adjust));
     }
 
     /// Has [`StateMachine::sync`](crate::StateMachine::sync) called soon, even if nothing new is applied.
@@ -194,27 +229,32 @@ impl NodeHandle {
         self.monitor.lock().wants_sync = true;
     }
 
-    /// Returns the alarms about the members at the latest call of [`status`](NodeHandle::status).
+    /// Adds the alarms about this server that the node cannot see, such as those about its certificates.
+    #[doc(hidden)]
+    pub fn set_alarm_source(&self, source: impl Fn() -> Vec<Alarm> + Send + Sync + 'static) {
+        self.hooks.locked().alarm_source = Some(Arc::new(source));
+    }
+
+    /// Returns the alarms about the members, as of the latest call of [`status`](NodeHandle::status) or later.
     pub fn alarms(&self) -> Vec<(NodeId, Alarm)> {
-        self.monitor.lock().alarms.clone()
+        self.hooks.locked().alarms.clone()
     }
 
     /// Begins to compare the states of all members, if this server leads. Each of them reads its whole state in the
     /// background, as for a snapshot. A server that [differs](Alarm::Differs) serves no clients any more.
     pub fn compare_states(&self) {
-        self.monitor.lock().wants_comparison = true;
+        self.monitor.lock().consistency.request();
     }
 
     /// Has this server [compare the states](NodeHandle::compare_states) from time to time while it leads. The pause
     /// is 100 times as long as reading the state takes, between 10 s and 20,000 s.
     pub fn compare_states_regularly(&self) {
-        self.monitor.lock().compares_regularly = true;
+        self.monitor.lock().compare_regularly();
     }
 
     /// Returns the latest comparison, which may not be complete. Returns none while one is about to begin.
     pub fn comparison(&self) -> Option<Comparison> {
-        let monitor = self.monitor.lock();
-        monitor.comparison.clone().filter(|_| !monitor.wants_comparison)
+        self.monitor.lock().consistency.latest().cloned()
     }
 
     /// Tells the other servers where clients reach this one, in case that it has [moved](NodeHandle::moved).
@@ -224,12 +264,12 @@ impl NodeHandle {
 
     /// Names an address at which to look for a server that does not answer at its usual one.
     pub fn suggest_address(&self, server: NodeId, address: String) {
-        self.monitor.lock().suggested.insert(server, address);
+        self.monitor.lock().addresses.suggested.insert(server, address);
     }
 
     /// Returns the addresses of a member that is reached elsewhere than the log says.
     pub fn moved(&self, server: NodeId) -> Option<Address> {
-        self.monitor.lock().moved.get(&server).cloned()
+        self.monitor.lock().addresses.moved().get(&server).cloned()
     }
 
     /// Begins to take a snapshot, unless one is being taken. Returns the last applied index, or
@@ -326,7 +366,8 @@ mod tests {
             let release = Some(Release { version: "1.0".to_owned(), commands });
             let (connection, mut frame) = (handle.monitor.connected(id), Vec::new());
             HealthReport { release, ..HealthReport::default() }.encode(&mut frame);
-            connection.receive_report(
+            handle.monitor.lock().receive_report(
+                id,
                 HealthReport::decode(&frame[crate::messages::wire::HEADER..]).unwrap(),
             );
             connection

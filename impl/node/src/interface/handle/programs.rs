@@ -13,7 +13,7 @@ impl NodeHandle {
 
     /// Returns the release of another server, if it is connected and has announced one.
     pub fn release_of(&self, server: NodeId) -> Option<Release> {
-        self.monitor.lock().report(server)?.release.clone()
+        self.monitor.lock().peers.report(server)?.release.clone()
     }
 
     /// Returns a member other than `own` that may not know the [commands](Release::commands) of a level. Such a

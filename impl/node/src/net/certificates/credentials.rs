@@ -5,7 +5,7 @@ use std::fs::{File, Metadata};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use rustls::RootCertStore;
 use rustls::client::WebPkiServerVerifier;
@@ -16,6 +16,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
 
+use super::expiry::Validity;
 use super::{expiry, pem};
 use crate::storage::directory::absolute;
 
@@ -120,17 +121,17 @@ pub struct Credentials {
     pub(super) own: Arc<CertifiedKey>,
     pub(super) of_clients: Arc<dyn ClientCertVerifier>,
     pub(super) of_servers: Arc<dyn ServerCertVerifier>,
-    certificate_end: Option<Duration>,
-    authority_end: Option<Duration>,
+    certificate_validities: Vec<Validity>,
+    authority_validities: Vec<Validity>,
 }
 
 impl Credentials {
-    /// Returns the name and path of each file with certificates, and its earliest expiry since the Unix epoch.
-    pub(super) fn ends(&self) -> impl Iterator<Item = (&'static str, &Path, Duration)> {
+    /// Returns the name and path of each file with certificates, and when those are valid.
+    pub(super) fn validities(&self) -> impl Iterator<Item = (&'static str, &Path, &[Validity])> {
         let [authority, certificate, _] = self.files.each();
-        [(certificate, self.certificate_end), (authority, self.authority_end)]
+        [(certificate, &self.certificate_validities), (authority, &self.authority_validities)]
             .into_iter()
-            .filter_map(|(it, end)| Some((it.file, it.path, end?)))
+            .map(|(it, all)| (it.file, it.path, all.as_slice()))
     }
 
     /// Checks that servers with the same authority accept the certificate for `name`, in both directions.
@@ -215,8 +216,8 @@ impl PemFiles {
                 key: absolute(&self.key),
             },
             stamps,
-            certificate_end: expiry::earliest(&own.cert),
-            authority_end: expiry::earliest(&authorities),
+            certificate_validities: expiry::validities(&own.cert),
+            authority_validities: expiry::validities(&authorities),
             own: Arc::new(own),
             of_clients: of_clients.build().map_err(|error| authority.unusable(&error))?,
             of_servers: of_servers.build().map_err(|error| authority.unusable(&error))?,

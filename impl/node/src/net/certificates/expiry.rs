@@ -1,6 +1,7 @@
 //! When certificates expire, and the alarm before that.
 
 use std::fmt::Display;
+use std::ops::Range;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustls::pki_types::CertificateDer;
@@ -8,8 +9,13 @@ use rustls::pki_types::CertificateDer;
 use crate::net::Security;
 use crate::types::Alarm;
 
-/// The alarm begins this long before a certificate expires.
-const NOTICE: Duration = Duration::from_hours(31 * 24);
+/// The alarm begins in the last tenth of a certificate's lifetime, and at most this long before it expires. Automatic
+/// issuers renew earlier, usually after two thirds.
+const NOTICE_SHARE: u32 = 10;
+const LONGEST_NOTICE: Duration = Duration::from_hours(31 * 24);
+
+/// The time in which a certificate is valid, since the Unix epoch.
+pub(super) type Validity = Range<Duration>;
 
 /// Tags of DER.
 const SEQUENCE: u8 = 0x30;
@@ -21,13 +27,19 @@ pub fn expiry_alarm(security: &Security) -> Option<Alarm> {
     let algorithms = security.dial.crypto_provider().signature_verification_algorithms;
     let resolver = &security.dial.client_auth_cert_resolver;
     let own = resolver.resolve(&[], &algorithms.supported_schemes())?;
-    alarm(&"the `Security` configuration", earliest(&own.cert)?)
+    alarm(&"the `Security` configuration", &validities(&own.cert))
 }
 
-/// Returns an alarm if `end`, a time since the Unix epoch, is near or past.
-pub(super) fn alarm(source: &dyn Display, end: Duration) -> Option<Alarm> {
-    let left = end.saturating_sub(now());
-    (left < NOTICE).then(|| Alarm::CertificateExpires { source: source.to_string(), left })
+/// Returns an alarm about the first certificate that is about to expire, or has expired.
+pub(super) fn alarm(source: &dyn Display, all: &[Validity]) -> Option<Alarm> {
+    let left = |it: &Validity| {
+        let notice = LONGEST_NOTICE.min(it.end.saturating_sub(it.start) / NOTICE_SHARE);
+        Some(it.end.saturating_sub(now())).filter(|left| *left <= notice)
+    };
+    Some(Alarm::CertificateExpires {
+        left: all.iter().filter_map(left).min()?,
+        source: source.to_string(),
+    })
 }
 
 /// Returns the whole seconds since the Unix epoch.
@@ -35,20 +47,23 @@ pub(super) fn now() -> Duration {
     Duration::from_secs(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
 }
 
-/// Returns when the first of the certificates expires, since the Unix epoch.
-pub(super) fn earliest(certificates: &[CertificateDer<'_>]) -> Option<Duration> {
-    certificates.iter().filter_map(not_after).min()
+pub(super) fn validities(certificates: &[CertificateDer<'_>]) -> Vec<Validity> {
+    certificates.iter().filter_map(validity).collect()
 }
 
-/// Returns the end of a certificate's validity, since the Unix epoch (RFC 5280, section 4.1).
+/// Reads a certificate's validity (RFC 5280, section 4.1).
 ///
 /// The usual parsers bring the crate `time`, whose operators on `Duration` break type inference in applications.
-fn not_after(certificate: &CertificateDer<'_>) -> Option<Duration> {
+fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
     let (_, whole) = fields(certificate).next()?;
     let (_, signed) = fields(whole).next()?;
     // The sequences in the signed part begin with the algorithm, the issuer and the validity.
     let (_, validity) = fields(signed).filter(|(tag, _)| *tag == SEQUENCE).nth(2)?;
-    let (tag, digits) = fields(validity).nth(1)?;
+    let mut times = fields(validity).map(time);
+    Some(times.next()??..times.next()??)
+}
+
+fn time((tag, digits): (u8, &[u8])) -> Option<Duration> {
     let mut pairs = digits.chunks(2).map(|it| str::from_utf8(it).ok()?.parse::<u64>().ok());
     let mut next = || pairs.next().flatten();
     let year = match (tag, next()?) {
@@ -89,6 +104,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_alarm_begins_in_the_last_tenth_of_the_lifetime_and_31_days_before_the_end_at_most() {
+        let is_raised = |lifetime: u64, left: u64| {
+            let end = now() + Duration::from_hours(left);
+            alarm(&"file", &[end.saturating_sub(Duration::from_hours(lifetime))..end]).is_some()
+        };
+        for (lifetime, quiet, raised) in
+            [(24, 3, 2), (90 * 24, 10 * 24, 8 * 24), (3650 * 24, 32 * 24, 30 * 24)]
+        {
+            assert!(
+                !is_raised(lifetime, quiet)
+                    && is_raised(lifetime, raised)
+                    && is_raised(lifetime, 0)
+            );
+        }
+    }
+
+    #[test]
     fn the_expiry_is_the_one_that_the_issuer_wrote_and_damage_causes_no_panic() {
         let (key, mut params) =
             (rcgen::KeyPair::generate().unwrap(), rcgen::CertificateParams::default());
@@ -96,15 +128,15 @@ mod tests {
             for month in 1..=12 {
                 params.not_after =
                     rcgen::date_time_ymd(year, month, 28) + Duration::from_secs(131_696);
-                let end = not_after(params.self_signed(&key).unwrap().der()).unwrap();
+                let end = validity(params.self_signed(&key).unwrap().der()).unwrap().end;
                 assert_eq!(end.as_secs().try_into(), Ok(params.not_after.unix_timestamp()));
             }
         }
         let der = params.self_signed(&key).unwrap().der().to_vec();
         for place in 0..der.len() {
-            assert_eq!(not_after(&der[..place].into()), None);
+            assert_eq!(validity(&der[..place].into()), None);
             for byte in [0, b'0', b'9', 0x80, 0xff] {
-                not_after(&[&der[..place], &[byte], &der[place + 1..]].concat().into());
+                validity(&[&der[..place], &[byte], &der[place + 1..]].concat().into());
             }
         }
     }

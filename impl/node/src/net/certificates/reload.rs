@@ -22,6 +22,7 @@ use tracing::{info, warn};
 
 use super::credentials::Credentials;
 use super::expiry;
+use crate::metrics::{ServiceScope, recorder};
 use crate::net::Security;
 use crate::threads::lock::Locked as _;
 use crate::types::Alarm;
@@ -57,11 +58,11 @@ impl Certificates {
         let problem = Mutex::new(problem.map(|it| it.to_string()));
         let current = RwLock::new(Arc::new(credentials));
         let certificates = Arc::new(Certificates { name, current, problem });
-        #[cfg(feature = "metrics")]
         certificates.publish_expiry();
         let watched = Arc::downgrade(&certificates);
         let thread = std::thread::Builder::new().name("certificates".to_owned());
-        thread.spawn(move || watch(&watched, &reload))?;
+        let scope = ServiceScope::current();
+        thread.spawn(move || scope.run(|| watch(&watched, &reload)))?;
         Ok(certificates)
     }
 
@@ -69,7 +70,7 @@ impl Certificates {
     pub fn alarms(&self) -> Vec<Alarm> {
         let (problem, current) = (self.problem.locked().clone(), self.current());
         let expiring =
-            current.ends().filter_map(|(_, path, end)| expiry::alarm(&path.display(), end));
+            current.validities().filter_map(|(_, path, all)| expiry::alarm(&path.display(), all));
         expiring.chain(problem.map(Alarm::CertificateUnusable)).collect()
     }
 
@@ -126,11 +127,11 @@ impl Certificates {
         loaded
     }
 
-    #[cfg(feature = "metrics")]
     fn publish_expiry(&self) {
-        for (file, _, end) in self.current().ends() {
+        for (file, _, all) in self.current().validities() {
+            let Some(end) = all.iter().map(|it| it.end).min() else { continue };
             let left = end.as_secs_f64() - expiry::now().as_secs_f64();
-            metrics::gauge!("raft_certificate_expiry_seconds", "file" => file).set(left);
+            recorder::gauge("raft_certificate_expiry_seconds", &[("file", file)]).set(left);
         }
     }
 
@@ -166,7 +167,6 @@ fn watch(certificates: &Weak<Certificates>, reload: &AtomicBool) {
             // problem is in the log already.
             let _ = certificates.reload();
         }
-        #[cfg(feature = "metrics")]
         certificates.publish_expiry();
         if warned.is_none_or(|time| time.elapsed() >= DAY) && certificates.warn_of_expiry() {
             warned = Some(Instant::now());

@@ -13,7 +13,6 @@ use super::search::{PAUSE, runtime};
 use super::seat_file;
 use crate::decisions::lifecycle::offline::{self, Refusal};
 use crate::decisions::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
-use crate::decisions::monitor::{StoredAlarms, stored_alarms};
 use crate::interface::options::{Network, Options};
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer};
@@ -21,10 +20,12 @@ use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{checked_startup, config, existing_directory, read_small_files};
 use crate::runtime::{record_file, startup};
 use crate::storage::SNAPSHOT_DIRECTORY;
+use crate::storage::alarms_file;
 use crate::storage::log_store::{Files, LogStore};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::large_stack;
+use crate::types::StoredAlarms;
 use crate::types::{Alarm, Identity, Members};
 
 /// Waits until all seeds run, and has them bootstrap a cluster.
@@ -146,7 +147,7 @@ impl<'s> Stopped<'s> {
     ) -> Result<T, LifecycleError> {
         let Stopped { options, network, files, member, node } = self;
         let alarms = StoredAlarms::read(&files)
-            .map_err(NodeError::file(files.directory.path(stored_alarms::FILE)))?;
+            .map_err(NodeError::file(files.directory.path(alarms_file::FILE)))?;
         // A disputed state is not refused, because a recovery is how an operator settles a dispute.
         if let Some(Alarm::Differs(index)) = alarms.differing.get(&options.id)
             && !network.tolerates_divergence

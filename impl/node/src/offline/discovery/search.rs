@@ -45,7 +45,10 @@ pub fn find_seat(
         cluster: options.cluster.clone(),
         connector: network.connector(options),
     });
-    let (port, address) = search.connector.listen(&options.cluster, options.listen)?;
+    let (port, address) = search
+        .connector
+        .listen(&options.cluster, options.listen)
+        .map_err(NodeError::listen(options.listen))?;
     let seat = runtime()?.block_on(async {
         let answering = search.clone();
         let listening = port.serve(move |incoming| answering.clone().answer(incoming));

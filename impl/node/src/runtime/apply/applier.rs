@@ -207,7 +207,7 @@ impl Applier {
             Ok(Box::new(data))
         };
         call(&self.fuse, || self.machine.restore_stored(name.last_included.index, open))?;
-        SnapshotOperation::RESTORE.done(began, name.length);
+        SnapshotOperation::RESTORE.done(began.elapsed(), name.length);
         Ok(())
     }
 

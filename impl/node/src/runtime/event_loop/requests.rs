@@ -4,23 +4,13 @@ use std::time::Duration;
 
 use super::EventLoop;
 use crate::interface::handle::{PendingCall, Request};
-use crate::types::{Call, CallError, MemberChangeError, ProposeError, ReadError};
+use crate::types::{Call, CallError};
 
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {
         let now = self.now();
         self.follow_lifecycle();
         match request {
-            // A fenced leader that votes alone would need no message to commit.
-            Request::Propose(_, answer) if self.fence.is_some() => {
-                let _ = answer.send(Err(ProposeError::NotLeader { leader: None }));
-            }
-            Request::Read(answer) if self.fence.is_some() => {
-                let _ = answer.send(Err(ReadError::NotLeader { leader: None }));
-            }
-            Request::ChangeMember(_, answer) if self.fence.is_some() => {
-                let _ = answer.send(Err(MemberChangeError::NotLeader { leader: None }));
-            }
             Request::Propose(command, answer) => {
                 self.polling.note_command(now);
                 self.waiting.propose(&mut self.replica, now, command, answer);
@@ -35,8 +25,7 @@ impl EventLoop {
             }
             Request::Transfer(to, answer) => {
                 // A follower may just have begun to drain.
-                self.monitor();
-                let now = self.now();
+                self.monitor(now);
                 self.waiting.transfer(&mut self.replica, now, to, answer);
             }
             Request::ChangeMember(change, answer) => {
@@ -50,18 +39,12 @@ impl EventLoop {
     pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
         // The caller may have seen the fence already, in an alarm or as the result of `join`.
         self.follow_lifecycle();
-        // A removed server that does not lead cannot serve a call anyway, and its errors are those of the router.
-        if let Some(fence) = &self.fence
-            && (fence.needs_operator() || self.replica.leads())
-        {
-            let _ = caller.send(Err(CallError::Fenced(fence.to_string())));
-            return;
-        }
         let leader = self.replica.stepper().node().known_leader();
         match (&call, leader) {
             (Call::Command(..) | Call::IndexedCommand(..), _) => self.polling.note_command(now),
             (Call::Read | Call::ChangeMember(_), Some(leader))
-                if !self.replica.leads() && self.monitor.lock().refuses_calls(leader) =>
+                if !self.replica.leads()
+                    && self.lifecycle.monitor.lock().peers.refuses_calls(leader) =>
             {
                 let _ = caller.send(Err(CallError::EarlierRelease(leader)));
                 return;
@@ -79,8 +62,8 @@ impl EventLoop {
             let _ = caller.send(reply);
         }
         for (to, forwarded) in self.router.take_messages() {
-            let takes_it = self.monitor.lock().may_take_calls(to);
-            if let Some(peer) = self.peer(to).filter(|_| takes_it) {
+            let takes_it = self.lifecycle.monitor.lock().peers.may_take_calls(to);
+            if let Some(peer) = self.peers.connect(&self.replica, to).filter(|_| takes_it) {
                 peer.link.forward(forwarded);
             }
         }

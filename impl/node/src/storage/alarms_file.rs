@@ -1,14 +1,12 @@
-//! The alarms that outlast a restart. A server whose state differs would otherwise serve clients again.
+//! The file of the alarms that outlast a restart.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::time::{Duration, SystemTime};
 
 use raft_core::{Index, NodeId};
 
 use crate::storage::checksummed::{decode_lines, encode_lines};
 use crate::storage::small_files::SmallFiles;
-use crate::types::Alarm;
+use crate::types::{Alarm, StoredAlarms};
 
 /// The file in the data directory. Each line has a kind, the id of a server, and an index or a time.
 pub(crate) const FILE: &str = "findings";
@@ -17,34 +15,7 @@ pub(crate) const FILE: &str = "findings";
 /// [`StoredAlarms::copied_from`], with the time 0.
 const IGNORED: &str = "went-back ";
 
-/// The time for which a server that went back is named. Nothing shows that the cause is gone.
-const WEEK: Duration = Duration::from_hours(7 * 24);
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StoredAlarms {
-    /// The servers whose state has differed, and was not found equal since.
-    pub(crate) differing: BTreeMap<NodeId, Alarm>,
-    /// The servers that have lost entries, each with the time at which that was noticed, in seconds since 1970.
-    went_back: BTreeMap<NodeId, u64>,
-    /// The server whose snapshot this one has installed, until all voters were found to agree.
-    pub(crate) copied_from: Option<NodeId>,
-}
-
-fn seconds() -> u64 {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
-}
-
 impl StoredAlarms {
-    pub(crate) fn note_went_back(&mut self, server: NodeId) {
-        self.went_back.insert(server, seconds());
-    }
-
-    pub(crate) fn went_back(&self, server: NodeId) -> bool {
-        self.went_back
-            .get(&server)
-            .is_some_and(|time| seconds().saturating_sub(*time) < WEEK.as_secs())
-    }
-
     pub(crate) fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
         let Some(bytes) = files.read(FILE)? else { return Ok(StoredAlarms::default()) };
         let why = "the file is corrupt. It lists the servers whose data diverged or was reverted. \
@@ -113,9 +84,8 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let directory = SmallFiles::new(OsDirectory::at(home.path()).unwrap());
         let mut kept = parse(b"differs 1 7\ndisputed 2 8\nwent-back 3 9\n").unwrap();
-        kept.note_went_back(NodeId(4));
         kept.copied_from = Some(NodeId(4));
-        assert!(kept.went_back(NodeId(4)) && !kept.went_back(NodeId(3)), "3 did so in 1970");
+        assert_eq!(kept.went_back, [(NodeId(3), 9)].into());
         kept.write(&directory).unwrap();
         assert_eq!(StoredAlarms::read(&directory).unwrap(), kept);
         std::fs::write(home.path().join(FILE), "differs 1").unwrap();

@@ -5,18 +5,19 @@
 //! it count. Every heartbeat asks for one. A server that gives none for
 //! [`Timing::silence_limit`](crate::decisions::replica::timers::Timing::silence_limit) does not answer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raft_core::{Membership, Node, NodeId};
+use raft_core::{Node, NodeId};
 
 use super::voter_check::check_voters;
+use crate::decisions::replica::followers::Followers;
 use crate::types::{MemberChange, MemberChangeError};
 
 /// A change of a member that has not begun.
 #[derive(Clone, Debug)]
-pub(crate) struct QueuedChange {
-    pub(crate) change: MemberChange,
+pub(super) struct QueuedChange {
+    pub(super) change: MemberChange,
     /// The time of the request.
     since: Duration,
     /// The time from which on servers that have not answered count as silent.
@@ -34,27 +35,28 @@ enum AddressCheck {
 }
 
 impl QueuedChange {
-    /// Asks for a change now, and waits for silent servers as long as `patience`.
-    pub(crate) fn new(change: MemberChange, now: Duration, patience: Duration) -> QueuedChange {
-        QueuedChange { change, since: now, until: now + patience, address: AddressCheck::NotNeeded }
+    /// Asks for a change now, and waits for silent servers for the `timeout`.
+    pub(super) fn new(change: MemberChange, now: Duration, timeout: Duration) -> QueuedChange {
+        QueuedChange { change, since: now, until: now + timeout, address: AddressCheck::NotNeeded }
     }
 
-    /// Returns whether the servers that the change to `wanted` needs have answered. `node` leads, and `answered`
-    /// has the times of the last answers to it.
+    /// Returns whether the servers that the change needs have answered, or whether that does not matter.
     ///
     /// # Errors
     ///
     /// They do not answer, and the change must not begin.
-    pub(crate) fn is_supported(
+    pub(super) fn may_begin(
         &mut self,
         now: Duration,
         node: &Node,
-        answered: &BTreeMap<NodeId, Duration>,
-        wanted: &Membership,
+        followers: &Followers,
     ) -> Result<bool, MemberChangeError> {
-        let answers = |id: &NodeId| {
-            *id == node.id() || answered.get(id).is_some_and(|time| *time >= self.since)
-        };
+        // Without the leadership, or while another change is in flight, it is refused in any case.
+        if self.change.is_forced() || !node.is_leader() || node.is_changing_members() {
+            return Ok(true);
+        }
+        let Some(wanted) = self.change.applied_to(&node.membership)? else { return Ok(true) };
+        let answers = |id: &NodeId| *id == node.id() || followers.has_answered(*id, self.since);
         let answering: BTreeSet<NodeId> =
             node.membership.members().into_iter().filter(answers).collect();
         let is_over = now >= self.until;
@@ -91,7 +93,7 @@ impl QueuedChange {
     }
 
     /// Returns the member whose new address has to be checked, and the address, if nobody has been asked yet.
-    pub(crate) fn begin_address_check(&mut self) -> Option<(NodeId, String)> {
+    pub(super) fn begin_address_check(&mut self) -> Option<(NodeId, String)> {
         let AddressCheck::Due { server, address } = &self.address else { return None };
         let due = (*server, address.clone());
         self.address = AddressCheck::UnderWay;
@@ -99,7 +101,7 @@ impl QueuedChange {
     }
 
     /// Notes whether the member answers at its new address, or why not.
-    pub(crate) fn end_address_check(&mut self, found: Result<(), String>) {
+    pub(super) fn end_address_check(&mut self, found: Result<(), String>) {
         self.address = AddressCheck::Done(found);
     }
 }

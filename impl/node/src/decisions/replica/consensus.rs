@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use raft_core::{Bytes, Index, Membership, NodeId, Term, TermAt};
 
+use super::effect::{MemberChangeId, ReaderId};
+use super::restrictions::Verdict;
+use super::{Bounds, Replica};
+use crate::decisions::lifecycle::{Fence, Participation};
 use crate::decisions::node_stepper::ProposalId;
-use crate::decisions::replica::Replica;
-use crate::decisions::replica::effect::{MemberChangeId, ReaderId};
-use crate::types::{Bounds, MemberChange, ProposeError};
+use crate::types::{MemberChange, ProposeError};
 
 /// One server's access to the replicated log. [`Replica`] documents the methods of the same names.
 ///
@@ -39,129 +41,126 @@ pub trait Consensus {
     fn propose(&mut self, now: Duration, command: Bytes) -> Result<ProposalId, ProposeError>;
     fn read(&mut self, now: Duration) -> ReaderId;
     fn change_member(&mut self, now: Duration, change: MemberChange) -> MemberChangeId;
+    /// Has the entries up to `index` applied as soon as they are committed, because a read waits for them.
     fn apply_without_delay(&mut self, index: Index);
 
     fn take_snapshot(&mut self);
     fn stored_snapshot(&self) -> Option<Index>;
     fn snapshots_fail(&self) -> bool;
+    /// Returns whether a scrub that began at this time or later has ended. Asks for one otherwise.
     fn scrub_since(&mut self, time: Duration) -> bool;
     fn awaits_entry(&self) -> bool;
 
     fn leads(&self) -> bool {
         self.led_term().is_some()
     }
+
+    fn participation(&self) -> Participation {
+        Participation::Full
+    }
+
+    fn fence(&self) -> Option<&Fence> {
+        None
+    }
 }
 
 impl Consensus for Replica {
-    #[inline]
+    fn participation(&self) -> Participation {
+        self.restrictions.participation()
+    }
+
+    fn fence(&self) -> Option<&Fence> {
+        self.restrictions.fence()
+    }
+
     fn base_latency(&self) -> Duration {
-        self.base_latency
+        self.commands.base_latency()
     }
 
-    #[inline]
     fn id(&self) -> NodeId {
-        self.stepper().node().id()
+        self.cx.node().id()
     }
 
-    #[inline]
     fn leader(&self) -> Option<(Term, NodeId)> {
-        let node = self.stepper().node();
+        let node = self.cx.node();
         node.known_leader().map(|leader| (node.current_term, leader))
     }
 
-    #[inline]
     fn led_term(&self) -> Option<Term> {
         Replica::led_term(self)
     }
 
-    #[inline]
     fn membership(&self) -> &Membership {
-        &self.stepper().node().membership
+        &self.cx.node().membership
     }
 
-    #[inline]
     fn commit_index(&self) -> Index {
-        self.stepper().node().commit_index
+        self.cx.node().commit_index
     }
 
-    #[inline]
     fn has_committed_in(&self, term: Term) -> bool {
-        let node = self.stepper().node();
+        let node = self.cx.node();
         node.log.term_at(node.commit_index) == TermAt::Present(term)
     }
 
-    #[inline]
     fn last_applied(&self) -> Index {
-        self.stepper().node().last_applied
+        self.cx.node().last_applied
     }
 
-    #[inline]
     fn bounds(&self) -> &Bounds {
-        Replica::bounds(self)
+        &self.cx.bounds
     }
 
-    #[inline]
     fn election_timeout(&self) -> Duration {
-        self.timing().election_max
+        self.cx.timing.election_max
     }
 
-    #[inline]
     fn is_stopping(&self) -> bool {
-        Replica::is_stopping(self)
+        self.restrictions.stop_deadline().is_some()
     }
 
-    #[inline]
     fn differs(&self) -> bool {
-        Replica::differs(self)
+        self.restrictions.verdict() == Verdict::Differs
     }
 
-    #[inline]
     fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool {
-        Replica::log_is_full_at(self, now, server)
+        let reported = || self.cx.peers.of(now, server).is_some_and(|it| it.log.is_full);
+        if server == self.id() { self.cx.is_log_full() } else { reported() }
     }
 
-    #[inline]
     fn propose(&mut self, now: Duration, command: Bytes) -> Result<ProposalId, ProposeError> {
         Replica::propose(self, now, command)
     }
 
-    #[inline]
     fn read(&mut self, now: Duration) -> ReaderId {
         Replica::read(self, now)
     }
 
-    #[inline]
     fn change_member(&mut self, now: Duration, change: MemberChange) -> MemberChangeId {
         Replica::change_member(self, now, change)
     }
 
-    #[inline]
     fn apply_without_delay(&mut self, index: Index) {
-        Replica::apply_without_delay(self, index);
+        self.applying.await_index(index);
     }
 
-    #[inline]
     fn take_snapshot(&mut self) {
         Replica::take_snapshot(self);
     }
 
-    #[inline]
     fn stored_snapshot(&self) -> Option<Index> {
-        Replica::stored_snapshot(self)
+        self.compaction.stored_snapshot(&self.cx)
     }
 
-    #[inline]
     fn snapshots_fail(&self) -> bool {
-        Replica::snapshots_fail(self)
+        self.compaction.is_failing()
     }
 
-    #[inline]
     fn scrub_since(&mut self, time: Duration) -> bool {
-        Replica::scrub_since(self, time)
+        self.scrub.is_done_since(time)
     }
 
-    #[inline]
     fn awaits_entry(&self) -> bool {
-        Replica::awaits_entry(self)
+        self.compaction.awaits_entry(&self.cx)
     }
 }

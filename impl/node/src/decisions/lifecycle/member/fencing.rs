@@ -1,0 +1,111 @@
+//! When a member is fenced, and when its fence is lifted.
+
+use super::{Member, NodeView, Phase};
+use crate::decisions::lifecycle::record::Fence;
+use crate::decisions::lifecycle::round::{Answers, is_wiped, rival};
+use crate::decisions::lifecycle::settings::Guard;
+use crate::messages::inquiry::{Profile, Report, Status};
+
+impl Member {
+    /// Returns the fence after a whole round, which a rival needs to show its quorum.
+    pub(super) fn fence_after_round(&self, own: &Profile, answers: &Answers) -> Option<Fence> {
+        let rival = rival(own, answers);
+        let is_gone = |at| rival.is_none() && answers.get(at).is_some_and(is_wiped);
+        match &self.record.fence {
+            Some(Fence::Rival(at)) if is_gone(at) => None,
+            None if self.phase == Phase::Claiming && self.settings.has(Guard::RivalCheck) => {
+                rival.cloned().map(Fence::Rival)
+            }
+            fence => fence.clone(),
+        }
+    }
+
+    /// Returns the fence that the answer from an address demands.
+    pub(super) fn fence(&self, node: &NodeView, address: &str, report: &Report) -> Option<Fence> {
+        let (own, other) = (self.profile(node), &report.profile);
+        // A fenced server has still met the earlier disk, and may have the last copy of the data.
+        if self.may_reuse_id(node) && self.has_reused_id(&own, address, report) {
+            let (witness, was_removed) = (address.to_owned(), report.has_removed_asker);
+            return Some(Fence::ReusedId { witness, was_removed });
+        }
+        if other.status == Status::Fenced {
+            return None;
+        }
+        if self.settings.has(Guard::CopyCheck) {
+            if self.is_original(node, address, report) {
+                return Some(Fence::Duplicate(other.address.clone()));
+            }
+            if let Some(successor) = self.successor(node, report)
+                && self.believes(node, address, other)
+            {
+                return Some(Fence::Duplicate(successor.clone()));
+            }
+        }
+        if !other.is_admitted() || !self.believes(node, address, other) {
+            return None;
+        }
+        if other.is_recovered_from(&own) && self.settings.has(Guard::Superseded) {
+            return Some(Fence::Superseded(address.to_owned()));
+        }
+        // A recovery can bring a removed server back, so both have to know that they are in the same history.
+        let knows_history = own.recoveries.is_some() && other.recoveries.is_some();
+        (report.has_removed_asker && knows_history && own.shares_cluster(other))
+            .then(|| Fence::Removed(address.to_owned()))
+    }
+
+    /// Returns whether an answer shows that this empty initial member is not the first server with its id.
+    fn has_reused_id(&self, own: &Profile, address: &str, report: &Report) -> bool {
+        let other = &report.profile;
+        // Another deployment can have the same ids. Unless an address is wrong, neither configuration names the other.
+        let is_expected = own.founders == other.founders
+            && other.id.and_then(|id| self.seat.founders.get(&id)).is_some_and(|it| it == address);
+        let expects_this = [&report.founders, &report.members]
+            .iter()
+            .any(|it| it.get(&self.seat.id) == Some(&own.address));
+        own.id != other.id
+            && (is_expected || expects_this)
+            && (report.has_removed_asker || other.knows_other_disk_of(own))
+    }
+
+    /// Returns whether the server that has answered at an address is no stranger: the address is in this server's
+    /// configuration or log, and both descend from one bootstrap.
+    pub(super) fn believes(&self, node: &NodeView, address: &str, other: &Profile) -> bool {
+        let own = self.profile(node);
+        (self.settings.seeds.contains(address) || self.peers(node).contains(address))
+            && own.founders == other.founders
+            && !other.knows_other_disk_of(&own)
+            && (self.has_drawn_founders() || own.shares_founder_disks(other) || node.has_met(other))
+    }
+
+    /// Returns whether this directory is a copy of the one that has answered at an address.
+    pub(in super::super) fn is_original(
+        &self,
+        node: &NodeView,
+        address: &str,
+        report: &Report,
+    ) -> bool {
+        let (own, other) = (self.profile(node), &report.profile);
+        if self.phase == Phase::Moving {
+            // Release 0.2.0 does not say who it is.
+            let is_unnamed = other.id.is_none() && own.shares_cluster(other);
+            return own.is_twin_of(other) || (is_unnamed && address == self.record.address);
+        }
+        // Both have been admitted, because one could not reach the other. The later log decides.
+        let members = if other.last > own.last { &report.members } else { &self.members(node) };
+        own.is_twin_of(other)
+            && other.status != Status::Moving
+            && members.get(&self.seat.id) == Some(&other.address)
+    }
+
+    /// Returns the address of a copy that has taken this server's place while it was away. A later log then has this
+    /// server's id at an address that this directory never had.
+    fn successor<'r>(&self, node: &NodeView, report: &'r Report) -> Option<&'r String> {
+        let (own, at) = (self.profile(node), report.members.get(&self.seat.id)?);
+        let is_known = [&self.settings.address, &self.record.address].contains(&at)
+            || self.record.past_addresses.contains(at)
+            || self.members(node).get(&self.seat.id) == Some(at);
+        let is_later = own.shares_cluster(&report.profile) && report.profile.last > own.last;
+        let is_witness = report.profile.id != own.id && !self.settings.assigns_address();
+        (is_witness && is_later && !is_known).then_some(at)
+    }
+}

@@ -1,0 +1,97 @@
+//! How fast a leader may take commands, given the servers on which its commits depend.
+//!
+//! Snapshots are written, received and restored many times as fast as the log grows. If the snapshots of the leader or of
+//! a quorum still do not keep up, the leader delays commands.
+
+use std::time::Duration;
+
+use raft_core::NodeId;
+
+use super::backlog::is_over_limit;
+use super::context::Context;
+use crate::messages::server_health::ServerHealth;
+use crate::types::BURST_FACTOR;
+
+/// The rate of snapshots, as a multiple of the growth of the log. One is due when the log has a quarter of its size, and three
+/// servers take turns.
+const SNAPSHOT_SPEED_UP: u64 = 16;
+
+/// How full the log is, in thousandths, when the delay of commands begins, and when it is longest.
+const DELAYED: (u32, u32) = (500, 875);
+
+/// The longest delay, unless a quarter of the request timeout is less.
+const LONGEST_DELAY: Duration = Duration::from_secs(1);
+
+/// Returns the bytes per second at which this server's log needs its snapshots. The log's `fullness` is in thousandths.
+pub(super) fn needed_snapshot_rate(cx: &Context, fullness: u32) -> u64 {
+    if fullness > DELAYED.0 {
+        u64::MAX
+    } else if cx.due_index() == cx.node().log.last_index() {
+        // No client needs the disk.
+        cx.bounds.snapshot_rate.saturating_mul(BURST_FACTOR)
+    } else {
+        cx.log.growth().saturating_mul(SNAPSHOT_SPEED_UP)
+    }
+}
+
+/// Returns the time for which a leader should hold commands. It rises with the cube of the pressure, so it settles
+/// where any number of clients is slow enough.
+pub(super) fn delay(now: Duration, cx: &Context, own: &ServerHealth) -> Duration {
+    // A follower with a full log takes no entries. That stops clients only if no majority is left.
+    let of_quorum = of_quorum(cx, |id| Some(cx.peers.of(now, id).map_or(0, |it| it.pace.pressure)));
+    let pressure = if cx.leads() { of_quorum.unwrap_or(0).max(own.pace.pressure) } else { 0 };
+    let (from, to) = DELAYED;
+    let share = f64::from(pressure.clamp(from, to) - from) / f64::from(to - from);
+    (cx.bounds.request_timeout / 4).min(LONGEST_DELAY).mul_f64(share * share * share)
+}
+
+/// Returns the latency that even a light load has: at the disks of a quorum and at the leader's state machine, a command
+/// waits for the running job and then for its own.
+pub(super) fn base_latency(now: Duration, cx: &Context, own: &ServerHealth) -> Duration {
+    let of_leader = cx.node().known_leader().and_then(|id| cx.peers.speed_of(now, id));
+    if let Some(speed) = of_leader.filter(|it| it.is_known) {
+        return speed.base_latency;
+    }
+    let fsync = |counts_lagging| {
+        of_quorum(cx, |id| {
+            let health = in_reach(now, cx, id).filter(|it| counts_lagging || !lags(cx, it))?;
+            Some(health.speed.disk.overhead)
+        })
+    };
+    // The fast disk of a follower that lags will not help for long.
+    let fsync = fsync(false).or_else(|| fsync(true)).unwrap_or_default();
+    fsync.max(own.speed.disk.overhead).saturating_add(own.speed.machine.overhead).saturating_mul(2)
+}
+
+/// Returns how many commands may be in flight if commits depend on a follower that lags. It takes them all at once, and
+/// then no more until it has worked them off, which has to be well within the request timeout.
+pub(super) fn quorum_window(now: Duration, cx: &Context) -> Option<usize> {
+    let per_entry = of_quorum(cx, |id| {
+        let health = in_reach(now, cx, id)?;
+        Some(if lags(cx, health) { health.speed.machine.per_entry } else { Duration::ZERO })
+    })?;
+    let fitting = (cx.bounds.request_timeout / 10).as_nanos().checked_div(per_entry.as_nanos())?;
+    usize::try_from(fitting + 1).ok()
+}
+
+/// Returns the lowest value within which enough followers stay to make a quorum with this server.
+fn of_quorum<T: Ord + Default>(cx: &Context, value: impl Fn(NodeId) -> Option<T>) -> Option<T> {
+    let node = cx.node();
+    let value = |id| if id == node.id() { Some(T::default()) } else { value(id) };
+    let suffices =
+        |limit: &T| node.membership.has_majority(|id| value(id).is_some_and(|it| it <= *limit));
+    node.peers().chain([node.id()]).filter_map(value).filter(suffices).min()
+}
+
+/// Returns the health of a follower whose link and disk could complete a commit in time.
+fn in_reach(now: Duration, cx: &Context, follower: NodeId) -> Option<&ServerHealth> {
+    let due = cx.due_index().min(cx.node().commit_index);
+    let health = cx.peers.of(now, follower);
+    health.filter(|it| it.speed.received >= due && it.speed.disk.latest < cx.bounds.request_timeout)
+}
+
+/// Returns whether a follower is halfway to refusing entries.
+fn lags(cx: &Context, health: &ServerHealth) -> bool {
+    let entries = health.speed.received.since(health.applied);
+    is_over_limit(cx, entries.saturating_mul(2), health.backlog_bytes.saturating_mul(2))
+}

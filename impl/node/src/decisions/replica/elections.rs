@@ -1,0 +1,207 @@
+//! When an election starts, and when a leader checks its quorum.
+//!
+//! The [timers](super::timers) say when a timeout has expired, and [`Elections::may_start`] decides whether an election
+//! follows. Raft is safe with any timing, so a skipped election costs only availability.
+//!
+//! # Invariants
+//!
+//! - A server that would make a poor leader skips at most [`PASSED_OVER`] elections in a row. It may be the only server
+//!   that can win.
+//! - The last term with a known leader is not after the current term.
+
+use std::time::Duration;
+
+use raft_core::{Input, NodeId, Term};
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
+
+use super::context::Context;
+use super::disk_speed::HANG_FACTOR;
+use super::restrictions::{Restrictions, Verdict};
+use super::timers::{Timer, Timers};
+use crate::decisions::lifecycle::Participation;
+use crate::messages::server_health::SpeedHealth;
+use crate::types::SkippedElection;
+
+/// The number of election timeouts in a row after which even a server that drains, restores a snapshot or does
+/// not vote starts an election, because nobody else has become leader.
+pub const PASSED_OVER: u32 = 10;
+
+/// The longest time of a write that election timeouts take into account.
+const LONGEST_WRITE: Duration = Duration::from_secs(1);
+
+/// The number of elections after which even the vote of a slow minority is waited for.
+const FAILED_ELECTIONS: u64 = 2;
+
+#[derive(Clone)]
+pub(super) struct Elections {
+    timers: Timers,
+    random: SmallRng,
+    /// The elections that were left to other servers since the last sign of a leader or candidate.
+    left_to_others: u32,
+    /// Why the latest timeout since that sign has started no election.
+    skipped: Option<SkippedElection>,
+    /// The time at which this server last became leader.
+    elected: Duration,
+    /// The latest term whose leader this server has known.
+    last_led_term: Term,
+}
+
+impl Elections {
+    pub(super) fn new(now: Duration, cx: &Context, seed: u64) -> Elections {
+        let mut random = SmallRng::seed_from_u64(seed);
+        let timers = Timers::new(cx.timing, now, random.random());
+        let last_led_term = cx.node().current_term;
+        Elections { timers, random, left_to_others: 0, skipped: None, elected: now, last_led_term }
+    }
+
+    /// Decides whether an expired election timeout starts an election. `own` is this server's speed.
+    fn may_start(
+        &self,
+        now: Duration,
+        cx: &Context,
+        restrictions: &Restrictions,
+        own: &SpeedHealth,
+        is_late: bool,
+    ) -> Result<(), SkippedElection> {
+        let node = cx.node();
+        Err(match () {
+            () if restrictions.participation() != Participation::Full => SkippedElection::Lifecycle,
+            () if is_late => SkippedElection::WasPaused,
+            () if self.awaits_vote(now, cx, own) => SkippedElection::AwaitsFsync,
+            () if self.left_to_others >= PASSED_OVER => return Ok(()),
+            () if restrictions.verdict() == Verdict::Differs => SkippedElection::Diverged,
+            () if restrictions.is_draining() => SkippedElection::Draining,
+            () if cx.restores() => SkippedElection::Restoring,
+            () if !node.membership.is_voter(node.id()) => SkippedElection::NotVoter,
+            () => return Ok(()),
+        })
+    }
+
+    /// Returns whether an election is waiting for a disk that it needs. Another election would wait for the same disk, and
+    /// on slow disks none would ever end.
+    fn awaits_vote(&self, now: Duration, cx: &Context, own: &SpeedHealth) -> bool {
+        let node = cx.node();
+        let speed_of = |id| if id == node.id() { Some(own) } else { cx.peers.speed_of(now, id) };
+        let has_quorum_without = |slow: NodeId, holds: &dyn Fn(&SpeedHealth) -> bool| {
+            node.membership.has_majority(|id| id != slow && speed_of(id).is_some_and(holds))
+        };
+        // The servers with fast disks may be unable to elect a leader for another reason.
+        let keeps_failing = node.current_term.0 - self.last_led_term.0 > FAILED_ELECTIONS;
+        let is_needed = |id, time: Duration| {
+            let is_outrun = cx.peers.is_empty()
+                || has_quorum_without(id, &|it| it.disk.latest <= time / HANG_FACTOR);
+            if time / HANG_FACTOR < cx.bounds.disk_timeout {
+                return !is_outrun || keeps_failing && id != node.id();
+            }
+            // A disk that has stalled once looks slow until its next write, which only another election would bring.
+            !is_outrun && !has_quorum_without(id, &|it| !it.syncs_vote && it.disk.alarm.is_none())
+        };
+        let mut voters = node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id));
+        voters
+            .any(|id| speed_of(id).is_some_and(|it| it.syncs_vote && is_needed(id, it.disk.latest)))
+    }
+
+    /// Returns whether a new leader postpones its quorum check. A voter cannot answer before the new term is on its disk, so
+    /// a leader that needs a slow one would step down in every term.
+    fn awaits_term_sync(&self, now: Duration, cx: &Context) -> bool {
+        let (node, timeout) = (cx.node(), cx.bounds.request_timeout);
+        let slow = cx.timing.election_max / 4..timeout / 2;
+        let will_answer = |it: &SpeedHealth| {
+            it.syncs_vote && slow.contains(&it.disk.per_job) && it.disk.latest < slow.end
+        };
+        let mut voters = node.peers().filter(|id| node.membership.is_voter(*id));
+        now.saturating_sub(self.elected) < timeout
+            && voters.any(|id| cx.peers.speed_of(now, id).is_some_and(will_answer))
+    }
+
+    /// Restarts a timer that has expired, and returns its input unless that is suppressed.
+    pub(super) fn expire(
+        &mut self,
+        now: Duration,
+        cx: &Context,
+        restrictions: &Restrictions,
+        own: &SpeedHealth,
+    ) -> Option<Input> {
+        let (timer, is_late) = self.timers.expired(now, cx.node())?;
+        self.restart(timer, now, cx);
+        let fires = match timer {
+            Timer::Election => {
+                self.skipped = self.may_start(now, cx, restrictions, own, is_late).err();
+                self.left_to_others +=
+                    u32::from(self.skipped.is_some_and(SkippedElection::is_limited));
+                self.skipped.is_none()
+            }
+            Timer::CheckQuorum => !is_late && !self.awaits_term_sync(now, cx),
+            Timer::Transfer | Timer::Heartbeat | Timer::Contact => !is_late,
+        };
+        fires.then(|| timer.input())
+    }
+
+    pub(super) fn restart(&mut self, timer: Timer, now: Duration, cx: &Context) {
+        self.timers.restart(timer, now, cx.node(), self.random.random());
+    }
+
+    /// Resets the election timer after a sign of a leader or a candidate.
+    pub(super) fn reset(&mut self, now: Duration, cx: &Context) {
+        self.forget_skipped();
+        self.restart(Timer::Election, now, cx);
+        if cx.node().known_leader().is_some() {
+            self.last_led_term = cx.node().current_term;
+        }
+    }
+
+    pub(super) fn forget_skipped(&mut self) {
+        (self.left_to_others, self.skipped) = (0, None);
+    }
+
+    pub(super) fn begin_leadership(&mut self, now: Duration, cx: &Context) {
+        (self.elected, self.last_led_term) = (now, cx.node().current_term);
+        self.timers.begin_leadership(now);
+    }
+
+    /// Starts the timer of a leadership transfer, and returns the time until which its outcome is awaited.
+    ///
+    /// The target's disk gets two fsyncs to catch up, one for its vote, and one to spare. If the leader resumed appending
+    /// earlier, the target would depose it, and then lose the election with an outdated log. But a fast leader does not hold
+    /// up its clients for a slow target.
+    pub(super) fn begin_transfer(
+        &mut self,
+        now: Duration,
+        cx: &Context,
+        to: NodeId,
+        own: &SpeedHealth,
+    ) -> Duration {
+        let fsync = cx.peers.speed_of(now, to).map_or(Duration::ZERO, |it| it.disk.per_job);
+        let fsync = fsync.min(own.disk.per_job).min(cx.bounds.request_timeout / 2);
+        let timeout = self.timers.longest_election();
+        let ready = now + fsync.saturating_mul(4).saturating_sub(timeout);
+        self.timers.begin_transfer(ready);
+        ready + timeout * 2
+    }
+
+    pub(super) fn note_write(&mut self, time: Duration) {
+        self.timers.set_write_time(time.min(LONGEST_WRITE));
+    }
+
+    pub(super) fn stood_still(&mut self, time: Duration) {
+        self.timers.stood_still(time);
+    }
+
+    pub(super) fn timers(&self) -> &Timers {
+        &self.timers
+    }
+
+    pub(super) fn elected(&self) -> Duration {
+        self.elected
+    }
+
+    pub(super) fn skipped(&self) -> Option<SkippedElection> {
+        self.skipped
+    }
+
+    pub(super) fn assert_invariants(&self, cx: &Context) {
+        assert!(self.left_to_others <= PASSED_OVER);
+        assert!(self.last_led_term <= cx.node().current_term);
+    }
+}
