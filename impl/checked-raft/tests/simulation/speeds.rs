@@ -167,10 +167,23 @@ fn unsteady_attempts(seed: u64) -> usize {
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    let seeds = raft_testing::seeds(size(1, at_night(4, 100)));
-    let late: Vec<u64> = seeds.clone().filter(|seed| unsteady_attempts(*seed) > 0).collect();
-    // In about one run of a hundred, commits wait for a follower's apply backlog. SLOW_SERVERS.md describes that limit.
-    assert!(late.len() <= seeds.count().div_ceil(15), "too many runs settle late: {late:?}");
+    for seed in raft_testing::seeds(size(1, at_night(4, 100))) {
+        assert_eq!(unsteady_attempts(seed), 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_needed() {
+    for (periods, apply) in [(1, 50), (1, 200), (2, 100)] {
+        let mut load = Load::new(3, 1, 20, 200);
+        let [_, slow, fast] = load.run.servers();
+        load.run.cluster.set_speeds(slow, Speeds { apply: apply * MS, ..Speeds::default() });
+        load.worst_of(periods);
+        load.run.cluster.crash(fast, Survives::All).unwrap();
+        for tally in [(); 6].map(|()| load.period()) {
+            assert!(tally.succeeded >= 15 && tally.failed == 0, "{apply} ms for a command");
+        }
+    }
 }
 
 #[test]

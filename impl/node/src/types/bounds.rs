@@ -28,7 +28,7 @@ pub struct Bounds {
     /// is unknown, or that its read was not served.
     pub request_timeout: Duration,
     /// Commands are refused, and entries from a leader dropped, when the state machine is this many
-    /// entries behind, or an eighth of `log_bytes`, unless it restores a snapshot.
+    /// entries behind, or an eighth of `log_bytes`, unless it restores a snapshot or the leader's commits wait for it.
     pub apply_backlog: u64,
     /// A leader whose disk or state machine has not finished a job for this time transfers its leadership, if other servers
     /// are several times faster. When all are slow, it stays.

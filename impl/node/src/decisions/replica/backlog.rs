@@ -1,13 +1,21 @@
 //! How far the state machine is behind, and when a follower therefore accepts no entries.
 //!
+//! A follower refuses entries while its backlog is over the limit, unless the leader's commits wait for it. Then it takes
+//! what it lacks at once, as far as its log has room: at the speed of its state machine, that could take minutes. The leader
+//! [limits the commands in flight](super::backpressure::quorum_window) meanwhile, so the backlog shrinks again.
+//!
 //! # Invariants
 //!
 //! - The backlog has only committed entries, and it has bytes exactly if it has entries.
 
+use std::time::Duration;
+
 use raft_core::{Index, LogPosition, Node, TermAt};
 
+use super::backpressure::lagging_round;
 use super::context::Context;
 use super::log_size::bytes_between;
+use crate::messages::server_health::ServerHealth;
 
 /// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by this.
 const BACKLOG_SHARE: u64 = 8;
@@ -18,9 +26,10 @@ pub(super) struct Backlog {
     applied: Index,
     committed: Index,
     bytes: u64,
-    /// The bytes that were applied, and those that were accepted, since the backlog has exceeded its limit.
-    repaid: u64,
-    borrowed: u64,
+    /// An index that the leader has had in its log since this time, and has not applied.
+    pending: Option<(Duration, Index)>,
+    /// Whether that takes so long that the leader may be waiting for this server.
+    is_awaited: bool,
     /// The term of the first leader that was heard after the start, and its commit index then.
     goal: Option<LogPosition>,
     has_caught_up: bool,
@@ -30,6 +39,14 @@ impl Backlog {
     /// Notes what the leader of the current or a later term has committed.
     pub(super) fn hear_leader(&mut self, committed: LogPosition) {
         self.goal.get_or_insert(committed);
+    }
+
+    /// Notes the leader's health. A follower that needs a snapshot gets no heartbeats, so it cannot go by those.
+    pub(super) fn follow_leader(&mut self, now: Duration, cx: &Context, leader: &ServerHealth) {
+        let end = leader.speed.received;
+        let is_open = |(_, index): &(Duration, Index)| leader.applied < *index && *index <= end;
+        self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
+        self.is_awaited = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -48,29 +65,21 @@ impl Backlog {
     /// Returns whether the disk or the state machine is too far behind for more entries from the leader.
     pub(super) fn refuses_entries(&self, cx: &Context, takes_snapshot: bool) -> bool {
         let is_log_full = cx.log.bytes() + cx.log.replaced() >= cx.bounds.log_bytes;
-        // Over its limit, a follower accepts half as much as it applies. Catching up can overshoot the limit by minutes of
-        // work, and a quorum that needs this server must not stand still meanwhile.
-        let has_credit = self.repaid > 2 * self.borrowed;
         match () {
             () if cx.log.unwritten() > 2 * cx.bounds.client_bytes() as u64 => true,
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
             () if cx.restores() => is_log_full,
             // Without a snapshot, a full log may need the next entry before any of it is committed.
-            () => self.is_long(cx) && !has_credit || is_log_full && takes_snapshot,
+            () if is_log_full => takes_snapshot || self.is_long(cx),
+            () => self.is_long(cx) && !self.is_awaited,
         }
-    }
-
-    pub(super) fn note_accepted(&mut self, bytes: u64, was_over_limit: bool) {
-        (self.repaid, self.borrowed) =
-            if was_over_limit { (self.repaid, self.borrowed + bytes) } else { (0, 0) };
     }
 
     /// Follows a step of the node.
     pub(super) fn update(&mut self, node: &Node) {
         let applied = node.last_applied.max(node.log.base().index);
         if node.log.base().index <= self.applied && applied <= self.committed {
-            let done = bytes_between(&node.log, self.applied, applied);
-            (self.bytes, self.repaid) = (self.bytes - done, self.repaid + done);
+            self.bytes -= bytes_between(&node.log, self.applied, applied);
             self.applied = applied;
         } else {
             (self.applied, self.committed, self.bytes) = (applied, applied, 0);

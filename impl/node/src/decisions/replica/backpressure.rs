@@ -63,14 +63,19 @@ pub(super) fn base_latency(now: Duration, cx: &Context, own: &ServerHealth) -> D
     fsync.max(own.speed.disk.overhead).saturating_add(own.speed.machine.overhead).saturating_mul(2)
 }
 
-/// Returns how many commands may be in flight if commits depend on a follower that lags. It takes them all at once, and
-/// then no more until it has worked them off, which has to be well within the request timeout.
+/// Returns the time for which a commit waits for a follower that refuses entries, before that follower takes them anyway.
+pub(super) fn lagging_round(cx: &Context) -> Duration {
+    cx.bounds.request_timeout / 5
+}
+
+/// Returns how many commands may be in flight if commits depend on a follower that lags: as many as it applies in half of
+/// a [`lagging_round`].
 pub(super) fn quorum_window(now: Duration, cx: &Context) -> Option<usize> {
     let per_entry = of_quorum(cx, |id| {
         let health = in_reach(now, cx, id)?;
         Some(if lags(cx, health) { health.speed.machine.per_entry } else { Duration::ZERO })
     })?;
-    let fitting = (cx.bounds.request_timeout / 10).as_nanos().checked_div(per_entry.as_nanos())?;
+    let fitting = (lagging_round(cx) / 2).as_nanos().checked_div(per_entry.as_nanos())?;
     usize::try_from(fitting + 1).ok()
 }
 

@@ -102,6 +102,9 @@ impl Replica {
     pub fn note_health(&mut self, now: Duration, from: NodeId, health: ServerHealth) {
         self.applying.note_applied_elsewhere(now, health.applied);
         self.cx.peers.note(now, from, &health);
+        if self.cx.node().known_leader() == Some(from) {
+            self.backlog.follow_leader(now, &self.cx, &health);
+        }
     }
 
     pub(crate) fn health_of(&self, now: Duration, server: NodeId) -> Option<ServerHealth> {

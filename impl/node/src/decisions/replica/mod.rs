@@ -295,11 +295,9 @@ impl Replica {
             _ => {}
         }
         let (base, had) = (self.cx.base(), self.cx.node().log.last_index());
-        let was_backlogged = self.backlog.is_long(&self.cx) && !self.restores();
         self.input(now, Input::Receive { from, message });
         let accepted = bytes_between(&self.cx.node().log, had, self.cx.node().log.last_index());
         self.cx.log.note_appended(accepted);
-        self.backlog.note_accepted(accepted, was_backlogged);
         if self.cx.base() > base {
             self.snapshot_sender = Some(from);
         }
