@@ -188,8 +188,9 @@ fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_need
 
 #[test]
 fn difficult_combinations_of_speeds_settle_without_delay() {
-    // These have a quorum that lags, a slow voter that is needed, a leader with a long backlog, and a slower successor.
-    for seed in [4, 13, 23, 26, 77, 1087].into_iter().take(size(2, 6)) {
+    // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
+    // and a slower successor.
+    for seed in [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(2, 7)) {
         assert_eq!(unsteady_attempts(seed), 0, "seed {seed}");
     }
 }

@@ -52,14 +52,8 @@ pub(super) fn base_latency(now: Duration, cx: &Context, own: &ServerHealth) -> D
     if let Some(speed) = of_leader.filter(|it| it.is_known) {
         return speed.base_latency;
     }
-    let fsync = |counts_lagging| {
-        of_quorum(cx, |id| {
-            let health = in_reach(now, cx, id).filter(|it| counts_lagging || !lags(cx, it))?;
-            Some(health.speed.disk.overhead)
-        })
-    };
-    // The fast disk of a follower that lags will not help for long.
-    let fsync = fsync(false).or_else(|| fsync(true)).unwrap_or_default();
+    let fsync =
+        of_quorum(cx, |id| Some(in_reach(now, cx, id)?.speed.disk.overhead)).unwrap_or_default();
     fsync.max(own.speed.disk.overhead).saturating_add(own.speed.machine.overhead).saturating_mul(2)
 }
 

@@ -109,7 +109,7 @@ impl Replica {
 
     pub(super) fn successor(&self, now: Duration) -> Option<(NodeId, Fitness)> {
         let since = now.saturating_sub(self.elections.timers().longest_election());
-        successor(now, &self.cx, &self.followers, &self.speed(now), since)
+        successor(now, &self.cx, &self.followers, since)
     }
 
     /// Transfers the leadership if another server would serve the clients better.

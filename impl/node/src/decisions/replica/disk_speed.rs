@@ -29,13 +29,9 @@ pub(super) fn hangs(now: Duration, cx: &Context, disk: &JobTimes) -> bool {
 /// Returns whether a follower stops answering. With a hung disk, it could keep a leader in office that reaches no quorum
 /// of working disks, although there is one.
 pub(super) fn is_silent(now: Duration, cx: &Context, disk: &JobTimes) -> bool {
-    if cx.leads() || !hangs(now, cx, disk) {
-        return false;
-    }
-    let (time, usual, timeout) =
-        (disk.elapsed(now), disk.shortest_recent(), cx.bounds.request_timeout);
+    let usual = disk.shortest_recent();
     // The leader may need a disk at whose usual speed commands succeed: the servers with faster disks can have slow links.
-    let is_merely_slow = usual < timeout / 2 && time / HANG_FACTOR < usual;
-    let is_stuck = cx.node().commit_index < cx.due_index() || time >= timeout;
-    !is_merely_slow && is_stuck
+    let is_merely_slow =
+        usual < cx.bounds.request_timeout / 2 && disk.elapsed(now) / HANG_FACTOR < usual;
+    !cx.leads() && !is_merely_slow && hangs(now, cx, disk)
 }

@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use super::context::Context;
-use crate::messages::server_health::{JobHealth, ServerHealth};
+use crate::messages::server_health::{JobHealth, SpeedHealth};
 
 /// The factor by which others have to be faster on average.
 pub(super) const SPEED_UP: u32 = 3;
 
-/// The smallest gain per job that is worth a transfer. It is ten times this while the leader writes a snapshot, which ends by itself.
-pub(super) const LEAST_GAIN: Duration = Duration::from_millis(10);
+/// The smallest gain per job that is worth a transfer.
+const LEAST_GAIN: Duration = Duration::from_millis(10);
 
 /// The time over which speeds are averaged.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -53,19 +53,16 @@ impl LeaderSpeed {
         now >= self.period_end
     }
 
-    /// Compares this server's `health` with that of its followers. A period without jobs says nothing.
+    /// Compares this server's speed with that of its followers. A period without jobs says nothing.
     pub(super) fn end_period(
         &mut self,
         now: Duration,
         cx: &Context,
-        health: &ServerHealth,
+        own: &SpeedHealth,
         (has_written, has_applied): (bool, bool),
     ) {
-        let (own, gain) = (&health.speed, LEAST_GAIN * if health.takes_snapshot { 10 } else { 1 });
         let is_faster = |other: JobHealth, own: JobHealth| {
-            other.per_job <= own.per_job / SPEED_UP
-                && other.per_job + gain <= own.per_job
-                && other.latest < own.per_job
+            other.per_job <= own.per_job / SPEED_UP && other.per_job + LEAST_GAIN <= own.per_job
         };
         // A command can wait for two fsyncs. Once those take most of its timeout, even a small gain lets it succeed.
         let avoids_timeouts = |other: JobHealth| {

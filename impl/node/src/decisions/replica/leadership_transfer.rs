@@ -18,9 +18,8 @@ use super::disk_space::{self, DiskSpace};
 use super::effect::{ReplicaEffect, TransferId};
 use super::elections::PASSED_OVER;
 use super::followers::Followers;
-use super::leader_speed::LEAST_GAIN;
 use super::log_size::bytes_between;
-use crate::messages::server_health::{Fitness, ServerHealth, SpeedHealth};
+use crate::messages::server_health::{Fitness, ServerHealth};
 use crate::metrics::count_transfer;
 use crate::types::TransferError;
 
@@ -28,12 +27,11 @@ use crate::types::TransferError;
 const MAX_WAITING: usize = 64;
 
 /// Returns the voter that should take over: the fittest that has answered `since` a time, then the one with space for the
-/// largest commands, then the fastest, and then the one that has least to fetch and to apply.
+/// largest commands, and then the one that has least to fetch and to apply.
 pub(super) fn successor(
     now: Duration,
     cx: &Context,
     followers: &Followers,
-    own: &SpeedHealth,
     since: Duration,
 ) -> Option<(NodeId, Fitness)> {
     let node = cx.node();
@@ -47,13 +45,11 @@ pub(super) fn successor(
         } else {
             Fitness::Fit
         };
-        let ServerHealth { fitness, backlog_bytes, speed, space, .. } =
+        let ServerHealth { fitness, backlog_bytes, space, .. } =
             reported.copied().unwrap_or_default();
         let tightness = space.map_or(0, |(it, _)| disk_space::tightness(it));
-        let latency = if speed.is_known { speed.latency() } else { own.latency() };
-        let slowness = (latency.as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
         let lacks = bytes_between(&node.log, matched, node.log.last_index());
-        (Reverse(fitness.min(seen)), tightness, slowness, lacks.saturating_add(backlog_bytes), id)
+        (Reverse(fitness.min(seen)), tightness, lacks.saturating_add(backlog_bytes), id)
     };
     let can = |id| node.membership.voters.contains(&id) && followers.has_answered(id, since);
     let (Reverse(fitness), .., id) = cx.followers().filter(|(id, _)| can(*id)).map(rank).min()?;

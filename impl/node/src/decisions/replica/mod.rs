@@ -362,7 +362,7 @@ impl Replica {
         self.followers.follow_catch_ups(now, &self.cx, sending);
         if self.leader_speed.is_period_over(now) {
             let had_jobs = (self.disk.end_period(), self.applying.end_period());
-            self.leader_speed.end_period(now, &self.cx, &self.health(now), had_jobs);
+            self.leader_speed.end_period(now, &self.cx, &self.speed(now), had_jobs);
         }
         self.transfer_if_due(now);
         self.append_if_awaited(now);
