@@ -93,8 +93,9 @@ fn a_follower_whose_link_and_disk_are_much_faster_than_the_load_catches_up_by_on
 fn with_fast_links_and_disks_a_follower_catches_up_soon_and_no_client_is_slowed_down() {
     let mut scene = Scene::with_state_of(1200, 1);
     scene.limit(50, 50);
-    assert!(!scene.catches_up_within(2), "a snapshot takes time");
+    assert!(!scene.catches_up_within(1), "a snapshot takes time");
     assert!(scene.catches_up_within(15));
+    assert_eq!(scene.installed, 1);
     assert!(scene.longest_latency < 50 * MS, "{:?}", scene.longest_latency);
 }
 

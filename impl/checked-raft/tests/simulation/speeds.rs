@@ -130,9 +130,8 @@ fn random_speeds(random: &mut SmallRng, is_in_quorum: bool) -> Speeds {
     }
 }
 
-/// Runs a cluster at random speeds until its term and throughput are steady for four periods. Returns the number of such
-/// attempts that failed.
-fn unsteady_attempts(seed: u64) -> usize {
+/// Runs a cluster at random speeds. Once it has had time to replace its leader, its term and throughput have to be steady.
+fn assert_steady(seed: u64) {
     let mut load = Load::new(if seed % 4 == 3 { 5 } else { 3 }, seed, 0, 0);
     let Run { cluster, random, .. } = &mut load.run;
     (load.clients, load.bytes) = (magnitude(random, 1, 2000), magnitude(random, 100, 2000));
@@ -155,33 +154,30 @@ fn unsteady_attempts(seed: u64) -> usize {
     println!("{} clients of {} bytes, capacity {capacity:.0}", load.clients, load.bytes);
     // Replacing a leader takes several of its fsyncs, which can be five times as slow as those of the quorum.
     load.worst_of(if slowest.fsync > 400 * MS { 7 } else { 3 });
-    let is_steady = |_| {
-        let (term, counts) = (load.term(), [(); 4].map(|()| load.period().succeeded));
-        // One stall of a slow quorum can fill a period, so the rate is taken over two.
-        let worst = counts.windows(2).map(|pair| pair[0] + pair[1]).min().unwrap();
-        // A leader stays unless it is several times slower than the others.
-        load.term() <= term + 1 && f64::from(worst) / 2.0 >= capacity / 8.0
-    };
-    (0..8).position(is_steady).expect("terms keep growing, or too few commands succeed")
+    let (term, counts) = (load.term(), [(); 4].map(|()| load.period().succeeded));
+    // One stall of a slow quorum can fill a period, so the rate is taken over two.
+    let worst = counts.windows(2).map(|pair| pair[0] + pair[1]).min().unwrap();
+    // A leader stays unless it is several times slower than the others.
+    assert!(load.term() <= term + 1, "seed {seed}: terms keep growing");
+    assert!(f64::from(worst) / 2.0 >= capacity / 8.0, "seed {seed}: too few commands succeed");
 }
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    for seed in raft_testing::seeds(size(1, at_night(4, 100))) {
-        assert_eq!(unsteady_attempts(seed), 0, "seed {seed}");
-    }
+    raft_testing::seeds(size(1, at_night(4, 100))).for_each(assert_steady);
 }
 
 #[test]
 fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_needed() {
-    for (periods, apply) in [(1, 50), (1, 200), (2, 100)] {
-        let mut load = Load::new(3, 1, 20, 200);
+    // It refuses entries when it is needed; its log fills while a restore waits; many commands are in flight.
+    for (apply, clients, bytes) in [(20, 20, 1000), (200, 20, 200), (100, 200, 400)] {
+        let mut load = Load::new(3, 1, clients, bytes);
         let [_, slow, fast] = load.run.servers();
         load.run.cluster.set_speeds(slow, Speeds { apply: apply * MS, ..Speeds::default() });
-        load.worst_of(periods);
+        load.period();
         load.run.cluster.crash(fast, Survives::All).unwrap();
-        for tally in [(); 6].map(|()| load.period()) {
-            assert!(tally.succeeded >= 15 && tally.failed == 0, "{apply} ms for a command");
+        for tally in [(); 4].map(|()| load.period()) {
+            assert!(tally.succeeded >= 20 && tally.failed == 0, "{apply} ms for a command");
         }
     }
 }
@@ -190,9 +186,7 @@ fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_need
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.
-    for seed in [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(2, 7)) {
-        assert_eq!(unsteady_attempts(seed), 0, "seed {seed}");
-    }
+    [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(2, 7)).for_each(assert_steady);
 }
 
 #[test]

@@ -42,6 +42,7 @@ fn replica() -> Replica {
 /// Returns the kinds of the alarms at a time.
 fn kinds_at(monitor: &mut Monitor, now: Duration) -> Vec<&'static str> {
     let mut replica = replica();
+    monitor.pass_reports(now, &mut replica);
     monitor.advance(now, &mut replica, |_| Links::default());
     monitor.status(now, &replica, &Links::default()).1.iter().map(|(_, it)| it.kind()).collect()
 }

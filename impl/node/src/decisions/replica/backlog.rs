@@ -106,3 +106,38 @@ impl Backlog {
 pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {
     entries > cx.bounds.apply_backlog || bytes > cx.bounds.log_bytes / BACKLOG_SHARE
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns whether a follower over its limit refuses entries after reports of its leader: milliseconds, last index
+    /// and applied index.
+    fn refuses_after(reports: &[(u64, u64, u64)]) -> bool {
+        let cx = Context::of_follower();
+        let mut backlog = Backlog { bytes: cx.bounds.log_bytes / 4, ..Backlog::default() };
+        for &(time, last, applied) in reports {
+            let mut leader = ServerHealth { applied: Index(applied), ..ServerHealth::default() };
+            leader.speed.received = Index(last);
+            backlog.follow_leader(Duration::from_millis(time), &cx, &leader);
+        }
+        backlog.refuses_entries(&cx, false)
+    }
+
+    #[test]
+    fn a_follower_over_its_limit_refuses_entries_while_its_leader_is_idle_or_commits_in_time() {
+        assert!(refuses_after(&[(0, 5, 5), (9000, 5, 5)]));
+        assert!(refuses_after(&[(0, 9, 5), (900, 15, 9), (1800, 20, 14)]));
+    }
+
+    #[test]
+    fn it_accepts_entries_from_a_late_commit_on_until_that_has_happened() {
+        assert!(!refuses_after(&[(0, 9, 5), (500, 12, 6), (1000, 12, 8)]));
+        assert!(refuses_after(&[(0, 9, 5), (1000, 12, 8), (1200, 12, 9)]));
+    }
+
+    #[test]
+    fn it_does_not_wait_for_an_entry_that_the_next_leader_lacks() {
+        assert!(refuses_after(&[(0, 9, 5), (1000, 6, 6)]));
+    }
+}

@@ -38,7 +38,7 @@ pub(super) fn needed_snapshot_rate(cx: &Context, fullness: u32) -> u64 {
 /// where any number of clients is slow enough.
 pub(super) fn delay(now: Duration, cx: &Context, own: &ServerHealth) -> Duration {
     // A follower with a full log takes no entries. That stops clients only if no majority is left.
-    let of_quorum = of_quorum(cx, |id| Some(cx.peers.of(now, id).map_or(0, |it| it.pace.pressure)));
+    let of_quorum = of_quorum(cx, |id| Some(in_reach(now, cx, id)?.pace.pressure));
     let pressure = if cx.leads() { of_quorum.unwrap_or(0).max(own.pace.pressure) } else { 0 };
     let (from, to) = DELAYED;
     let share = f64::from(pressure.clamp(from, to) - from) / f64::from(to - from);

@@ -312,7 +312,7 @@ impl Compaction {
     /// Returns how full the log is, in thousandths: as a whole, and without what could be compacted. Both are 0 while
     /// snapshots fail, because no backpressure would make room.
     pub(super) fn fullness(&self, cx: &Context) -> (u32, u32) {
-        let bytes = if self.is_failing() { 0 } else { cx.log.bytes() };
+        let bytes = if self.is_failing() { 0 } else { cx.log.bytes() + cx.log.replaced() };
         let share =
             |bytes: u64| (bytes.saturating_mul(1000) / cx.bounds.log_bytes.max(1)).min(1000) as u32;
         let pressure = match self.stage {

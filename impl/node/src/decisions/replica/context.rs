@@ -72,3 +72,15 @@ impl Context {
         self.node().membership.has_majority(|id| self.peers.speed_of(now, id).is_some_and(&is_fast))
     }
 }
+
+#[cfg(test)]
+impl Context {
+    /// Returns the context of server 1 of three, at its first start.
+    pub(super) fn of_follower() -> Context {
+        use raft_core::{Config, LeaderStability, Limits, Paper};
+        let voters = [1, 2, 3].map(NodeId).into();
+        let config = Config::new(NodeId(1), voters, Limits::default(), LeaderStability::default());
+        let node = Node::boot(&Paper, config).expect("a sound configuration");
+        Context::new(node, Timing::default(), Bounds::default(), Duration::ZERO)
+    }
+}

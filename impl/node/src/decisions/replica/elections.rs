@@ -205,3 +205,36 @@ impl Elections {
         assert!(self.last_led_term <= cx.node().current_term);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the reasons why a server skips its election timeouts, until it starts an election.
+    fn reasons(restrictions: &Restrictions) -> Vec<SkippedElection> {
+        let cx = Context::of_follower();
+        let mut elections = Elections::new(Duration::ZERO, &cx, 1);
+        let next_timeout = || {
+            let now = elections.timers().next(cx.node());
+            let input = elections.expire(now, &cx, restrictions, &SpeedHealth::default());
+            assert_eq!(input.is_none(), elections.skipped().is_some());
+            elections.skipped()
+        };
+        std::iter::from_fn(next_timeout).take(100).collect()
+    }
+
+    #[test]
+    fn a_draining_server_leaves_a_limited_number_of_elections_to_others() {
+        let mut restrictions = Restrictions::NONE;
+        assert_eq!(reasons(&restrictions), []);
+        restrictions.set_draining(true);
+        assert_eq!(reasons(&restrictions), [SkippedElection::Draining; PASSED_OVER as usize]);
+    }
+
+    #[test]
+    fn a_server_that_its_lifecycle_holds_back_never_starts_an_election() {
+        let mut restrictions = Restrictions::NONE;
+        restrictions.set_participation(Participation::Following, None);
+        assert_eq!(reasons(&restrictions), [SkippedElection::Lifecycle; 100]);
+    }
+}

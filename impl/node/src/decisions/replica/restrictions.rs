@@ -1,6 +1,6 @@
 //! What keeps a server from its full part in the cluster: its lifecycle, a diverged state, or an operator.
 //!
-//! The [lifecycle](crate::decisions::lifecycle) decides when to fence, and the consistency check decides who has diverged.
+//! The [lifecycle](crate::decisions::lifecycle) decides when to fence (`member/fencing.rs`), and the consistency check decides who has diverged.
 //! This part enforces their decisions. It only drops messages, timeouts and requests, as a network and a clock may.
 //!
 //! # Invariants
