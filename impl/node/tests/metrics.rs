@@ -9,8 +9,8 @@ use raft_node::{Alarm, Bounds};
 
 use crate::replica::Server;
 
-fn page(name: &str) -> String {
-    std::fs::read_to_string(raft_testing::repository("impl/checked-raft").join(name)).unwrap()
+fn page(path: &str) -> String {
+    std::fs::read_to_string(raft_testing::repository(path)).unwrap()
 }
 
 /// Returns the series that the work on this thread has published.
@@ -31,14 +31,14 @@ fn the_page_has_the_row_of_every_metric_and_no_other() {
             labels.join(", ")
         )
     };
-    let page = page("METRICS.md");
+    let page = page("impl/checked-raft/METRICS.md");
     let rows: Vec<_> = page.lines().filter(|line| line.starts_with("| `")).collect();
     assert_eq!(rows, METRICS.iter().map(row).collect::<Vec<_>>());
 }
 
 #[test]
 fn the_alert_rules_use_only_metrics_that_exist() {
-    let rules = page("alerts.yml");
+    let rules = page("impl/checked-raft/alerts.yml");
     let words = rules.split(|it: char| !it.is_alphanumeric() && it != '_');
     let used: Vec<_> = words.filter(|word| word.starts_with("raft_")).collect();
     assert!(

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Node, TermAt};
 
-use super::backpressure::lagging_round;
 use super::context::Context;
 use super::log_size::bytes_between;
 use crate::messages::server_health::ServerHealth;
@@ -101,6 +100,11 @@ impl Backlog {
         assert!(self.committed <= cx.node().commit_index);
         assert_eq!(self.bytes > 0, self.applied < self.committed);
     }
+}
+
+/// Returns the time for which a commit waits for a follower that refuses entries, before that follower takes them anyway.
+pub(super) fn lagging_round(cx: &Context) -> Duration {
+    cx.bounds.request_timeout / 5
 }
 
 pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 
-use super::backlog::is_over_limit;
+use super::backlog::{is_over_limit, lagging_round};
 use super::context::Context;
 use crate::messages::server_health::ServerHealth;
 use crate::types::BURST_FACTOR;
@@ -55,11 +55,6 @@ pub(super) fn base_latency(now: Duration, cx: &Context, own: &ServerHealth) -> D
     let fsync =
         of_quorum(cx, |id| Some(in_reach(now, cx, id)?.speed.disk.overhead)).unwrap_or_default();
     fsync.max(own.speed.disk.overhead).saturating_add(own.speed.machine.overhead).saturating_mul(2)
-}
-
-/// Returns the time for which a commit waits for a follower that refuses entries, before that follower takes them anyway.
-pub(super) fn lagging_round(cx: &Context) -> Duration {
-    cx.bounds.request_timeout / 5
 }
 
 /// Returns how many commands may be in flight if commits depend on a follower that lags: as many as it applies in half of
