@@ -2,6 +2,7 @@
 //! share a process.
 
 use std::cell::RefCell;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use tracing::Span;
@@ -13,6 +14,10 @@ thread_local! {
 /// A service, or none. The threads that a node starts inherit the scope in which it was started.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceScope(Option<(Arc<str>, Span)>);
+
+// A scope never changes. Its span would keep a service out of `catch_unwind`.
+impl UnwindSafe for ServiceScope {}
+impl RefUnwindSafe for ServiceScope {}
 
 impl ServiceScope {
     /// Returns the scope of the service with this name.
