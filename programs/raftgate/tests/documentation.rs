@@ -17,7 +17,9 @@ struct Page {
 
 /// Returns every page of the repository by its path.
 fn pages() -> BTreeMap<PathBuf, Page> {
-    source_tree::with_extension("md").map(|path| (path.clone(), read(&repository(path)))).collect()
+    // A link is the former path of a page.
+    let paths = source_tree::with_extension("md").filter(|path| !repository(path).is_symlink());
+    paths.map(|path| (path.clone(), read(&repository(path)))).collect()
 }
 
 fn read(path: &Path) -> Page {

@@ -99,7 +99,7 @@ pub fn all() -> impl Iterator<Item = &'static Metric> {
 pub fn page() -> String {
     let mut text = "# Metrics\n\n\
          What `GET /metrics` exposes, in Prometheus' text format: \
-         [the metrics of every node](checked-raft/METRICS.md), which come with alert rules, and these.\n\n\
+         [the metrics of every node](../checked-raft/METRICS.md), which come with alert rules, and these.\n\n\
          | metric | kind | unit | labels | description |\n| --- | --- | --- | --- | --- |\n"
         .to_owned();
     for Metric { name, kind, unit, labels, help } in METRICS {

@@ -5,14 +5,14 @@ use std::path::Path;
 
 #[track_caller]
 fn is_up_to_date(name: &str, page: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
     if std::env::var_os("UPDATE_PAGES").is_some() {
         std::fs::write(&path, page).unwrap();
     }
     let there = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
         there == page,
-        "impl/{name} is out of date: UPDATE_PAGES=1 cargo test -p raft-kv --test integration config::pages"
+        "impl/kv/{name} is out of date: UPDATE_PAGES=1 cargo test -p raft-kv --test integration config::pages"
     );
 }
 
@@ -29,10 +29,10 @@ fn the_page_about_metrics_is_up_to_date() {
 #[test]
 fn the_manual_names_only_metrics_that_exist() {
     let pages = [
-        include_str!("../../../README.md"),
-        include_str!("../../../FAILURES.md"),
-        include_str!("../../../MONITORING.md"),
-        include_str!("../../../TLS.md"),
+        include_str!("../../README.md"),
+        include_str!("../../FAILURES.md"),
+        include_str!("../../MONITORING.md"),
+        include_str!("../../TLS.md"),
     ]
     .concat();
     let words = pages.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');

@@ -6,7 +6,7 @@
 //!
 //! A transaction is one contiguous write, to space that is already allocated, and one sync. A put
 //! of a single client waits for it. For this reason the log is not stored in redb like the other
-//! data: a transaction in redb takes about twice as long (see `impl/BENCHMARKS.md`).
+//! data: a transaction in redb takes about twice as long (see `impl/kv/benchmark/README.md`).
 //!
 //! # Two files
 //!
