@@ -245,3 +245,55 @@ fn shorten_batch(
             .put_back(Task::Apply { first: first.plus(from), entries: entries.split_off(from) });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::messages::server_health::SpeedHealth;
+
+    const BEGAN: Duration = Duration::from_mins(1);
+    const JOB: Job = Job { began: BEGAN, entries: 1, is_small: true };
+
+    /// Returns a state machine that has been applying entry 1 since [`BEGAN`].
+    fn at_work() -> Applying {
+        let mut applying = Applying { began: BEGAN, last: Some(Index(1)), ..Applying::default() };
+        applying.times.begin(JOB);
+        applying
+    }
+
+    /// Returns whether it is outrun after this many disk timeouts, by a successor whose last batch was fast.
+    fn is_outrun(applying: &Applying, timeouts: u32) -> bool {
+        let cx = Context::of_follower();
+        let now = BEGAN + cx.bounds.disk_timeout * timeouts;
+        applying.is_outrun(now, &cx.with_peers(now, [SpeedHealth::default(); 2]), NodeId(2))
+    }
+
+    #[test]
+    fn a_hanging_batch_is_outrun_only_once_another_server_has_applied_it_quickly() {
+        let mut applying = at_work();
+        assert!(!is_outrun(&applying, 2));
+        applying.note_applied_elsewhere(BEGAN, Index(1));
+        assert!(is_outrun(&applying, 2));
+    }
+
+    #[test]
+    fn a_batch_that_waits_for_a_snapshot_is_outrun_later() {
+        let mut applying = at_work();
+        applying.note_applied_elsewhere(BEGAN, Index(1));
+        applying.set_view(View::Requested(Duration::ZERO));
+        assert!(!is_outrun(&applying, 2));
+        assert!(is_outrun(&applying, 3));
+    }
+
+    #[test]
+    fn the_backlog_takes_the_time_of_a_recent_batch_for_each_batch_that_waits() {
+        let mut applying = at_work();
+        for seconds in [3, 1, 2] {
+            applying.times.end(BEGAN + Duration::from_secs(seconds));
+            applying.times.begin(JOB);
+        }
+        let committed = Index(1).plus(10 * applying.batch.size());
+        let cx = Context::of_follower_with(|node| node.commit_index = committed);
+        assert_eq!(applying.backlog_time(&cx), Duration::from_secs(10));
+    }
+}

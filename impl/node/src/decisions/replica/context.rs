@@ -77,10 +77,24 @@ impl Context {
 impl Context {
     /// Returns the context of server 1 of three, at its first start.
     pub(super) fn of_follower() -> Context {
+        Context::of_follower_with(|_| {})
+    }
+
+    pub(super) fn of_follower_with(change: impl FnOnce(&mut Node)) -> Context {
         use raft_core::{Config, LeaderStability, Limits, Paper};
         let voters = [1, 2, 3].map(NodeId).into();
         let config = Config::new(NodeId(1), voters, Limits::default(), LeaderStability::default());
-        let node = Node::boot(&Paper, config).expect("a sound configuration");
+        let mut node = Node::boot(&Paper, config).expect("a valid configuration");
+        change(&mut node);
         Context::new(node, Timing::default(), Bounds::default(), Duration::ZERO)
+    }
+
+    /// Notes the speeds that servers 2 and 3 report.
+    pub(super) fn with_peers(mut self, now: Duration, speeds: [SpeedHealth; 2]) -> Context {
+        use crate::messages::server_health::ServerHealth;
+        for (id, speed) in (2..).zip(speeds) {
+            self.peers.note(now, NodeId(id), &ServerHealth { speed, ..ServerHealth::default() });
+        }
+        self
     }
 }

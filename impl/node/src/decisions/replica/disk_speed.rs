@@ -35,3 +35,20 @@ pub(super) fn is_silent(now: Duration, cx: &Context, disk: &JobTimes) -> bool {
         usual < cx.bounds.request_timeout / 2 && disk.elapsed(now) / HANG_FACTOR < usual;
     !cx.leads() && !is_merely_slow && hangs(now, cx, disk)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::job_times::write_job;
+    use super::*;
+    use crate::messages::server_health::SpeedHealth;
+
+    #[test]
+    fn a_server_that_hears_nobody_gives_up_on_its_disk_only_once_the_write_is_overdue() {
+        let cx = Context::of_follower().with_peers(Duration::ZERO, [SpeedHealth::default(); 2]);
+        let (began, timeout) = (Duration::from_mins(1), cx.bounds.disk_timeout);
+        let mut disk = JobTimes::default();
+        disk.begin(write_job(began, &[]));
+        assert!(!hangs(began + timeout * 2, &cx, &disk));
+        assert!(hangs(began + timeout * 3, &cx, &disk));
+    }
+}

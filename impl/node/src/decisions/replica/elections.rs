@@ -209,6 +209,8 @@ impl Elections {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::messages::server_health::JobHealth;
+    use crate::types::Bounds;
 
     /// Returns the reasons why a server skips its election timeouts, until it starts an election.
     fn reasons(restrictions: &Restrictions) -> Vec<SkippedElection> {
@@ -236,5 +238,35 @@ mod tests {
         let mut restrictions = Restrictions::NONE;
         restrictions.set_participation(Participation::Following, None);
         assert_eq!(reasons(&restrictions), [SkippedElection::Lifecycle; 100]);
+    }
+
+    fn disk(latest: Duration, syncs_vote: bool) -> SpeedHealth {
+        let disk = JobHealth { latest, ..JobHealth::default() };
+        SpeedHealth { disk, syncs_vote, ..SpeedHealth::default() }
+    }
+
+    /// Returns whether server 1 postpones an election, after this many terms without a leader.
+    fn awaits_vote(failed: u64, [own, second, third]: [SpeedHealth; 3]) -> bool {
+        let now = Duration::ZERO;
+        let elections = Elections::new(now, &Context::of_follower(), 1);
+        let cx = Context::of_follower_with(|node| node.current_term = Term(failed));
+        elections.awaits_vote(now, &cx.with_peers(now, [second, third]), &own)
+    }
+
+    #[test]
+    fn the_vote_of_a_slow_minority_is_awaited_only_after_elections_without_it_have_failed() {
+        let (fast, slow) = (disk(Duration::ZERO, false), disk(Duration::from_millis(500), true));
+        assert!(!awaits_vote(2, [fast, fast, slow]));
+        assert!(awaits_vote(3, [fast, fast, slow]));
+    }
+
+    #[test]
+    fn a_hung_vote_is_not_awaited_if_the_other_disks_have_stalled_only_once() {
+        let long = Bounds::default().disk_timeout * 6;
+        let (stalled_once, hung) = (disk(long, false), disk(long, true));
+        let mut always_slow = stalled_once;
+        always_slow.disk.alarm = Some(long);
+        assert!(!awaits_vote(0, [stalled_once, stalled_once, hung]));
+        assert!(awaits_vote(0, [stalled_once, always_slow, hung]));
     }
 }

@@ -53,14 +53,8 @@ impl LeaderSpeed {
         now >= self.period_end
     }
 
-    /// Compares this server's speed with that of its followers. A period without jobs says nothing.
-    pub(super) fn end_period(
-        &mut self,
-        now: Duration,
-        cx: &Context,
-        own: &SpeedHealth,
-        (has_written, has_applied): (bool, bool),
-    ) {
+    /// Returns whether a quorum has had a much faster disk in this period, and whether a much faster state machine.
+    fn is_outrun(&self, now: Duration, cx: &Context, own: &SpeedHealth) -> (bool, bool) {
         let is_faster = |other: JobHealth, own: JobHealth| {
             other.per_job <= own.per_job / SPEED_UP && other.per_job + LEAST_GAIN <= own.per_job
         };
@@ -80,6 +74,18 @@ impl LeaderSpeed {
                 && is_faster(it.machine, own.machine)
                 && it.machine.per_entry <= own.machine.per_entry / SPEED_UP
         });
+        (slow_disk, slow_machine)
+    }
+
+    /// Compares this server's speed with that of its followers. A period without jobs says nothing.
+    pub(super) fn end_period(
+        &mut self,
+        now: Duration,
+        cx: &Context,
+        own: &SpeedHealth,
+        (has_written, has_applied): (bool, bool),
+    ) {
+        let (slow_disk, slow_machine) = self.is_outrun(now, cx, own);
         let in_a_row = |count: u32, is_measured, holds| match (cx.leads(), is_measured, holds) {
             (true, true, true) => count.saturating_add(1),
             (true, false, _) => count,
@@ -97,5 +103,36 @@ impl LeaderSpeed {
 
     pub(super) fn assert_invariants(&self) {
         assert!(self.doublings <= MAX_DOUBLINGS);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the speed of a server whose disk and state machine take these milliseconds for a batch and for an entry.
+    fn speed(per_job: u64, per_entry: u64) -> SpeedHealth {
+        let [per_job, per_entry] = [per_job, per_entry].map(Duration::from_millis);
+        let job = JobHealth { per_job, per_entry, ..JobHealth::default() };
+        SpeedHealth { is_known: true, disk: job, machine: job, ..SpeedHealth::default() }
+    }
+
+    fn is_outrun(leader: &LeaderSpeed, own: &SpeedHealth) -> (bool, bool) {
+        let cx = Context::of_follower().with_peers(Duration::ZERO, [speed(10, 1); 2]);
+        leader.is_outrun(Duration::ZERO, &cx, own)
+    }
+
+    #[test]
+    fn longer_writes_count_as_a_slow_disk_only_if_the_followers_commit_first() {
+        let mut leader = LeaderSpeed::default();
+        assert!(!is_outrun(&leader, &speed(100, 1)).0);
+        leader.note_overtaken();
+        assert!(is_outrun(&leader, &speed(100, 1)).0);
+    }
+
+    #[test]
+    fn larger_batches_do_not_count_as_a_slow_state_machine() {
+        assert!(!is_outrun(&LeaderSpeed::default(), &speed(100, 1)).1);
+        assert!(is_outrun(&LeaderSpeed::default(), &speed(100, 10)).1);
     }
 }
