@@ -31,8 +31,7 @@ fn a_stranger_with_the_id_of_a_member_is_named_and_costs_no_redundancy() {
     std::fs::write(cluster.config(9), cluster.on_any_ports(&text)).unwrap();
     init(&cluster.config(9));
     let _stranger = Processes(vec![start(&cluster, 9)]);
-    let said =
-        says(&cluster, &["status"], 0, &format!("Another server at {address} claims to be n3"));
+    let said = says(&cluster, &["status"], 0, &format!("The server at {address} claims to be n3"));
     assert!(!said.to_lowercase().contains("replace"), "{said}");
 }
 

@@ -30,7 +30,7 @@ pub enum Alarm {
     NotReached(String),
     /// The member's connections are rejected. Contains its location.
     Refused(String),
-    /// Another server that uses this id was rejected or is fenced. A member with the id may be healthy.
+    /// A server with this id is fenced, or was rejected because it is not the member. The member itself may be healthy.
     Stranger {
         /// The location of the rejected server.
         origin: String,
@@ -114,7 +114,7 @@ impl fmt::Display for Alarm {
                 write!(f, "connections from the member at {origin} are rejected")
             }
             Alarm::Stranger { origin, reason } => {
-                write!(f, "another server at {origin} uses the member's id ({reason})")
+                write!(f, "the server at {origin} has the member's id, but is rejected ({reason})")
             }
             Alarm::Moved(address) => write!(f, "the member has moved to {}", address.peer),
             Alarm::LowSpace(space) => {

@@ -124,9 +124,9 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             (
                 AlarmKind::Stranger,
                 format!(
-                    "Another server at {origin} claims to be {id} and is rejected ({reason}). \
-                     The real member {id} is unaffected. Stop that server, or correct its \
-                     configuration."
+                    "The server at {origin} claims to be {id} and is rejected ({reason}). Stop \
+                     that server, or correct its configuration. If {id} runs elsewhere, it is \
+                     unaffected."
                 ),
             )
         }
