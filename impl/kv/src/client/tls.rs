@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_cli::text;
-use raft_node::certificates::pem;
+use raft_node::certificates::{crypto_provider, pem};
 use rustls::pki_types::pem::Error as PemError;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, InvalidMessage, RootCertStore};
@@ -40,8 +40,7 @@ impl Tls {
         for certificate in certificates(authority)? {
             roots.add(certificate).map_err(|error| unusable(authority, error))?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
+        let builder = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(|error| unusable(authority, error))?
             .with_root_certificates(roots);

@@ -60,7 +60,7 @@ impl Authority {
         let mut roots = RootCertStore::empty();
         roots.add(self.0.der().clone()).unwrap();
         let roots = Arc::new(roots);
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = super::certificates::crypto_provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
         let accept = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()

@@ -10,6 +10,7 @@ use std::time::SystemTime;
 use rustls::RootCertStore;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::Error;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
@@ -22,6 +23,15 @@ use crate::storage::directory::absolute;
 
 /// The size limit of a file, in bytes, in case a path names a database or a device.
 const LARGEST: u64 = 1 << 20;
+
+/// Returns the cryptography of all TLS connections.
+///
+/// From 0.23.48 on, rustls deprecates ring because it has no post-quantum key exchange. The alternative, aws-lc-rs, would
+/// add a large C library to every user's build. `docs/tls.md` states the limit.
+#[allow(deprecated, reason = "earlier versions of rustls would not fulfil an `expect`")]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
 
 /// The PEM files of a server.
 #[derive(Clone, Debug)]
@@ -186,7 +196,7 @@ impl PemFiles {
         let chain = certificate.read("certificate", pem::certificates)?;
         let key = key.read("private key", pem::private_key)?;
 
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crypto_provider();
         let mut roots = RootCertStore::empty();
         for certificate in &authorities {
             roots.add(certificate.clone()).map_err(|error| authority.unusable(&error))?;

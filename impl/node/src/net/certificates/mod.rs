@@ -7,6 +7,6 @@ mod expiry;
 pub mod pem;
 mod reload;
 
-pub use credentials::{Credentials, PemError, PemFiles};
+pub use credentials::{Credentials, PemError, PemFiles, crypto_provider};
 pub use expiry::expiry_alarm;
 pub use reload::Certificates;

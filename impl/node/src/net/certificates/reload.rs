@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, Resumption};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
@@ -20,7 +19,7 @@ use rustls::{
 };
 use tracing::{info, warn};
 
-use super::credentials::Credentials;
+use super::credentials::{Credentials, crypto_provider};
 use super::expiry;
 use crate::metrics::{ServiceScope, recorder};
 use crate::net::Security;
@@ -85,7 +84,7 @@ impl Certificates {
     }
 
     fn dial(self: &Arc<Certificates>) -> Arc<ClientConfig> {
-        let mut config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let mut config = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("the default provider has the default versions")
             .dangerous()
@@ -97,7 +96,7 @@ impl Certificates {
     }
 
     fn accept(self: &Arc<Certificates>, needs_certificates: bool) -> Arc<ServerConfig> {
-        let builder = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let builder = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .expect("the default provider has the default versions");
         if !needs_certificates {
