@@ -29,17 +29,16 @@ class Host:
     def take(self, event):
         disk = self.disks[event.get("writes", -1)]  # A restart may lose the last writes.
         self.sent, self.disks = [], [disk]
-        match event["input"]:
-            case "receive":
-                self.raft.receive(event["from"], json.loads(event["message"]))
-            case "election_timeout":
-                self.raft.election_timeout()
-            case "heartbeat":
-                self.raft.heartbeat()
-            case "propose":
-                self.raft.propose(event["command"])
-            case "restart":
-                self.boot(disk)
+        if event["input"] == "receive":
+            self.raft.receive(event["from"], json.loads(event["message"]))
+        elif event["input"] == "election_timeout":
+            self.raft.election_timeout()
+        elif event["input"] == "heartbeat":
+            self.raft.heartbeat()
+        elif event["input"] == "propose":
+            self.raft.propose(event["command"])
+        elif event["input"] == "restart":
+            self.boot(disk)
 
     def answer(self):
         sent = [
@@ -66,17 +65,14 @@ class Host:
 
 def words(message):
     """Returns a message as tables show it. A driver works without this."""
-    match json.loads(message):
-        case {"kind": "vote?", "term": term, "last": last}:
-            return f"vote? t{term} log {position(*last)}"
-        case {"kind": "append", "term": term, "prev": prev, "entries": entries, "commit": commit}:
-            log = " ".join(f"{command or '-'}{created}" for created, command in entries)
-            return f"append t{term} {position(*prev)}+[{log}] c{commit}"
-        case {"kind": kind, "term": term, "index": index}:
-            return f"{kind} {index} t{term}"
-        case {"kind": kind, "term": term}:
-            return f"{kind} t{term}"
-    return message
+    message = json.loads(message)
+    kind, term = message["kind"], message["term"]
+    if kind == "vote?":
+        return f"vote? t{term} log {position(*message['last'])}"
+    if kind == "append":
+        log = " ".join(f"{command or '-'}{created}" for created, command in message["entries"])
+        return f"append t{term} {position(*message['prev'])}+[{log}] c{message['commit']}"
+    return f"{kind} {message['index']} t{term}" if "index" in message else f"{kind} t{term}"
 
 
 def position(term, index):

@@ -40,17 +40,17 @@ class Raft:
             if message["kind"] in ("vote?", "append"):
                 self.tell(sender, "stale")
             return
-        match message["kind"], self.role:
-            case "vote?", _:
-                self.consider_vote(sender, message["last"])
-            case "vote", "candidate":
-                self.count_vote(sender)
-            case "append", _:
-                self.follow(sender, message["prev"], message["entries"], message["commit"])
-            case "ack", "leader":
-                self.acknowledged(sender, message["index"])
-            case "no", "leader":
-                self.refused(sender, message["index"])
+        kind = message["kind"]
+        if kind == "vote?":
+            self.consider_vote(sender, message["last"])
+        elif kind == "vote" and self.role == "candidate":
+            self.count_vote(sender)
+        elif kind == "append":
+            self.follow(sender, message["prev"], message["entries"], message["commit"])
+        elif kind == "ack" and self.role == "leader":
+            self.acknowledged(sender, message["index"])
+        elif kind == "no" and self.role == "leader":
+            self.refused(sender, message["index"])
 
     # Elections (section 5.2)
 

@@ -1,5 +1,7 @@
 """Stable storage in memory, whose last writes a crash can undo."""
 
+from __future__ import annotations
+
 import pickle
 from typing import Any
 
@@ -75,7 +77,7 @@ class Disk:
     def _begin_input(self) -> None:
         self._undo.clear()
 
-    def _after_crash(self, writes: int | None) -> "Disk":
+    def _after_crash(self, writes: int | None) -> Disk:
         """Returns a disk with so many writes of the present input, or all. Later writes to this one do not reach it."""
         records = dict(self._records)
         for replaced in reversed([] if writes is None else self._undo[writes:]):

@@ -1,5 +1,7 @@
 """Files on a disk in memory. The buffers above them are Python's own, so data is stored when it really would be."""
 
+from __future__ import annotations
+
 import errno
 import io
 import os

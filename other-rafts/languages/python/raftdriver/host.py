@@ -1,5 +1,7 @@
 """What surrounds a server."""
 
+from __future__ import annotations
+
 import functools
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -16,7 +18,7 @@ if TYPE_CHECKING:
 
 
 @functools.cache
-def _loop_class() -> "type[Loop]":
+def _loop_class() -> type[Loop]:
     # asyncio takes as long to import as Python takes to start, so only those import it who use it.
     from .loop import Loop
 
@@ -26,7 +28,7 @@ def _loop_class() -> "type[Loop]":
 class Host:
     """The network, the disk, the clock and the clients of a server, from one start to the next crash."""
 
-    present: ClassVar["Host"]
+    present: ClassVar[Host]
     """The host of the server that runs."""
 
     def __init__(self, me: int, servers: list[int], disk: Disk, has_loop: bool) -> None:
@@ -71,7 +73,7 @@ class Host:
         """The number of messages and calls of the present input. To rely on it, send also while `replaying`."""
         return len(self._out.get("sent", ()))
 
-    def call(self, to: int, message: str, *, term: int | None = None, text: str = "") -> "Future[str]":
+    def call(self, to: int, message: str, *, term: int | None = None, text: str = "") -> Future[str]:
         """Sends a request. The future gets the answer, or a `ConnectionError`. Equal calls end together."""
         future: Future[str] = self._loop_for("a call").create_future()
         self.send(to, message, term=term, text=text)
@@ -94,7 +96,7 @@ class Host:
         """
         self.clock._jobs.add(name, any_order, work)
 
-    def await_job(self, name: str, *, any_order: bool = False) -> "Future[None]":
+    def await_job(self, name: str, *, any_order: bool = False) -> Future[None]:
         """Begins a `job` for a task. The future is done when the job ends."""
         future: Future[None] = self._loop_for("await_job").create_future()
         self.job(name, lambda: None if future.done() else future.set_result(None), any_order=any_order)
@@ -123,7 +125,7 @@ class Host:
         """Reports that a check of your own is broken. A hunt lists it under its name. The first of an input counts."""
         self._out.setdefault("broken", {"check": check, "text": text})
 
-    def _loop_for(self, purpose: str) -> "Loop":
+    def _loop_for(self, purpose: str) -> Loop:
         if self._loop is None:
             raise RuntimeError(f"{purpose} needs an event loop: pass event_loop=True to serve")
         return self._loop

@@ -1,7 +1,9 @@
 """An event loop of asyncio in virtual time, without sockets and threads."""
 
-# The signatures of the base class need `TypeVarTuple`, which Python 3.10 lacks.
+# The signatures of the base class need `TypeVarTuple`, which needs Python 3.11.
 # mypy: disable-error-code="override, assignment"
+
+from __future__ import annotations
 
 import asyncio
 import contextlib

@@ -1,5 +1,7 @@
 """What a driver offers of its host."""
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from typing import NamedTuple
 

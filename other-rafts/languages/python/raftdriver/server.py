@@ -2,12 +2,12 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Coroutine
-from typing import Any
+from typing import Any, Optional
 
 Json = dict[str, Any]
 """An object of JSON."""
 
-Task = Coroutine[Any, Any, None] | None
+Task = Optional[Coroutine[Any, Any, None]]
 """What the method of an input returns: nothing, unless it is `async`."""
 
 

@@ -1,5 +1,7 @@
 """The driver protocol, version 1."""
 
+from __future__ import annotations
+
 import gc
 import json
 import os
@@ -147,32 +149,31 @@ class _Session:
 
 def _give(event: Json, host: Host, server: Server) -> object:
     """Gives an input to its method, to the calls that it ends, or to the jobs."""
-    match event["input"]:
-        case "receive" if event.get("answers") is None:
+    kind = event["input"]
+    if kind == "receive":
+        if event.get("answers") is None:
             return server.receive(event["from"], event["message"])
-        case "receive":
-            host._end_calls(event["from"], event["answers"], event["message"])
-        case "election_timeout" | "heartbeat" | "snapshot" | "end_transfer" | "check_quorum" | "leader_silent":
-            return getattr(server, event["input"])()
-        case "propose":
-            return server.propose(event["command"])
-        case "fail" if event["message"]:
-            host._end_calls(event["to"], event["message"], None)
-        case "fail":
-            host._end_calls(event["to"], None, None)
+        host._end_calls(event["from"], event["answers"], event["message"])
+    elif kind in ("election_timeout", "heartbeat", "snapshot", "end_transfer", "check_quorum", "leader_silent"):
+        return getattr(server, kind)()
+    elif kind == "propose":
+        return server.propose(event["command"])
+    elif kind == "fail":
+        host._end_calls(event["to"], event["message"] or None, None)
+        if not event["message"]:
             return server.disconnect(event["to"])
-        case "read":
-            return server.read(event["id"])
-        case "transfer":
-            return server.transfer(event["to"])
-        case "change_members":
-            return server.change_members(event["voters"], event.get("learners", []))
-        case "hold":
-            host.clock._jobs.held.add(event["kind"])
-        case "finish":
-            host.clock._jobs.finish(event["job"])
-        case "release":
-            host.clock._jobs.held.clear()
+    elif kind == "read":
+        return server.read(event["id"])
+    elif kind == "transfer":
+        return server.transfer(event["to"])
+    elif kind == "change_members":
+        return server.change_members(event["voters"], event.get("learners", []))
+    elif kind == "hold":
+        host.clock._jobs.held.add(event["kind"])
+    elif kind == "finish":
+        host.clock._jobs.finish(event["job"])
+    elif kind == "release":
+        host.clock._jobs.held.clear()
     return None
 
 

@@ -1,5 +1,7 @@
 """Stand-ins for the modules by which code reaches the time and files."""
 
+from __future__ import annotations
+
 import functools
 import os
 import time

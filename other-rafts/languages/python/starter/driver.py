@@ -52,15 +52,15 @@ class Server(raftdriver.Server):
 
 def words(message: Json) -> str:
     """Returns a message as tables show it. A driver works without this."""
-    match message:
-        case {"kind": "vote?", "term": term, "last": [created, index]}:
-            return f"vote? t{term} log {notation.position(index, created)}"
-        case {"kind": "append", "term": term, "prev": [created, index], "entries": entries, "commit": commit}:
-            log = (f"{command or '-'}{term}" for term, command in entries)
-            return notation.append(term, notation.position(index, created), log, commit)
-        case {"kind": kind, "term": term, "index": index}:
-            return f"{kind} {index} t{term}"
-    return f"{message['kind']} t{message['term']}"
+    kind, term = message["kind"], message["term"]
+    if kind == "vote?":
+        created, index = message["last"]
+        return f"vote? t{term} log {notation.position(index, created)}"
+    if kind == "append":
+        created, index = message["prev"]
+        log = (f"{command or '-'}{term}" for term, command in message["entries"])
+        return notation.append(term, notation.position(index, created), log, message["commit"])
+    return f"{kind} {message['index']} t{term}" if "index" in message else f"{kind} t{term}"
 
 
 if __name__ == "__main__":
