@@ -79,7 +79,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
 /// Returns the layout of the help. Clap has no groups of commands, so their lines are a part of it.
 fn help_template() -> String {
     let commands = Command::augment_subcommands(clap::Command::new("raftcheck"));
-    let mut template = "{before-help}{about}\n\n{usage-heading} {usage}\n".to_owned();
+    let mut template = "{about}\n\n{before-help}{usage-heading} {usage}\n".to_owned();
     for (purpose, names) in GROUPS {
         let _ = writeln!(template, "\nCommands for {purpose}:");
         for command in names.iter().filter_map(|name| commands.find_subcommand(name)) {
@@ -169,9 +169,14 @@ mod tests {
     }
 
     #[test]
-    fn the_help_begins_with_three_examples_that_parse() {
+    fn the_help_first_says_what_the_program_is() {
+        assert!(help("--help").starts_with("A model checker for Raft."));
+    }
+
+    #[test]
+    fn the_help_has_three_examples_that_parse() {
         for help in ["--help", "-h", "check --help", "check -h"].map(help) {
-            let examples = help.strip_prefix("Examples:\n").expect("the examples come first");
+            let (_, examples) = help.split_once("Examples:\n").expect("it has examples");
             let examples = examples.lines().take_while(|line| !line.is_empty());
             // Two blanks separate a command from its explanation. A narrow terminal wraps the explanation.
             let commands: Vec<_> = examples
