@@ -24,7 +24,10 @@ impl Ports {
     const COUNT: u16 = 16;
 
     /// Reserves a block of 15 ports.
+    ///
+    /// It also raises the soft limit on open files. Tests run several clusters in one process, and macOS begins with 256.
     pub fn reserve() -> Ports {
+        rlimit::increase_nofile_limit(8192).expect("a process may raise its soft limit");
         let blocks = (Ports::ALL.end - Ports::ALL.start) / Ports::COUNT;
         // Processes that run at the same time begin their search at different blocks.
         let begin = std::process::id().wrapping_mul(37) % u32::from(blocks);

@@ -40,7 +40,7 @@ pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 }
 
 /// Sends a signal such as `INT` to a process, as soon as the process catches it. Returns the output of the process
-/// and the time until it ended. Works only on Linux.
+/// and the time until it ended. Works on Linux and macOS.
 pub fn end_with(signal: &str, mut child: Child) -> (Output, Duration) {
     wait_for("a handler of signals", || catches_signals(child.id()).then_some(()));
     let sent = Instant::now();
@@ -57,9 +57,19 @@ pub fn end_with(signal: &str, mut child: Child) -> (Output, Duration) {
 
 /// Returns whether a process catches SIGINT and SIGTERM, and has begun its work in a second thread.
 fn catches_signals(process: u32) -> bool {
+    if cfg!(target_os = "macos") {
+        // macOS does not show the handlers, which the programs install first. This prints a heading and the threads.
+        return ps(process, &["-M"]).lines().count() > 2;
+    }
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
     let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     let bits = 1 << (2 - 1) | 1 << (15 - 1);
     caught & bits == bits && !status.contains("Threads:\t1\n")
+}
+
+/// Returns what `ps` prints about a process, which on macOS replaces `/proc`.
+pub fn ps(process: u32, options: &[&str]) -> String {
+    let output = Command::new("ps").args(options).args(["-p", &process.to_string()]).output();
+    stdout(&output.expect("ps is installed"))
 }

@@ -28,7 +28,11 @@ fn from(cluster: &Cluster, address: &str, port: u16) -> TcpStream {
 
 /// Returns whether the server has closed the connection. It sends no other data.
 fn is_closed(mut stream: &TcpStream) -> bool {
-    stream.set_read_timeout(Some(Duration::from_millis(5))).unwrap();
+    if let Err(error) = stream.set_read_timeout(Some(Duration::from_millis(5))) {
+        // macOS rejects options for a socket that was reset.
+        assert_eq!(error.kind(), ErrorKind::InvalidInput);
+        return true;
+    }
     match stream.read(&mut [0]) {
         Ok(read) => read == 0,
         Err(error) => error.kind() == ErrorKind::ConnectionReset,

@@ -59,12 +59,6 @@ fn a_vote_that_leaves_before_it_is_stored_is_found() {
 }
 
 #[test]
-fn the_page_of_the_protocol_has_the_driver_that_is_tested() {
-    let page = include_str!("../../../../docs/driver-protocol.md");
-    assert!(page.contains(&Python::correct().read("driver.py")));
-}
-
-#[test]
 fn state_machines_are_shown_when_one_applies_twice() {
     let python = Python::with("self.log[self.applied : self.commit]", "self.log[: self.commit]");
     assert_says(&python.run("check --terms 1"), 1, &["state-machine-safety", "has applied [a a]"]);

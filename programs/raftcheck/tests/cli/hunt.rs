@@ -141,7 +141,6 @@ fn a_hunt_that_is_too_short_ends_with_6() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_signal_ends_the_wait_for_a_driver() {
     let (output, _) = end_with("INT", start(&["hunt", "sleep 300"], Python::correct().path()));
     assert_says(&output, 6, &["INCOMPLETE: the hunt was stopped early"]);

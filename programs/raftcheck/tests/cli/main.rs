@@ -1,15 +1,15 @@
 //! `raftcheck` as its users see it: verdicts, exit codes, and the messages about wrong input.
 
 mod baselines;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod checkpoints;
 mod configurations;
 mod drivers;
 mod explore;
 mod files;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod hunt;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod init;
 mod invariants;
 mod keep;
@@ -17,16 +17,16 @@ mod kubernetes;
 mod obligations;
 mod options;
 mod output;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod pipes;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod processes;
 mod python;
 mod readme;
 mod saved_files;
 mod scenarios;
 mod shards;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod signals;
 mod support;
 #[cfg(unix)]

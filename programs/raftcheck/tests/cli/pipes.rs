@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Child, Output};
 use std::time::{Duration, Instant};
 
-use raft_testing::{assert_exit, end_with, wait_for};
+use raft_testing::{assert_exit, end_with, ps, wait_for};
 use tempfile::TempDir;
 
 use crate::python::{LONG_TIMEOUT, Python, assert_says, says};
@@ -155,6 +155,7 @@ fn the_time_limit_ends_the_wait_for_a_greeting() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux does the memory of a driver count")]
 fn the_memory_of_a_driver_counts() {
     let script = "python3 -c 'import signal; held = b\"x\" * 200_000_000; signal.pause()'";
     let output = check(script, &["--memory-limit=150MB", "--time-limit=2m", LONG_TIMEOUT]);
@@ -170,8 +171,10 @@ fn end_while_it_hangs(end: impl FnOnce(Child)) {
     let child: u32 =
         wait_for("the child", || read(&folder.path().join("child")).trim().parse().ok());
     end(check);
-    let command_line = format!("/proc/{child}/cmdline");
-    wait_for("the end of the child", || read(Path::new(&command_line)).is_empty().then_some(()));
+    // In a container without an init process, the child remains a zombie.
+    let has_ended =
+        || matches!(ps(child, &["-o", "stat="]).trim().chars().next(), None | Some('Z'));
+    wait_for("the end of the child", || has_ended().then_some(()));
 }
 
 #[test]

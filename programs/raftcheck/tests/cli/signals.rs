@@ -2,13 +2,17 @@
 
 use std::process::Child;
 
-use raft_testing::{assert_exit, end_with, json, stdout, wait_for};
+use raft_testing::{assert_exit, end_with, json, ps, stdout, wait_for};
 
 use crate::support::{SMALL, complaints, folder_with, folder_with_endless, start};
 
 /// Waits until a process has computed for a tenth of a second, so that its search has counted states.
 fn at_work(child: Child) -> Child {
     wait_for("ten ticks of CPU time", || {
+        if cfg!(target_os = "macos") {
+            // Minutes, seconds and hundredths.
+            return (ps(child.id(), &["-o", "time="]).trim() >= "0:00.10").then_some(());
+        }
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).ok()?;
         let ticks: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(11)?.parse().ok()?;
         (ticks >= 10).then_some(())

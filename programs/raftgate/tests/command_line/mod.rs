@@ -52,7 +52,6 @@ fn start(arguments: &[&str]) -> Child {
     command(arguments).spawn().expect("raftgate was built")
 }
 
-#[cfg(target_os = "linux")]
 mod signals {
     use raft_testing::{end_with, size};
 
