@@ -4,6 +4,7 @@
 #
 #   conformance/shell-bugs.sh             tries all bugs and writes the table; 1 to 2 minutes for each
 #   conformance/shell-bugs.sh BUG...      tries these bugs and shows their rows
+#   conformance/shell-bugs.sh --shard=I/N tries every Nth bug; the first shard also tries the sources without a bug
 #   conformance/shell-bugs.sh --check     tries nothing; every patch must apply and have its row
 #   conformance/shell-bugs.sh --again ... forgets the rows of earlier runs
 #
@@ -243,10 +244,15 @@ remembered() {
 }
 
 bugs=()
+shard=1 shards=1
 for argument in "$@"; do
     case $argument in
         --check) check; exit $? ;;
         --again) rm -rf "$rows" ;;
+        --shard=*)
+            IFS=/ read -r shard shards <<<"${argument#*=}"
+            [[ $shard =~ ^[1-9][0-9]*$ && $shards =~ ^[1-9][0-9]*$ ]] && ((shard <= shards)) ||
+                fail "$argument is not a shard; write it as in --shard=1/3" ;;
         -h | --help) usage 0 ;;
         -*) usage 2 >&2 ;;
         *)
@@ -254,18 +260,19 @@ for argument in "$@"; do
             bugs+=("$argument") ;;
     esac
 done
-whole=0
+whole=0 first=0
 if [ ${#bugs[@]} -eq 0 ]; then
-    whole=1
+    whole=$((shards == 1)) first=$((shard == 1))
     for patch in specs/shell-bugs/*.patch; do bugs+=("$(basename "$patch" .patch)"); done
 fi
+mapfile -t bugs < <(printf '%s\n' "${bugs[@]}" | awk "(NR - $shard) % $shards == 0")
 
 mkdir -p "$rows"
 sources=$(git ls-files -z --cached --others --exclude-standard -- Cargo.toml Cargo.lock model impl conformance specs/configs |
     grep -zvE '\.md$|/packaged/' | xargs -0 sha256sum 2>/dev/null | sha256sum)
-total=$((${#bugs[@]} + whole))
+total=$((${#bugs[@]} + first))
 done_so_far=0
-[ $whole -eq 0 ] || remembered sound sound
+[ $first -eq 0 ] || remembered sound sound
 for bug in "${bugs[@]}"; do remembered "$bug" catch "$bug"; done
 
 made=$work/table

@@ -1,5 +1,5 @@
 # The gate before a merge: the checks of the merge tier, built once and run in shards, and one report. Every night,
-# those of the nightly tier.
+# those of the nightly tier, and on Sundays those of the deep tier, which includes them.
 #
 # `.ci/run` runs the commands of the jobs `build`, `checks` and `report` as they stand here. What they need from GitHub
 # comes in variables: an expression within a command would be pasted into it, whatever it contains.
@@ -10,7 +10,8 @@ on:
   push:
     branches: [main]
   schedule:
-    - cron: "17 2 * * *"
+    - cron: "17 2 * * 1-6"
+    - cron: "17 2 * * 0"
 
 permissions:
   contents: read
@@ -21,7 +22,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'merge' }}
+  TIER: ${{ github.event.schedule == '17 2 * * 0' && 'deep' || github.event.schedule && 'nightly' || 'merge' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
   PROGRAMS: target/debug
   # A later Rust has new warnings, which are errors here.
@@ -68,11 +69,11 @@ jobs:
   checks:
     needs: build
     runs-on: ubuntu-latest
-    timeout-minutes: 110
+    timeout-minutes: ${{ github.event.schedule && 350 || 110 }}
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3]
+        shard: ${{ fromJSON(github.event.schedule == '17 2 * * 0' && '[1, 2, 3, 4, 5, 6, 7, 8]' || '[1, 2, 3]') }}
     env:
       SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       REPORT: report/shard-${{ matrix.shard }}
@@ -140,6 +141,21 @@ jobs:
         with:
           name: report
           path: report
+
+  # The README's commands on a Mac, with Apple's Python and its limit on open files. This job has not run yet.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          rustflags: ""
+      - run: cargo verify
+      - run: ulimit -S -n 256 && PATH=/usr/bin:$PATH cargo test --locked --no-fail-fast
 
   # All tests of `raftcheck lab`, with every mistake that is planted in its subjects.
   solutions:

@@ -27,9 +27,9 @@ pub(crate) enum Tier {
     Smoke,
     /// Before a merge, by `.ci/run`; with all tests and linters
     Merge,
-    /// An hour: for scheduled runs
+    /// Hours: every night
     Nightly,
-    /// As long as it takes
+    /// The nightly tier, TLA+ and injected bugs: weekly, and before a release
     Deep,
 }
 
@@ -355,6 +355,25 @@ reads = ["core"]
     fn the_sweeps_of_every_crate_run_before_a_merge_or_at_night() {
         let all = "NIGHTLY=1 SEED={seed} cargo test --locked --no-fail-fast -- --include-ignored";
         assert!(ours().of_tier(Tier::Nightly).iter().any(|it| it.command.join(" ").ends_with(all)));
+    }
+
+    #[test]
+    fn each_group_of_configurations_runs_in_the_tier_of_its_name() {
+        for (tier, name) in [(Tier::Nightly, "nightly"), (Tier::Deep, "deep")] {
+            let runs = |it: &&Check| {
+                it.command.starts_with(&["raftcheck", "check", "--tier", name].map(String::from))
+            };
+            assert!(ours().of_tier(tier).iter().any(runs), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_deep_tier_includes_the_nightly_one_which_it_replaces_once_a_week() {
+        let plan = ours();
+        let deep = plan.of_tier(Tier::Deep).into_iter().map(|it| &it.name).collect_vec();
+        for check in plan.of_tier(Tier::Nightly) {
+            assert!(deep.contains(&&check.name), "{}", check.name);
+        }
     }
 
     #[test]
