@@ -3,12 +3,12 @@
 
 #![expect(unreachable_pub, reason = "the example is the root of a library")]
 
+use checked_raft::Check;
 use checked_raft::proptest::strategy::Just;
-use checked_raft::{Check, block_on};
 use raft_testing::{Ports, repository};
 
 use checked_raft::{Config, Service, State};
-use std::error::Error;
+use std::{error::Error, time::Duration};
 
 #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Counter {
@@ -33,8 +33,9 @@ impl State for Counter {
 #[rustfmt::skip]
 // Call this on each server. `members` lists ids and addresses.
 pub async fn serve(id: u64, dir: &str, members: Vec<(u64, String)>) -> Result<Service<Counter>, Box<dyn Error>> {
-    let service = Service::<Counter>::start(Config::new("counter", id, dir, members))?;
-    service.submit_as("order-17", 5).await?; // Durable, and applied once per idempotency key.
+    let service = Service::<Counter>::open(Config::new("counter", id, dir, members)).await?;
+    service.join(Duration::from_mins(5)).await?; // Waits for a quorum.
+    service.submit_as("order-17", 5).await?; // Retries with this idempotency key apply once.
     assert_eq!(service.query(()).await?, 5); // A linearizable read.
     Ok(service)
 }
@@ -62,13 +63,17 @@ fn the_code_of_the_readme_is_the_code_of_this_file() {
     assert_has_blocks(include_str!("readme.rs"), "rust", "\n\n");
 }
 
-#[test]
-fn three_servers_that_submit_the_same_order_count_it_once() {
+#[tokio::test]
+async fn three_servers_that_start_one_by_one_and_submit_the_same_order_count_it_once() {
+    /// It is longer than the timeout of a command, which would fail without a quorum.
+    const STAGGER: Duration = Duration::from_secs(8);
     let (home, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
     let members = [1, 2, 3].map(|id| (u64::from(id), format!("127.0.0.1:{}", ports.at(id))));
-    let dir = |id: u64| format!("{}/{id}", home.path().display());
-    let server = async |id: u64| serve(id, &dir(id), members.to_vec()).await;
-    block_on(async { tokio::try_join!(server(1), server(2), server(3)) }).unwrap();
+    let server = async |id: u32| {
+        tokio::time::sleep(STAGGER * (id - 1)).await;
+        serve(id.into(), &format!("{}/{id}", home.path().display()), members.to_vec()).await
+    };
+    tokio::try_join!(server(1), server(2), server(3)).unwrap();
 }
 
 #[test]
