@@ -11,6 +11,7 @@ Pages live beside their code, and link by relative paths so that they work on Gi
 
 import functools
 import html
+import json
 import os
 import re
 import shutil
@@ -24,6 +25,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = (ROOT / os.environ.get("CARGO_TARGET_DIR", "target")).resolve()
 SITE = TARGET / "manual"
+SUMMARY = Path("docs/SUMMARY.md")
 
 # On GitHub, a link to the API shows the source of the crate's documentation.
 API_SOURCE, API = Path("impl/checked-raft/src/lib.rs"), Path("api/checked_raft/index.html")
@@ -69,16 +71,23 @@ def write(path: Path, content: bytes) -> None:
     path.write_bytes(content)
 
 
+def appendix() -> list[str]:
+    """Returns the pages of the appendix, without their extension."""
+    _, _, part = (ROOT / SUMMARY).read_text("utf-8").partition("\n# Appendix")
+    return [str(resolve(SUMMARY, link)) for link in re.findall(r"\]\((.+)\.md\)", part)]
+
+
 def build_book() -> list[Path]:
     """Runs mdBook on a copy of the pages and drawings, since it would publish all of its source directory."""
-    book, summary = TARGET / "manual-source", Path("docs/SUMMARY.md")
+    book = TARGET / "manual-source"
     shutil.rmtree(book, ignore_errors=True)
     shutil.copytree(HERE, book)
+    write(book / "search.js", f"const APPENDIX = {json.dumps(appendix())};\n".encode() + (HERE / "search.js").read_bytes())
     for path in repository():
         if path.suffix in (".md", ".svg"):
             write(book / "src" / path, (ROOT / path).read_bytes())
-    chapters = re.sub(r"\]\((.+)\)", lambda link: f"]({resolve(summary, link[1])})", (ROOT / summary).read_text("utf-8"))
-    write(book / "src/SUMMARY.md", f"{chapters}\n---\n\n[All pages]({summary})\n".encode())
+    chapters = re.sub(r"\]\((.+)\)", lambda link: f"]({resolve(SUMMARY, link[1])})", (ROOT / SUMMARY).read_text("utf-8"))
+    write(book / "src/SUMMARY.md", f"{chapters}\n---\n\n[All pages]({SUMMARY})\n".encode())
     run(mdbook(), "build", book, "--dest-dir", SITE)
     return [page.relative_to(SITE) for page in SITE.rglob("*.html")]
 

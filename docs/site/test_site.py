@@ -3,26 +3,26 @@
 import shutil
 
 import pytest
-from build import SITE, repository
+from build import ROOT, SITE, appendix, repository
 from playwright.sync_api import sync_playwright
 
 # A query, and the pages of which one has to be its first result.
 QUERIES = {
-    "idempotency": ["impl/checked-raft/CALLS", "impl/API"],
+    "idempotency": ["impl/checked-raft/CALLS", "impl/kv/API"],
     "rollback": ["docs/upgrading", "impl/checked-raft/UPGRADING"],
-    "backup": ["impl/BACKUP", "impl/checked-raft/OPERATING"],
-    "linearizable read": ["impl/checked-raft/CALLS", "impl/API"],
-    "compaction": ["impl/STORAGE", "impl/checked-raft/STORAGE"],
+    "backup": ["impl/kv/BACKUP", "impl/checked-raft/OPERATING"],
+    "linearizable read": ["impl/checked-raft/CALLS", "impl/kv/API"],
+    "compaction": ["impl/node/STORAGE"],
     "backpressure": ["impl/checked-raft/CALLS"],
-    "TLS": ["impl/TLS", "impl/checked-raft/TLS"],
-    "Kubernetes": ["impl/KUBERNETES", "impl/checked-raft/OPERATING"],
+    "TLS": ["impl/node/TLS"],
+    "Kubernetes": ["impl/kv/KUBERNETES", "impl/checked-raft/OPERATING"],
     "counterexample": ["docs/notation"],
     "symmetry": ["specs/any-network"],
-    "split brain": ["impl/BACKUP", "impl/checked-raft/OPERATING"],
+    "split brain": ["impl/node/SPLIT_BRAIN"],
     "exactly once": ["impl/checked-raft/CALLS"],
-    "add node": ["impl/MEMBERS", "impl/checked-raft/OPERATING"],
-    "corruption": ["impl/checked-raft/DISK_FAULTS"],
-    "slow disk": ["impl/checked-raft/SLOW_SERVERS"],
+    "add node": ["impl/kv/MEMBERS", "impl/checked-raft/OPERATING"],
+    "corruption": ["impl/node/DISK_FAULTS"],
+    "slow disk": ["impl/node/SLOW_SERVERS"],
     "invariant": ["docs/your-own-invariant", "docs/query-language"],
     "migrate": ["impl/checked-raft/MIGRATING"],
     "changelog": ["docs/release-notes"],
@@ -44,9 +44,19 @@ def test_the_first_result_of_a_search_explains_the_term(tab, query):
     assert first.split(".html")[0] in QUERIES[query]
 
 
+def test_the_appendix_is_searched_and_ranked_last(tab):
+    tab.goto(f"{SITE.as_uri()}/index.html?search=kraft")
+    links = tab.locator("#mdbook-searchresults a")
+    links.first.wait_for()
+    in_appendix = [link.get_attribute("href").split(".html")[0] in appendix() for link in links.all()]
+    assert in_appendix == sorted(in_appendix)
+    assert set(in_appendix) == {False, True}
+
+
 def test_no_page_is_wider_than_a_phone(tab):
     def overflows(page):
         tab.goto((SITE / page).with_suffix(".html").as_uri())
         return tab.locator("main").evaluate("main => main.scrollWidth > main.clientWidth")
 
-    assert [page for page in sorted(repository()) if page.suffix == ".md" and overflows(page)] == []
+    pages = [page for page in sorted(repository()) if page.suffix == ".md" and not (ROOT / page).is_symlink()]
+    assert [page for page in pages if overflows(page)] == []

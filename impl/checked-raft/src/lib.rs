@@ -87,7 +87,7 @@
 //!
 //! The tutorial is the `README.md` of this crate. The reference pages are next to it: `CALLS.md`, `TESTING.md`,
 //! `STORAGE.md`, `VALUES.md` (which values can be stored), `EMBEDDING.md`, `OPERATING.md`, `UPGRADING.md`,
-//! `TLS.md`, `MIGRATING.md`, `DISK_FAULTS.md`, `PERFORMANCE.md` and `LIMITS.md`.
+//! `MIGRATING.md`, `PERFORMANCE.md` and `LIMITS.md`. The pages on TLS, disk faults, slow servers and split brain are in `impl/node`.
 
 #[cfg(feature = "check")]
 mod check;

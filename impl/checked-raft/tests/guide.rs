@@ -27,7 +27,7 @@ fn all_code_of_the_guide_is_code_that_is_built() {
         include_str!("../README.md"),
         include_str!("../CALLS.md"),
         include_str!("../TESTING.md"),
-        include_str!("../TLS.md"),
+        include_str!("../../node/TLS.md"),
         include_str!("../VALUES.md"),
         include_str!("../STORAGE.md"),
         include_str!("../EMBEDDING.md"),

@@ -32,7 +32,7 @@ fn the_manual_names_only_metrics_that_exist() {
         include_str!("../../README.md"),
         include_str!("../../FAILURES.md"),
         include_str!("../../MONITORING.md"),
-        include_str!("../../TLS.md"),
+        include_str!("../../../node/TLS.md"),
     ]
     .concat();
     let words = pages.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
