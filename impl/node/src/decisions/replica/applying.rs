@@ -265,7 +265,7 @@ mod tests {
     fn is_outrun(applying: &Applying, timeouts: u32) -> bool {
         let cx = Context::of_follower();
         let now = BEGAN + cx.bounds.disk_timeout * timeouts;
-        applying.is_outrun(now, &cx.with_peers(now, [SpeedHealth::default(); 2]), NodeId(2))
+        applying.is_outrun(now, &cx.with_peers(now, &[SpeedHealth::default(); 2]), NodeId(2))
     }
 
     #[test]

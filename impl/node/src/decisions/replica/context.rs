@@ -90,9 +90,9 @@ impl Context {
     }
 
     /// Notes the speeds that servers 2 and 3 report.
-    pub(super) fn with_peers(mut self, now: Duration, speeds: [SpeedHealth; 2]) -> Context {
+    pub(super) fn with_peers(mut self, now: Duration, speeds: &[SpeedHealth; 2]) -> Context {
         use crate::messages::server_health::ServerHealth;
-        for (id, speed) in (2..).zip(speeds) {
+        for (id, &speed) in (2..).zip(speeds) {
             self.peers.note(now, NodeId(id), &ServerHealth { speed, ..ServerHealth::default() });
         }
         self

@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn a_server_that_hears_nobody_gives_up_on_its_disk_only_once_the_write_is_overdue() {
-        let cx = Context::of_follower().with_peers(Duration::ZERO, [SpeedHealth::default(); 2]);
+        let cx = Context::of_follower().with_peers(Duration::ZERO, &[SpeedHealth::default(); 2]);
         let (began, timeout) = (Duration::from_mins(1), cx.bounds.disk_timeout);
         let mut disk = JobTimes::default();
         disk.begin(write_job(began, &[]));

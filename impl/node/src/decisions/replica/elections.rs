@@ -250,7 +250,7 @@ mod tests {
         let now = Duration::ZERO;
         let elections = Elections::new(now, &Context::of_follower(), 1);
         let cx = Context::of_follower_with(|node| node.current_term = Term(failed));
-        elections.awaits_vote(now, &cx.with_peers(now, [second, third]), &own)
+        elections.awaits_vote(now, &cx.with_peers(now, &[second, third]), &own)
     }
 
     #[test]

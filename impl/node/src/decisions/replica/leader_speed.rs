@@ -118,7 +118,7 @@ mod tests {
     }
 
     fn is_outrun(leader: &LeaderSpeed, own: &SpeedHealth) -> (bool, bool) {
-        let cx = Context::of_follower().with_peers(Duration::ZERO, [speed(10, 1); 2]);
+        let cx = Context::of_follower().with_peers(Duration::ZERO, &[speed(10, 1); 2]);
         leader.is_outrun(Duration::ZERO, &cx, own)
     }
 
