@@ -8,7 +8,9 @@ mod process;
 
 pub use files::{assert_golden, copy_directory, corpus, json, parse_json, repository};
 pub use ports::{Ports, is_port_free};
-pub use process::{PATIENCE, assert_exit, end_with, ps, stderr, stdout, wait_for};
+pub use process::{
+    PATIENCE, assert_exit, end_with, ps, raise_open_file_limit, stderr, stdout, wait_for,
+};
 
 /// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored
 /// tests, as that of `.ci/run` does.

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 
 use socket2::{Domain, Socket, Type};
 
-use crate::process::wait_for;
+use crate::process::{raise_open_file_limit, wait_for};
 
 /// Ports that are reserved for one test, even while no server listens on them. A server that is
 /// started again must find its ports free. While it is down, no server of another cluster may
@@ -23,11 +23,9 @@ impl Ports {
     const ALL: std::ops::Range<u16> = 30_000..32_000;
     const COUNT: u16 = 16;
 
-    /// Reserves a block of 15 ports.
-    ///
-    /// It also raises the soft limit on open files. Tests run several clusters in one process, and macOS begins with 256.
+    /// Reserves a block of 15 ports, and raises the limit on open files for the servers that will use them.
     pub fn reserve() -> Ports {
-        rlimit::increase_nofile_limit(8192).expect("a process may raise its soft limit");
+        raise_open_file_limit();
         let blocks = (Ports::ALL.end - Ports::ALL.start) / Ports::COUNT;
         // Processes that run at the same time begin their search at different blocks.
         let begin = std::process::id().wrapping_mul(37) % u32::from(blocks);

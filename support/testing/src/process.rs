@@ -26,6 +26,11 @@ pub fn assert_exit(output: &Output, code: i32) {
     assert_eq!(output.status.code(), Some(code), "stdout:\n{out}\nstderr:\n{err}");
 }
 
+/// Raises the soft limit on open files. Tests run several clusters in one process, and macOS begins with 256.
+pub fn raise_open_file_limit() {
+    rlimit::increase_nofile_limit(8192).expect("a process may raise its soft limit");
+}
+
 /// Waits until `look` finds something, and returns that.
 #[track_caller]
 pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {

@@ -10,7 +10,7 @@ use checked_raft::node::lifecycle::{Mode, Settings};
 use checked_raft::node::protocol::inquiry::Addresses;
 use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
 use raft_host_models::lifecycle::{Action, Fault, Loss, Observation, Operation, World, place_of};
-use raft_testing::{PATIENCE, copy_directory};
+use raft_testing::{PATIENCE, copy_directory, raise_open_file_limit};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -110,6 +110,7 @@ pub(crate) struct Deployment {
 
 impl Deployment {
     pub(crate) fn new(world: &World) -> Deployment {
+        raise_open_file_limit();
         let (transports, weather) =
             (Arc::<Mutex<Vec<Transport>>>::default(), watch::Sender::default());
         for from in world.places() {
