@@ -1,6 +1,6 @@
 //! The output of the program.
 
-use raft_testing::{assert_exit, json, stderr, stdout};
+use raft_testing::{assert_exit, json, stdout};
 
 use crate::support::{SMALL, command, complaints, folder_with, raftcheck, start};
 
@@ -74,7 +74,7 @@ fn a_full_device_is_said_in_one_message() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let says_it = |output: &std::process::Output| {
         assert_exit(output, 2);
-        let message = stderr(output);
+        let message = raft_testing::stderr(output);
         assert!(message.contains("cannot ") && message.contains("No space left"), "{message}");
         assert!(!message.contains("panicked") && message.lines().count() <= 2, "{message}");
     };
