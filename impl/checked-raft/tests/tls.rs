@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use checked_raft::{Alarm, Config, NodeError, Security, Service, block_on};
+use raft_node::certificates::crypto_provider;
 use raft_testing::{PATIENCE, wait_for};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, ServerConfig};
 
 use crate::support::{Site, Sum};
@@ -67,9 +69,16 @@ fn by_hand([authority, certificate, key]: &[String; 3]) -> Security {
     let key = || PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(parse(authority)).unwrap();
-    let verifier = rustls::server::WebPkiClientVerifier::builder(roots.clone().into());
-    let accept = ServerConfig::builder().with_client_cert_verifier(verifier.build().unwrap());
-    let dial = ClientConfig::builder().with_root_certificates(roots);
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots.clone().into(), crypto_provider());
+    let accept = ServerConfig::builder_with_provider(crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(verifier.build().unwrap());
+    let dial = ClientConfig::builder_with_provider(crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots);
     Security {
         dial: Arc::new(dial.with_client_auth_cert(vec![parse(certificate)], key()).unwrap()),
         accept: Arc::new(accept.with_single_cert(vec![parse(certificate)], key()).unwrap()),
