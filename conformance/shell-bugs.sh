@@ -260,9 +260,9 @@ for argument in "$@"; do
             bugs+=("$argument") ;;
     esac
 done
-whole=0 first=0
+whole=0 tries_without_bug=0
 if [ ${#bugs[@]} -eq 0 ]; then
-    whole=$((shards == 1)) first=$((shard == 1))
+    whole=$((shards == 1)) tries_without_bug=$((shard == 1))
     for patch in specs/shell-bugs/*.patch; do bugs+=("$(basename "$patch" .patch)"); done
 fi
 mapfile -t bugs < <(printf '%s\n' "${bugs[@]}" | awk "(NR - $shard) % $shards == 0")
@@ -270,9 +270,9 @@ mapfile -t bugs < <(printf '%s\n' "${bugs[@]}" | awk "(NR - $shard) % $shards ==
 mkdir -p "$rows"
 sources=$(git ls-files -z --cached --others --exclude-standard -- Cargo.toml Cargo.lock model impl conformance specs/configs |
     grep -zvE '\.md$|/packaged/' | xargs -0 sha256sum 2>/dev/null | sha256sum)
-total=$((${#bugs[@]} + first))
+total=$((${#bugs[@]} + tries_without_bug))
 done_so_far=0
-[ $first -eq 0 ] || remembered sound sound
+[ $tries_without_bug -eq 0 ] || remembered sound sound
 for bug in "${bugs[@]}"; do remembered "$bug" catch "$bug"; done
 
 made=$work/table

@@ -65,7 +65,7 @@ fn the_code_of_the_readme_is_the_code_of_this_file() {
 
 #[tokio::test]
 async fn three_servers_that_start_one_by_one_and_submit_the_same_order_count_it_once() {
-    /// It is longer than the timeout of a command, which would fail without a quorum.
+    /// The delay is what is tested: the first server has no quorum for longer than the 5 s timeout of a command.
     const STAGGER: Duration = Duration::from_secs(8);
     let (home, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
     let members = [1, 2, 3].map(|id| (u64::from(id), format!("127.0.0.1:{}", ports.at(id))));
