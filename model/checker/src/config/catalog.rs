@@ -201,6 +201,7 @@ const EMBEDDED: &[(&str, &str)] = &embedded!["specs/configs", ".toml":
     "everything-2",
     "everything-2-command",
     "everything-3",
+    "everything-3-command",
     "everything-3-removal",
     "figure-3",
     "figure-8-3",
