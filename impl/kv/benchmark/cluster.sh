@@ -1,6 +1,6 @@
 # Three servers on this machine, for the benchmarks that source this file. Data is kept in a temporary
 # directory, which has to be on a disk. Builds raftd and raftctl as for a package, or uses those in the
-# directory that PROGRAMS names.
+# directory that PROGRAMS names. Needs curl.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../.."
 
@@ -26,12 +26,24 @@ start_server() {
     servers[$1]=$!
 }
 
-# fill SIZE CLIENTS [VALUE-SIZE]: starts all servers and writes values, of 1,000 bytes by default.
-fill() {
+# await_ready NUMBER
+await_ready() {
+    until curl --silent --fail --output /dev/null "http://127.0.0.1:1730$1/readyz"; do
+        kill -0 "${servers[$1]}" 2>/dev/null || { tail -n 3 "$data/$1.log" >&2 && exit 1; }
+        sleep 0.01
+    done
+}
+
+# start_cluster: starts all servers, and waits until they are ready.
+start_cluster() {
     "$programs/raftd" dev --data "$data" --client-port 17101 --peer-port 17201 --health-port 17301 \
         --configure-only >/dev/null
     for number in 1 2 3; do start_server "$number"; done
-    "$programs/raftctl" put ready yes --timeout 60s >/dev/null
+    for number in 1 2 3; do await_ready "$number"; done
+}
+
+# fill SIZE CLIENTS [VALUE-SIZE]: writes values, of 1,000 bytes by default.
+fill() {
     "$programs/raftctl" bench --fill "$1" --value-size "${3:-1000}" --clients "$2" --duration 1s >/dev/null 2>&1
 }
 

@@ -13,6 +13,7 @@ rounds=${2:-6}
 
 now() { date +%s%N; }
 
+start_cluster
 fill "$size" 16
 echo "three servers with $size, on $(nproc) cores"
 for round in $(seq "$rounds"); do

@@ -4,7 +4,7 @@
 #   impl/kv/benchmark/restart.sh [SIZE] [VALUE-SIZE] [ROUNDS]      for example 1GB 1000 3, which are the defaults
 #
 # Three servers on this machine are filled with SIZE. Right after that, 16 clients write. In each round every
-# server gets SIGTERM and is started again, as soon as the one before is ready. Needs curl, Python 3.10, and
+# server gets SIGTERM and is started again, as soon as the one before is ready. Needs Python 3.10, and
 # what cluster.sh says.
 source "$(dirname "$(realpath "$0")")/cluster.sh"
 
@@ -14,14 +14,7 @@ rounds=${3:-3}
 
 now() { date +%s%3N; }
 
-# await_ready NUMBER
-await_ready() {
-    until curl --silent --fail --output /dev/null "http://127.0.0.1:1730$1/readyz"; do
-        kill -0 "${servers[$1]}" 2>/dev/null || { tail -n 3 "$data/$1.log" >&2 && exit 1; }
-        sleep 0.01
-    done
-}
-
+start_cluster
 fill "$size" 1 "$value_size"
 for number in 1 2 3; do await_ready "$number"; done
 echo "three servers with $size in values of $value_size bytes, on $(nproc) cores"

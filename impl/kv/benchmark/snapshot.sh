@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# How long writes wait while a snapshot is sent to a follower that was away, which becomes it.
+# Write latency while a follower that was down receives a snapshot.
 #
 #   impl/kv/benchmark/snapshot.sh [SIZE] [DURATION]      for example 500MB 20s, which are the defaults
 #
-# Three servers on this machine are filled with SIZE of 1,000-byte values. One follower is killed and its
-# log left behind. 16 clients write for DURATION, then again while that follower starts and is sent the
-# state. Needs jq, and what cluster.sh says.
+# One of three servers on this machine is killed, and the others are filled with SIZE of 1,000-byte values.
+# 16 clients write for DURATION, then again while that follower starts and is sent the state. Needs jq, and
+# what cluster.sh says.
 source "$(dirname "$(realpath "$0")")/cluster.sh"
 
 size=${1:-500MB}
@@ -16,14 +16,15 @@ load() {
     "$programs/raftctl" bench --value-size 1000 --clients 16 --warm-up 1s --duration "$duration"
 }
 
-fill "$size" 64
+start_cluster
 leader=$("$programs/raftctl" status --json - 2>/dev/null | jq .leader)
 away=$((leader % 3 + 1))
+# Before the fill, because a leader retains the log for a follower that lacks only a part of the state.
 kill -KILL "${servers[$away]}"
 wait "${servers[$away]}" 2>/dev/null || true
+fill "$size" 64
 load "server $away is down"
-"$programs/raftctl" snapshot --all --timeout 60s >/dev/null || true
-load "server $away is down, and the log was compacted"
 start_server "$away"
-load "server $away is sent the state and becomes it"
-grep -h "snapshot" "$data"/*.log | sort | tail -n 6
+load "server $away is sent a snapshot"
+grep -hE "sending a snapshot|snapshot transfer" "$data"/*.log ||
+    { echo "server $away was sent no snapshot, so nothing was measured; use a larger SIZE" >&2 && exit 1; }
