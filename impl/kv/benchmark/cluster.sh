@@ -10,7 +10,7 @@ if [ -z "$programs" ]; then
     programs=target/dist
 fi
 data=$(mktemp -d "${TMPDIR:-/var/tmp}/raft-bench.XXXXXX")
-declare -A servers
+declare -A servers=()
 
 # kill_servers: ends all servers with SIGKILL.
 kill_servers() {
@@ -42,8 +42,9 @@ start_cluster() {
     for number in 1 2 3; do await_ready "$number"; done
 }
 
-# fill SIZE CLIENTS [VALUE-SIZE]: writes values, of 1,000 bytes by default.
+# fill SIZE CLIENTS [VALUE-SIZE]: starts the cluster unless it runs, and writes values, of 1,000 bytes by default.
 fill() {
+    ((${#servers[@]})) || start_cluster
     "$programs/raftctl" bench --fill "$1" --value-size "${3:-1000}" --clients "$2" --duration 1s >/dev/null 2>&1
 }
 

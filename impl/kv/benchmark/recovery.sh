@@ -13,7 +13,6 @@ rounds=${2:-6}
 
 now() { date +%s%N; }
 
-start_cluster
 fill "$size" 16
 echo "three servers with $size, on $(nproc) cores"
 for round in $(seq "$rounds"); do

@@ -14,7 +14,6 @@ rounds=${3:-3}
 
 now() { date +%s%3N; }
 
-start_cluster
 fill "$size" 1 "$value_size"
 for number in 1 2 3; do await_ready "$number"; done
 echo "three servers with $size in values of $value_size bytes, on $(nproc) cores"
