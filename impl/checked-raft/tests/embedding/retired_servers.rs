@@ -173,6 +173,27 @@ async fn a_salvaged_server_that_knows_no_member_is_fenced_by_the_quorum_that_ask
 }
 
 #[tokio::test]
+async fn an_initial_member_that_is_salvaged_without_its_log_fences_the_members_that_return() {
+    let mut cluster = Cluster::new().await;
+    let has_recorded_its_disk = || {
+        let peers = std::fs::read_to_string(cluster.folder(2).join("raft/peers")).ok()?;
+        let disk = peers.lines().find_map(|it| it.strip_prefix("1 "))?;
+        let disk = postcard::to_stdvec(&u64::from_str_radix(disk, 16).unwrap()).unwrap();
+        let record = std::fs::read(cluster.folder(1).join("raft/lifecycle")).ok()?;
+        record.windows(disk.len()).any(|it| it == disk).then_some(())
+    };
+    raft_testing::wait_for("the record", has_recorded_its_disk);
+    cluster.lose_log(1).await;
+    cluster.stop(2).await;
+    cluster.stop(3).await;
+    Service::<Sum>::salvage(cluster.site.config(1)).await.unwrap();
+    let _salvaged = joined(cluster.site.config(1)).await;
+    for old in [2, 3].map(|id| cluster.site.start::<Sum>(id)) {
+        soon(has_alarm(&old, |it| matches!(it, Alarm::Fenced(_)))).await;
+    }
+}
+
+#[tokio::test]
 async fn a_majority_starts_a_new_cluster_beside_a_stranger_at_the_third_address() {
     let site = Site::of(3);
     let alone = Config::new("test", 3, site.home.path().join("3"), [(3, site.address(3))]);

@@ -191,7 +191,8 @@ fn salvage(
 ) -> Result<Salvage, LifecycleError> {
     let directory = existing_directory(options)?;
     let startup = checked_startup(&directory, options)?;
-    let remains = Remains::read(&directory, &startup)?;
+    let mut remains = Remains::read(&directory, &startup)?;
+    remains.recall_disk_name(&directory)?;
     let stopped =
         operations::Stopped::with_log(options, network, &remains.identity, &remains.state.log)?;
     let remembered = stopped.remembered_membership();

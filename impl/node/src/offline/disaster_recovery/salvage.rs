@@ -16,10 +16,12 @@ use raft_core::{
 use super::force_new_cluster::{self, Mode};
 use crate::messages::index_gap::separates;
 use crate::runtime::error::NodeError;
+use crate::runtime::record_file;
 use crate::runtime::startup::{self, Startup};
 use crate::storage::directory::{Directory, is_damage};
 use crate::storage::log_store::salvage::{Prefix, last_acknowledged};
 use crate::storage::log_store::{Files, LogStore, LogStoreError, is_first_layout};
+use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{
     ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, set_aside,
@@ -119,6 +121,22 @@ impl Remains {
         let identity =
             startup::stored_identity(&**directory)?.unwrap_or_else(|| startup.identity.clone());
         Ok(Remains { identity, state, report, files, source, number })
+    }
+
+    /// Takes the name of the disk from the lifecycle record, if the log has lost it. An initial member with a new name would
+    /// look like a server of another cluster, and so would not fence the members that it replaces.
+    pub(crate) fn recall_disk_name(
+        &mut self,
+        directory: &Arc<dyn Directory>,
+    ) -> Result<(), NodeError> {
+        if startup::stored_identity(&**directory)?.is_none()
+            && let Some(record) = record_file::read(&SmallFiles::new(directory.clone()))?
+            && let Some(disk) =
+                record.cluster.founder_disks.unwrap_or_default().get(&self.identity.node)
+        {
+            self.identity.disk = *disk;
+        }
+        Ok(())
     }
 
     /// Keeps a copy of the damaged files, and replaces them by a log in which this server is the only member.

@@ -318,6 +318,10 @@ impl Member {
             for (id, disk) in &other.founder_disks {
                 known.entry(*id).or_insert(*disk);
             }
+            // A salvage of a lost log needs it, and the other member may not have met this one yet.
+            if self.seat.founders.contains_key(&self.seat.id) {
+                known.insert(self.seat.id, node.disk);
+            }
         }
     }
 
