@@ -97,13 +97,18 @@ pub(crate) struct Deployment {
     assigned: Vec<Option<(NodeId, Addresses)>>,
     /// The pods whose data cannot start.
     damaged: BTreeSet<usize>,
+    deleted: BTreeSet<usize>,
+    /// The ids on the disks of stopped servers.
+    stored_ids: Vec<Option<u64>>,
     processes: Vec<Option<Process>>,
     transports: Arc<Mutex<Vec<Transport>>>,
     weather: watch::Sender<Weather>,
     writes: u8,
     /// Taken after the first write.
     backup: Vec<u8>,
-    /// The index of the poison command, until a recovery drops it.
+    /// Whether a log may have the poison command. Only then may a server end with an error.
+    is_poisoned: bool,
+    /// The index at which that command has stopped a server.
     poison: Option<Index>,
     home: tempfile::TempDir,
 }
@@ -131,11 +136,14 @@ impl Deployment {
                 .map(|it| world.assigned(it).map(|it| (it.id, it.founders.clone())))
                 .collect(),
             damaged: BTreeSet::new(),
+            deleted: BTreeSet::new(),
+            stored_ids: world.places().map(|_| None).collect(),
             processes: world.places().map(|_| None).collect(),
             transports,
             weather,
             writes: 0,
             backup: Vec::new(),
+            is_poisoned: false,
             poison: None,
             home: tempfile::tempdir().unwrap(),
         }
@@ -167,10 +175,11 @@ impl Deployment {
         self.processes[pod].as_ref()?.server.get()
     }
 
-    /// Returns the id of the server that runs at a pod, or that its configuration would start.
+    /// Returns the id of the server that runs at a pod, or that its disk or configuration would start.
     fn id(&self, pod: usize) -> Option<u64> {
-        let assigned = self.assigned[pod].as_ref().filter(|_| !self.damaged.contains(&pod));
-        self.server(pod).map(Server::id).or(assigned.map(|(id, _)| id.0))
+        let assigned = self.assigned[pod].as_ref().filter(|_| !self.deleted.contains(&pod));
+        let stopped = self.stored_ids[pod].or(assigned.map(|(id, _)| id.0));
+        self.server(pod).map(Server::id).or(stopped.filter(|_| !self.damaged.contains(&pod)))
     }
 
     /// Makes new connections suffer these faults.
@@ -184,8 +193,17 @@ impl Deployment {
         match *operation {
             Operation::Damage(pod, _) => self.damaged.insert(pod),
             Operation::Wipe(pod) | Operation::Salvage(pod) => self.damaged.remove(&pod),
+            Operation::Delete(pod) => self.deleted.insert(pod),
+            Operation::Deploy(pod, _) => self.deleted.remove(&pod),
             _ => false,
         };
+        match *operation {
+            Operation::Start(pod) if self.processes[pod].is_some() => self.stored_ids[pod] = None,
+            Operation::Wipe(pod) => self.stored_ids[pod] = None,
+            Operation::SwapDisks(one, other) => self.stored_ids.swap(one, other),
+            Operation::CopyDisk(from, to) => self.stored_ids[to] = self.id(from),
+            _ => {}
+        }
         Some(())
     }
 
@@ -238,7 +256,7 @@ impl Deployment {
                 Server::bootstrap(self.config(pod).discovery_timeout(PATIENCE)).await.ok()?;
             }
             Operation::RemoveServer(at, pod) => {
-                self.server(at)?.remove_server(self.server(pod)?.id()).await.ok()?;
+                self.server(at)?.remove_server(self.id(pod)?).await.ok()?;
             }
             Operation::AddServer(at, pod) => {
                 let (id, address) = (self.server(pod)?.id(), &self.settings[pod].address);
@@ -255,9 +273,13 @@ impl Deployment {
             Operation::Import(pod, writes) => {
                 Server::import(self.config(pod), Writes(writes)).await.ok()?;
             }
-            Operation::Poison(pod) => self.poison = Some(self.poison(pod).await?),
+            Operation::Poison(pod) => {
+                self.is_poisoned = true;
+                self.poison = Some(self.poison(pod).await?);
+            }
             Operation::RecoverWithout(pod) => {
                 Server::recover_without(self.config(pod), self.poison.take()?).await.ok()?;
+                self.is_poisoned = false;
             }
             Operation::Restore(pod) => {
                 Server::restore(self.config(pod), Cursor::new(self.backup.clone()))
@@ -298,8 +320,9 @@ impl Deployment {
         task.abort();
         assert!(!task.await.is_err_and(|it| it.is_panic()), "pod {pod} did not start");
         if let Some(server) = server.get() {
+            self.stored_ids[pod] = Some(server.id());
             let end = server.shutdown().await;
-            assert!(end.is_ok() || self.poison.is_some(), "{end:?}");
+            assert!(end.is_ok() || self.is_poisoned, "{end:?}");
         }
         // A cancelled start ends on its own thread.
         let locks =
