@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestError, TestRunner};
 use raft_checker::runs::choice::{Choice, settings};
 use raft_checker::runs::lenient::{LenientRun, Test};
+use raft_core::Index;
 use raft_trace::{Action, Settings};
 
 /// The number of choices in a schedule. About half of them mean an action in their state.
@@ -52,15 +53,34 @@ pub fn counterexample<'a>(
     }
 }
 
-/// Shrinks a run further if its crashes need not keep any write. A crash that keeps one is not possible without the
-/// step that made it.
-fn with_plain_crashes<'a>(run: LenientRun<'a>, test: Test<'a>) -> LenientRun<'a> {
-    let mut actions = run.actions.clone();
-    for action in &mut actions {
+/// Shrinks a run further if its crashes need not keep anything. A crash that keeps a write, an applied entry or a
+/// snapshot is not possible without the steps that made it, so none of those can be left out alone.
+fn with_plain_crashes<'a>(mut run: LenientRun<'a>, test: Test<'a>) -> LenientRun<'a> {
+    for simplify in [keeping_no_write, keeping_no_state] {
+        let mut actions = run.actions.clone();
+        simplify(&mut actions);
+        let plain = test.run_actions(&run.settings, &actions);
+        if actions != run.actions && plain.violation == run.violation {
+            run = plain.shrunk();
+        }
+    }
+    run
+}
+
+fn keeping_no_write(actions: &mut Vec<Action>) {
+    for action in actions {
         if let Action::Crash { writes_kept, .. } = action {
             *writes_kept = 0;
         }
     }
-    let plain = test.run_actions(&run.settings, &actions);
-    if actions != run.actions && plain.violation == run.violation { plain.shrunk() } else { run }
+}
+
+fn keeping_no_state(actions: &mut Vec<Action>) {
+    // A snapshot always survives a crash, so none is taken.
+    actions.retain(|action| !matches!(action, Action::StartSnapshot { .. }));
+    for action in actions {
+        if let Action::Crash { writes_kept, applied_kept, .. } = action {
+            (*writes_kept, *applied_kept) = (0, Index(0));
+        }
+    }
 }

@@ -4,6 +4,7 @@
 mod failures;
 mod mutants;
 mod random;
+mod shrinking;
 mod tutorial;
 
 use proptest::strategy::Strategy;
