@@ -64,13 +64,13 @@ impl Cluster {
         cluster
     }
 
-    /// Starts three servers and waits until they have a leader.
+    /// Starts three servers and waits until all of them follow a leader.
     pub(crate) fn started(extra: &str) -> Cluster {
         let mut cluster = Cluster::new(extra);
         (1..=3).for_each(|id| cluster.start(id));
         cluster.leader();
-        // Two servers are enough for a leader; the third one may not listen yet.
-        (1..=3).for_each(|id| wait_for("every server to answer", || cluster.status(id).map(drop)));
+        // Two servers are enough for a leader. The third may still look for the cluster, and ignores handshakes then.
+        cluster.wait_for_first_commit();
         cluster
     }
 
@@ -85,10 +85,14 @@ impl Cluster {
             std::fs::write(cluster.config(id), text).unwrap();
             cluster.start(id);
         }
-        for id in 1..=3 {
-            wait_for("a commit", || cluster.status(id).filter(|status| status.applied_index > 0));
-        }
+        cluster.wait_for_first_commit();
         cluster
+    }
+
+    fn wait_for_first_commit(&self) {
+        for id in 1..=3 {
+            wait_for("a commit", || self.status(id).filter(|status| status.applied_index > 0));
+        }
     }
 
     pub(crate) fn config_text(&self, id: u64, name: &str) -> String {
