@@ -295,12 +295,18 @@ impl Member {
 
     /// Handles the answer from an address.
     pub fn receive(&mut self, node: &NodeView, address: &str, answer: Answer) {
-        if let (None, Answer::Member(report)) = (&self.record.fence, &answer) {
-            self.record.fence = self.fence(node, address, report);
-            self.learn_founder_disks(node, &report.profile);
-            // The seeds may have only a part of a rival's quorum.
-            if self.phase == Phase::Claiming && report.profile.status == Status::Leaderless {
+        if let Answer::Member(report) = &answer {
+            // The seeds may have only a part of a rival's quorum. A server that a rival has fenced asks as many, or
+            // else it would lift its fence in one round and set it again in the next.
+            if self.phase == Phase::Claiming
+                && matches!(self.record.fence, None | Some(Fence::Rival(_)))
+                && report.profile.status == Status::Leaderless
+            {
                 self.round.ask_also(&self.settings.address, report.members.values());
+            }
+            if self.record.fence.is_none() {
+                self.record.fence = self.fence(node, address, report);
+                self.learn_founder_disks(node, &report.profile);
             }
         }
         self.round.receive(&self.settings.address, address, answer);
