@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::lifecycle::{Mode, Seat, Settings, offline};
+use raft_node::lifecycle::{Mode, Participation, Seat, Settings, offline};
 use raft_node::protocol::inquiry::Addresses;
 
 use super::action::Action;
@@ -342,8 +342,7 @@ impl World {
         }
         // The writes that one side of an excused split brain lacks stay lost when the split ends.
         if self.excuses().next().is_some() {
-            let common = self.leaders.iter().fold(u8::MAX, |all, it| all & self.log(*it).writes);
-            self.history.acknowledged &= common;
+            self.history.acknowledged &= self.writes_of_all_sides();
         }
         self.end_excuses();
         // This includes initial members that lose their disks just before the first seed chooses them.
@@ -358,5 +357,14 @@ impl World {
                 self.history.acknowledged &= on_some_disk;
             }
         }
+    }
+
+    /// A copy that takes part is a side before it has a quorum: it can vote without the writes of its original.
+    fn writes_of_all_sides(&self) -> u8 {
+        let copies = self.places().filter(|it| {
+            self.knows(Fact::Copy(*it)) && self.pods[*it].participation() != Participation::None
+        });
+        let sides = self.leaders.iter().map(|it| it.place).chain(copies);
+        sides.filter_map(|it| self.pods[it].data()).fold(u8::MAX, |all, it| all & it.log.writes)
     }
 }
