@@ -98,8 +98,11 @@ fn a_start_that_takes_longer_than_the_hunt_takes_none_of_its_time() {
 
 #[test]
 fn no_request_follows_the_end_of_a_hunt_in_its_survey_its_long_runs_or_its_search() {
-    let all = Watched::new().hunt(&with_a_search()).1.len();
-    for stops_at in [10, all / 8, all / 4, all / 2, all - 10] {
+    // The calls of a whole hunt are no measure: a search ends with as many tests as its time allows.
+    let mut without_search = with_a_search();
+    without_search.method = Method::LongRuns;
+    let runs = Watched::new().hunt(&without_search).1.len();
+    for stops_at in [10, runs / 2, runs - 10, runs + 10, runs + 500, runs + 2_000] {
         let (report, calls) = Watched { stops_at, ..Watched::new() }.hunt(&with_a_search());
         assert_eq!((calls.len(), report.exit()), (stops_at, Exit::Incomplete), "{report}");
     }
