@@ -10,6 +10,7 @@ use itertools::Itertools;
 use raft_chaos::{Link, Mode};
 use raft_kv::api::Status;
 use raft_kv::client::{Client, Options};
+use raft_testing::raise_open_file_limit;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{MissedTickBehavior, interval};
@@ -107,6 +108,7 @@ impl Cluster {
 
     /// Starts a cluster with the lines `first` in the configuration of server 1, and `rest` in the others.
     fn configured(servers: u64, spares: u64, first: &str, rest: &str) -> Cluster {
+        raise_open_file_limit();
         let runtime = Runtime::new().expect("the system has threads");
         let ids: Vec<u64> = (1..=servers + spares).collect();
         let founders: Vec<u64> = (1..=servers).collect();
