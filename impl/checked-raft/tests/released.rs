@@ -11,20 +11,28 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use checked_raft::{CallError, Config, NodeId, Peer, Service, State, Transport, block_on};
-use raft_testing::{PATIENCE, repository, wait_for};
+use raft_testing::{PATIENCE, repository, size, wait_for};
 use tokio::runtime::Runtime;
 
 use crate::support::Site;
 use server::ledger::{InMemory, OnDisk};
 use server::{AnyLedger, reply};
 
-const RELEASES: [&str; 3] = ["fe3d2209", "a2401177", "22537592"];
+const RELEASES: &[&str] = &["fe3d2209", "a2401177", "22537592", "02918603"];
 
 /// The archives from 0.2.0 on also have clusters that use discovery, backups, and values in the extended encoding.
 const SINCE_0_2: &[&str] = RELEASES.split_at(1).1;
 
 /// The archives from 0.3.0 on also have the files `lifecycle`, `programs` and `initial-state`.
 const SINCE_0_3: &[&str] = RELEASES.split_at(2).1;
+
+/// The archives from 0.4.0 on also have the `expect-*` files, which show that a small file was deleted.
+const SINCE_0_4: &[&str] = RELEASES.split_at(3).1;
+
+/// Plain `cargo test` opens only the data of the oldest of these releases.
+fn sweep<'a>(releases: &'a [&'a str]) -> &'a [&'a str] {
+    size(&releases[..1], releases)
+}
 
 /// Returns a site whose directory has the files that a release wrote for one kind of service.
 fn unpack(release: &str, kind: &str) -> Site {
@@ -136,7 +144,7 @@ impl<S: AnyLedger> Reopened<S> {
 
 #[test]
 fn every_server_has_the_state_that_a_release_left() {
-    for release in RELEASES {
+    for release in sweep(RELEASES) {
         Reopened::<InMemory>::of(release, "memory").has_the_recorded_state();
         Reopened::<OnDisk>::of(release, "disk").has_the_recorded_state();
     }
@@ -144,7 +152,7 @@ fn every_server_has_the_state_that_a_release_left() {
 
 #[test]
 fn a_repeated_name_gets_the_answer_that_a_release_gave() {
-    for release in RELEASES {
+    for release in sweep(RELEASES) {
         Reopened::<InMemory>::of(release, "memory").repeats_the_recorded_answers();
         Reopened::<OnDisk>::of(release, "disk").repeats_the_recorded_answers();
     }
@@ -154,7 +162,7 @@ fn a_repeated_name_gets_the_answer_that_a_release_gave() {
 fn servers_that_used_discovery_keep_their_ids_members_state_and_answers() {
     let runtime = Runtime::new().unwrap();
     let _for_transports = runtime.enter();
-    for release in SINCE_0_2 {
+    for release in sweep(SINCE_0_2) {
         Reopened::<InMemory>::with_discovery(release, "memory-discovery").is_whole();
         Reopened::<OnDisk>::with_discovery(release, "disk-discovery").is_whole();
     }
@@ -162,7 +170,7 @@ fn servers_that_used_discovery_keep_their_ids_members_state_and_answers() {
 
 #[test]
 fn the_backup_of_a_release_restores_its_state_and_answers() {
-    for release in SINCE_0_2 {
+    for release in sweep(SINCE_0_2) {
         for suffix in ["", "-discovery"] {
             Reopened::<InMemory>::restored(release, &format!("memory{suffix}")).is_whole();
             Reopened::<OnDisk>::restored(release, &format!("disk{suffix}")).is_whole();
@@ -181,6 +189,16 @@ fn a_server_agrees_with_the_lifecycle_record_and_the_initial_state_that_a_releas
         assert_eq!(file(now, "initial-state"), file(then, "initial-state"));
         // The record may have grown at its end. Its format, length and checksum take 13 bytes.
         assert!(file(now, "lifecycle")[13..].starts_with(&file(then, "lifecycle")[13..]));
+    }
+}
+
+#[test]
+fn a_deleted_small_file_of_a_release_prevents_the_start() {
+    for release in SINCE_0_4 {
+        let site = unpack(release, "memory");
+        fs::remove_file(site.home.path().join("1/raft/programs")).unwrap();
+        let refusal = Service::<InMemory>::start(site.config(1).existing_data_only()).err();
+        assert!(refusal.is_some_and(|it| it.to_string().contains("programs")), "{release}");
     }
 }
 

@@ -118,28 +118,12 @@ fn the_data_of_the_second_release_opens_whole() {
 }
 
 #[test]
-fn the_data_of_the_third_release_opens_whole() {
-    opens_whole("0695191");
-}
-
-#[test]
-fn the_data_of_the_fourth_release_opens_whole() {
-    opens_whole("29e1b263");
-}
-
-#[test]
-fn the_data_of_the_fifth_release_opens_whole() {
-    opens_whole("fe3d2209");
-}
-
-#[test]
-fn the_data_of_the_sixth_release_opens_whole() {
-    opens_whole("a2401177");
-}
-
-#[test]
-fn the_data_of_the_seventh_release_opens_whole() {
-    opens_whole("22537592");
+fn the_data_of_the_later_releases_opens_whole() {
+    let newest_first = ["02918603", "22537592", "a2401177", "fe3d2209", "29e1b263", "0695191"];
+    for release in raft_testing::size(&newest_first[..1], &newest_first) {
+        println!("The data of {release}:");
+        opens_whole(release);
+    }
 }
 
 #[test]
