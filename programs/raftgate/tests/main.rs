@@ -4,4 +4,5 @@ mod command_line;
 mod documentation;
 mod layout;
 mod processes;
+mod shared_build;
 mod source_tree;

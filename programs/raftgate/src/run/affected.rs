@@ -55,25 +55,24 @@ impl LocalChange {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::LazyLock;
-
     use raft_testing::repository;
 
     use super::*;
-
-    static OURS: LazyLock<Plan> = LazyLock::new(|| Plan::read(&repository("")).unwrap());
+    use crate::run::plan::ours;
 
     fn change(file: &str) -> Option<LocalChange> {
-        LocalChange::new(&repository(""), &[file.to_owned()], &OURS)
+        LocalChange::new(&repository(""), &[file.to_owned()], ours())
     }
 
     fn narrowed(check: &str, file: &str) -> Option<Check> {
-        let check = OURS.checks.iter().find(|it| it.name == check).unwrap();
+        let check = ours().checks.iter().find(|it| it.name == check).unwrap();
         change(file).expect("the change is local").narrow(check.clone())
     }
 
     fn tested_after(file: &str) -> Vec<String> {
-        narrowed("tests", file).map_or_else(Vec::new, |it| it.tests.into_keys().collect())
+        let tested = narrowed("tests", file).into_iter().flat_map(|it| it.tests.into_keys());
+        // It depends on every crate, and has no tests.
+        tested.filter(|it| it != "workspace-hack").collect()
     }
 
     #[test]

@@ -285,6 +285,15 @@ fn duration(text: &Spanned<String>) -> Result<Duration, Mistake> {
     raft_cli::options::positive_duration(text.get_ref()).map_err(|error| (text.span(), error))
 }
 
+/// Returns the plan of this repository. It is read once, because that reads the sources of all crates.
+#[cfg(test)]
+pub(super) fn ours() -> &'static Plan {
+    static OURS: std::sync::LazyLock<Plan> = std::sync::LazyLock::new(|| {
+        Plan::read(&raft_testing::repository("")).unwrap_or_else(|failure| panic!("{failure}"))
+    });
+    &OURS
+}
+
 #[cfg(test)]
 mod tests {
     use raft_testing::repository;
@@ -330,10 +339,6 @@ reads = ["core"]
         assert!(message.contains("raft-node"), "{message}");
     }
 
-    fn ours() -> Plan {
-        Plan::read(&repository("")).unwrap_or_else(|failure| panic!("{failure}"))
-    }
-
     #[test]
     fn the_tests_of_every_crate_run_before_a_merge() {
         let plan = ours();
@@ -345,7 +350,7 @@ reads = ["core"]
 
     #[test]
     fn the_check_of_the_released_api_reads_every_crate() {
-        let check = ours().checks.into_iter().find(|it| it.name == "released crates").unwrap();
+        let check = ours().checks.iter().find(|it| it.name == "released crates").unwrap();
         let crates = Crates::of_workspace(&repository("")).unwrap();
         let all = crates.files(&crates.names().collect_vec(), &[]).unwrap();
         assert_eq!(all.difference(&check.reads).next(), None);
