@@ -35,7 +35,8 @@ configs="election-2 snapshot-late-3 recover-2-snapshot persistence-2"
 simulation="--seeds 0..400"
 most_seconds=300
 most_steps=60
-export CARGO_TARGET_DIR=$work/target
+# In a build directory of the user's, the builds with a bug would replace those of the clone.
+export CARGO_TARGET_DIR=$work/target CARGO_BUILD_BUILD_DIR=$work/target
 # What applies the patches must not find the repository that the copy lies in.
 export GIT_CEILING_DIRECTORIES=$work
 

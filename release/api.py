@@ -183,13 +183,19 @@ def output(command: list[str], folder: pathlib.Path, settings: dict[str, str]) -
     return result.stdout.decode()
 
 
+def interface(files: list[str]) -> str:
+    """Chooses the file of a library that has its interface. Cargo may leave that out of the rlib."""
+    return next((it for it in files if it.endswith(".rmeta")), files[0])
+
+
 def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
     """Yields the name and the JSON of each library. `cargo doc` would compile all dependencies again for that."""
-    # With the programs and examples, cargo chooses the libraries that the tests have built.
-    build = "cargo build --quiet --locked --workspace --lib --bins --examples --message-format json-render-diagnostics"
+    build = "cargo build --quiet --locked --workspace --lib --message-format json-render-diagnostics"
     messages = [json.loads(line) for line in output([*build.split(), f"--profile={profile}"], sources, {}).splitlines()]
     built = {it["package_id"]: it for it in messages if {"lib", "proc-macro"} & {*it.get("target", {}).get("kind", [])}}
     generated = {it["package_id"]: {"OUT_DIR": it["out_dir"], **dict(it["env"])} for it in messages if "out_dir" in it}
+    # Rustdoc finds indirect dependencies by directory. Cargo may have one for all libraries, or one for each.
+    directories = sorted({str(pathlib.Path(file).parent) for it in messages for file in it.get("filenames", [])})
     metadata = "cargo metadata --quiet --locked --format-version 1 --filter-platform host-tuple"
     workspace = json.loads(output(metadata.split(), sources, {}))
     uses = {it["id"]: it["deps"] for it in workspace["resolve"]["nodes"]}
@@ -200,8 +206,9 @@ def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
         command = ["rustdoc", target["src_path"], "--crate-name", target["name"], "--edition", target["edition"]]
         command += ["-Zunstable-options", "--output-format=json", "--out-dir=-", "--cap-lints=allow"]
         command += ["--document-hidden-items", *(f'--cfg=feature="{it}"' for it in built[number]["features"])]
-        command.append(f"-Ldependency={workspace['target_directory']}/{'debug' if profile == 'dev' else profile}/deps")
-        command += [f"--extern={it['name']}={built[it['pkg']]['filenames'][0]}" for it in uses[number] if it["pkg"] in built]
+        command += [f"-Ldependency={it}" for it in directories]
+        used = (it for it in uses[number] if it["pkg"] in built)
+        command += [f"--extern={it['name']}={interface(built[it['pkg']]['filenames'])}" for it in used]
         # Rustdoc has not stabilised its JSON.
         settings = {"RUSTC_BOOTSTRAP": "1", "CARGO_MANIFEST_DIR": str(folder), "CARGO_PKG_VERSION": package["version"]}
         yield target["name"], json.loads(output(command, folder, settings | generated.get(number, {})))

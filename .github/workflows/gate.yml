@@ -25,7 +25,7 @@ env:
   TIER: ${{ github.event.schedule == '17 2 * * 0' && 'deep' || github.event.schedule && 'nightly' || 'merge' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
   PROGRAMS: target/debug
-  # A later Rust has new warnings, which are errors here.
+  # The oldest supported Rust. The job `stable` has the newest.
   RUST: 1.95.0
 
 jobs:
@@ -141,6 +141,28 @@ jobs:
         with:
           name: report
           path: report
+
+  # The README's commands on the Rust that a newcomer installs today, with Cargo's directories elsewhere.
+  stable:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    env:
+      CARGO_TARGET_DIR: /tmp/other target
+      CARGO_BUILD_BUILD_DIR: /tmp/other build
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: stable
+          components: clippy
+          cache: false
+          rustflags: ""
+      - run: cargo verify figure-3
+      - run: cargo suite
+      - run: cargo test --locked --no-fail-fast
+      - run: cargo clippy --locked --all-targets -- --deny warnings
 
   # The README's commands on a Mac, with Apple's Python and its limit on open files. This job has not run yet.
   macos:

@@ -48,7 +48,7 @@ fn crates_below(features: &str) -> BTreeSet<String> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo
         .args("tree --locked --package checked-raft --edges normal,build --prefix none".split(' '));
-    let output = cargo.args(["--features", features]).output().unwrap();
+    let output = cargo.args(["--color=never", "--features", features]).output().unwrap();
     assert_exit(&output, 0);
     stdout(&output).lines().skip(1).map(|it| it.trim_end_matches(" (*)").to_owned()).collect()
 }

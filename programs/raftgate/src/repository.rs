@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use raft_cli::cargo::target_directory;
 use raft_support::process::output;
 
 use crate::failure::Failure;
@@ -24,9 +25,11 @@ pub(crate) fn root() -> Result<PathBuf, Failure> {
     })
 }
 
-/// Returns cargo's target folder.
+/// Returns cargo's target directory, or its default if there is no cargo or no workspace.
 pub(crate) fn target(root: &Path) -> PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |dir| root.join(dir))
+    target_directory(root).unwrap_or_else(|| {
+        root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+    })
 }
 
 /// Returns the output of git.

@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use raft_cli::cargo::cargo;
+use raft_cli::cargo::{cargo, executable};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_support::process::output;
@@ -175,21 +175,21 @@ fn run_as_built(root: &Path) -> Failure {
     let advice = "see cargo's output above; nothing was checked";
     let failed = |what: String| Failure::input(what, advice);
     let is_of_gate = std::env::current_exe().is_ok_and(|it| it.ends_with("gate/raftgate"));
-    let (profile, folder) = if is_of_gate { ("gate", "gate") } else { ("dev", "debug") };
-    // With an example, cargo chooses the features of libraries as for `cargo test`, and builds nothing twice.
     let mut build = cargo();
-    build.args(["build", "--locked", "--example=minimal", "--profile", profile]);
+    build.args(["build", "--locked", "--profile", if is_of_gate { "gate" } else { "dev" }]);
     build.args(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
-    match build.current_dir(root).stdin(Stdio::null()).status() {
-        Ok(status) if status.success() => {}
-        Ok(_) => return failed("cannot build raftcheck and raftgate".to_owned()),
-        Err(error) => return failed(format!("cannot run cargo: {error}")),
-    }
-    let programs = target(root).join(folder);
-    let arguments = std::env::args_os().skip(1);
-    let mut again = Command::new(programs.join("raftgate"));
-    let error = again.args(arguments).arg("--built").arg("--programs").arg(&programs).exec();
-    failed(format!("cannot run {}: {error}", programs.join("raftgate").display()))
+    build.current_dir(root).stderr(Stdio::inherit());
+    let raftgate = match executable(&mut build, "raftgate") {
+        Ok(path) => path,
+        Err(reason) => {
+            let what = format!("cannot build raftcheck and raftgate. {reason}");
+            return failed(what.trim_end().to_owned());
+        }
+    };
+    let mut again = Command::new(&raftgate);
+    again.args(std::env::args_os().skip(1)).args(["--built", "--programs"]);
+    let error = again.arg(raftgate.parent().unwrap_or(root)).exec();
+    failed(format!("cannot run {}: {error}", raftgate.display()))
 }
 
 /// The checks of one run.

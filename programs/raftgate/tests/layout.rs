@@ -171,7 +171,8 @@ fn no_dependency_brings_icu() {
 
 #[test]
 fn a_user_of_the_driver_library_builds_at_most_60_packages() {
-    let tree = "tree --locked --package raft-driver --edges normal,build --prefix none";
+    let tree =
+        "tree --locked --package raft-driver --edges normal,build --prefix none --color never";
     let tree = output_of(cargo(), tree);
     let below: BTreeSet<&str> =
         tree.lines().skip(1).map(|it| it.trim_end_matches(" (*)")).collect();

@@ -30,12 +30,10 @@ fn main() {
         let mut child = command.arg("child").stdout(Stdio::piped()).spawn().expect("it starts");
         let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         let mut next = || lines.next().and_then(Result::ok);
-        let id = child.id().to_string();
-        let kill = || Command::new("kill").args(["-s", name, &id]).status().expect("kill");
         assert_eq!(next().as_deref(), Some("listening"));
-        assert!(kill().success());
+        raft_testing::send_signal(&child, name);
         assert_eq!(next().as_deref(), Some("requested"), "the first signal is a request");
-        assert!(kill().success());
+        raft_testing::send_signal(&child, name);
         assert_eq!(child.wait().expect("it ends").signal(), Some(number), "the second one is none");
         let _ = writeln!(std::io::stdout(), "SIG{name} twice: ok");
     }

@@ -9,6 +9,15 @@ pub const PATIENCE: Duration = Duration::from_mins(1);
 /// The time between two looks. Without it, a waiting test would take a core from the program.
 const PAUSE: Duration = Duration::from_millis(1);
 
+/// Returns the command for a program under test. It prints no colour into a pipe, whatever the user has set.
+pub fn program(path: &str) -> Command {
+    let mut command = Command::new(path);
+    command.env_remove("CLICOLOR_FORCE").env_remove("FORCE_COLOR");
+    // Zeroing huge pages is a large part of the CPU time of a short process.
+    command.env("MIMALLOC_ALLOW_THP", "0");
+    command
+}
+
 /// Returns what a program has written to standard output.
 pub fn stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
@@ -44,13 +53,18 @@ pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Sends a signal such as `INT` to a process. It uses the shell's builtin, because slim images have no `kill` program.
+pub fn send_signal(child: &Child, signal: &str) {
+    let kill = format!("kill -s {signal} {}", child.id());
+    assert!(Command::new("/bin/sh").args(["-c", &kill]).status().expect("a shell").success());
+}
+
 /// Sends a signal such as `INT` to a process, as soon as the process catches it. Returns the output of the process
 /// and the time until it ended. Works on Linux and macOS.
 pub fn end_with(signal: &str, mut child: Child) -> (Output, Duration) {
     wait_for("a handler of signals", || catches_signals(child.id()).then_some(()));
     let sent = Instant::now();
-    let id = child.id().to_string();
-    assert!(Command::new("kill").args(["-s", signal, &id]).status().expect("kill").success());
+    send_signal(&child, signal);
     // A process that does not end is killed, so that a failure leaves nothing behind.
     while child.try_wait().expect("its state").is_none() && sent.elapsed() < PATIENCE {
         std::thread::sleep(PAUSE);
@@ -71,6 +85,17 @@ fn catches_signals(process: u32) -> bool {
     let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     let bits = 1 << (2 - 1) | 1 << (15 - 1);
     caught & bits == bits && !status.contains("Threads:\t1\n")
+}
+
+/// Returns whether a process has ended. In a container without an init process, an orphan remains a zombie.
+pub fn has_ended(process: u32) -> bool {
+    let state = if cfg!(target_os = "macos") {
+        ps(process, &["-o", "stat="])
+    } else {
+        let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+        stat.rsplit_once(") ").map_or_else(String::new, |(_, fields)| fields.to_owned())
+    };
+    matches!(state.trim().chars().next(), None | Some('Z'))
 }
 
 /// Returns what `ps` prints about a process, which on macOS replaces `/proc`.

@@ -20,7 +20,7 @@ impl State for Timestamp {
     type Reply = ();
 
     fn apply(&mut self, (): ()) {
-        let left = BUSY_READINGS.fetch_update(Relaxed, Relaxed, |it| it.checked_sub(1));
+        let left = BUSY_READINGS.try_update(Relaxed, Relaxed, |it| it.checked_sub(1));
         self.0 = UNIX_EPOCH.elapsed().unwrap().as_secs() - left.unwrap_or(0);
     }
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use crate::support::cluster::{Cluster, Ports, signal, wait_for};
+use crate::support::cluster::{Cluster, Ports, wait_for};
 use crate::support::programs::{RAFTCTL, RAFTD, assert_exit, raftctl, raftd, stderr, stdout};
 
 fn dev(arguments: &[&str]) -> Output {
@@ -88,6 +88,12 @@ fn for_others(path: &Path, found: &mut Vec<String>) {
     }
 }
 
+fn without_umask(program: &str) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"umask 000; exec "$0" "$@""#, program]);
+    shell
+}
+
 #[test]
 fn the_files_of_a_server_are_for_its_owner() {
     let (directory, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
@@ -95,17 +101,11 @@ fn the_files_of_a_server_are_for_its_owner() {
     let open_to_all = Permissions::from_mode(0o777);
     std::fs::set_permissions(directory.path(), open_to_all).unwrap();
     let data = directory.path().join("data");
-    let script = format!(
-        "umask 000; exec {} dev --nodes 1 --trace-log --data {} --client-port {} --peer-port {} \
-         --health-port {}",
-        RAFTD,
-        data.display(),
-        ports.at(0),
-        ports.at(1),
-        ports.at(2),
-    );
-    let mut child = Command::new("sh")
-        .args(["-c", &script])
+    let [client, peer, health] = [0, 1, 2].map(|it| ports.at(it).to_string());
+    let mut child = without_umask(RAFTD)
+        .args(["dev", "--nodes", "1", "--trace-log", "--data"])
+        .arg(&data)
+        .args(["--client-port", &client, "--peer-port", &peer, "--health-port", &health])
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
@@ -126,7 +126,7 @@ fn the_files_of_a_server_are_for_its_owner() {
     });
     let mut wrong = Vec::new();
     for_others(&data, &mut wrong);
-    signal(&child, "TERM");
+    raft_testing::send_signal(&child, "TERM");
     child.wait().unwrap();
     assert!(wrong.is_empty(), "{wrong:#?}");
     for name in ["kv/state.redb", "log-a", "trace.jsonl", "acknowledged"] {
@@ -138,8 +138,7 @@ fn the_files_of_a_server_are_for_its_owner() {
 fn the_keys_of_certificates_are_for_their_owner() {
     let directory = tempfile::tempdir().unwrap();
     let pki = directory.path().join("pki");
-    let script = format!("umask 000; exec {} cert --out {}", RAFTCTL, pki.display());
-    assert!(Command::new("sh").args(["-c", &script]).output().unwrap().status.success());
+    assert_exit(&without_umask(RAFTCTL).args(["cert", "--out"]).arg(&pki).output().unwrap(), 0);
     for name in ["ca", "node-1", "node-2", "node-3", "client"] {
         let key = std::fs::metadata(pki.join(format!("{name}.key"))).unwrap();
         assert_eq!(key.permissions().mode() & 0o777, 0o600, "{name}");

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use raft_kv::api::{Status, Written};
 use raft_kv::client::{Client, Error, Options};
 pub(crate) use raft_testing::Ports;
+use raft_testing::send_signal;
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
-use tokio::time::{MissedTickBehavior, interval};
 
 use super::programs::{assert_exit, assert_failure, raftctl, raftd};
 
@@ -174,18 +174,18 @@ impl Cluster {
     /// Stops a server with SIGTERM. Returns its exit code.
     pub(crate) fn terminate(&mut self, id: u64) -> Option<i32> {
         let mut child = self.servers[Cluster::place(id)].take().expect("it runs");
-        signal(&child, "TERM");
+        send_signal(&child, "TERM");
         child.wait().unwrap().code()
     }
 
     pub(crate) fn signal(&self, id: u64, name: &str) {
-        signal(self.servers[Cluster::place(id)].as_ref().expect("it runs"), name);
+        send_signal(self.servers[Cluster::place(id)].as_ref().expect("it runs"), name);
     }
 
     /// Sends SIGSTOP, and returns when the server has stopped. Until then some of its threads still answer.
     pub(crate) fn pause(&self, id: u64) {
         let child = self.servers[Cluster::place(id)].as_ref().expect("it runs");
-        signal(child, "STOP");
+        send_signal(child, "STOP");
         waitid(WaitId::Pid(Pid::from_child(child)), WaitIdOptions::STOPPED).unwrap();
     }
 
@@ -301,27 +301,19 @@ pub(crate) fn failing(config: &Path) -> Output {
     child.wait_with_output().unwrap()
 }
 
-/// Sends a signal to a process.
-pub(crate) fn signal(child: &Child, name: &str) {
-    let id = child.id().to_string();
-    assert!(Command::new("kill").args(["-s", name, &id]).status().unwrap().success());
-}
+/// The time between two polls of the servers, which are other processes and notify the test of nothing. It grows
+/// during a long wait, because each poll costs the servers CPU time. Nothing else depends on it.
+const MIN_POLL: Duration = Duration::from_millis(20);
+const MAX_POLL: Duration = Duration::from_millis(100);
 
-/// The shortest time between two polls of the servers, which are other processes and notify the test of
-/// nothing. Polls without a limit take a core from the servers. Nothing else depends on it.
-const POLL: Duration = Duration::from_millis(20);
-
-/// Calls `found`, at most once in [`POLL`], until it returns a value.
+/// Calls `found` until it returns a value.
 pub(crate) fn wait_for<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let clock = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let mut polls = clock.block_on(async { interval(POLL) });
-    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let began = Instant::now();
     loop {
-        clock.block_on(polls.tick());
         if let Some(found) = found() {
             return found;
         }
         assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        std::thread::sleep((began.elapsed() / 2).clamp(MIN_POLL, MAX_POLL));
     }
 }

@@ -15,7 +15,7 @@ pub(crate) fn raftctl(arguments: &[&str]) -> Command {
 
 /// Returns a command that takes neither input nor settings from whoever runs the tests.
 fn command(program: &str, arguments: &[&str]) -> Command {
-    let mut command = Command::new(program);
+    let mut command = raft_testing::program(program);
     command.args(arguments).stdin(Stdio::null());
     command.env_remove("RAFTCTL_SERVERS").env_remove("NOTIFY_SOCKET");
     command

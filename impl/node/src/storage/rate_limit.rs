@@ -87,9 +87,7 @@ impl RateLimitedFile {
 
     fn append(&mut self, data: &[u8]) -> io::Result<usize> {
         let take = |allowed: u64| allowed.checked_sub(data.len() as u64);
-        self.allowed
-            .fetch_update(Relaxed, Relaxed, take)
-            .map_err(|_| io::ErrorKind::StorageFull)?;
+        self.allowed.try_update(Relaxed, Relaxed, take).map_err(|_| io::ErrorKind::StorageFull)?;
         self.file.write(self.length, data)?;
         self.checksum.update(data);
         self.length += data.len() as u64;

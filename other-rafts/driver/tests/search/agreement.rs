@@ -7,13 +7,14 @@ use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::mutants::{self, Mutant};
 use raft_checker::searches::over_any_network;
+use raft_cli::cargo::{cargo, executable};
 use raft_core::{NodeId, Paper};
 use raft_driver::{
     Bounds, CHECKED, Control, Driver, Members, Options, Pipe, Property, PropertySet, RaftCore,
     Recovery, Report, check_with,
 };
 use raft_explore::any_network;
-use raft_testing::at_night;
+use raft_testing::{at_night, repository};
 use raft_trace::{ApplyMode, DiskMode};
 use raft_view::verdict::Network;
 
@@ -31,7 +32,8 @@ const CLUSTERS: [(u64, &str, &str); 7] = [
 
 /// Returns the configurations of [`CLUSTERS`]. Those of three servers are only in the full sweep.
 fn clusters() -> impl Iterator<Item = BoundedConfig> {
-    CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= at_night(2, 3)).map(config)
+    let chosen = CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= at_night(2, 3));
+    chosen.take(raft_testing::size(1, CLUSTERS.len())).map(config)
 }
 
 /// Returns a cluster with the limits of `replication-3`, which the example `raft_core` has.
@@ -86,11 +88,11 @@ fn reaches_the_same(driver: &dyn Driver, config: &BoundedConfig) {
     assert_eq!(report.summary.server_tuples, Some(own.kept.tuples), "{:?}", config.bounds);
 }
 
-/// Returns the example `raft_core`, which cargo builds with all tests.
+/// Returns the example `raft_core` as a driver. After `cargo test`, cargo finds it up to date.
 fn pipe(mutant: &str) -> Pipe {
-    let program =
-        std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/raft_core");
-    assert!(program.exists(), "build it: cargo build -p raft-driver --example raft_core");
+    let mut build = cargo();
+    build.args(["build", "--locked", "--example=raft_core"]).current_dir(repository(""));
+    let program = executable(&mut build, "raft_core").unwrap();
     Pipe::new(&format!("{} {mutant}", raft_cli::options::shell_word(program.to_str().unwrap())))
 }
 

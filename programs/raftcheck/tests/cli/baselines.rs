@@ -93,9 +93,7 @@ fn a_change_that_misses_the_examples_is_shown_with_the_raft_core_of_the_baseline
     // All classes differ in their hashes, and none in its example.
     edit("baseline.toml", "{ count = ", "{ count = 1");
     let check = || {
-        let mut check =
-            crate::support::command(&["check", "small.toml", "--baseline", "baseline.toml"], root);
-        let output = check.env("CARGO_TARGET_DIR", env!("CARGO_TARGET_TMPDIR")).output().unwrap();
+        let output = raftcheck(&["check", "small.toml", "--baseline", "baseline.toml"], root);
         assert_exit(&output, 4);
         stdout(&output)
     };

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Child, Output};
 use std::time::{Duration, Instant};
 
-use raft_testing::{assert_exit, end_with, ps, wait_for};
+use raft_testing::{assert_exit, end_with, has_ended, wait_for};
 use tempfile::TempDir;
 
 use crate::python::{LONG_TIMEOUT, Python, assert_says, says};
@@ -171,10 +171,7 @@ fn end_while_it_hangs(end: impl FnOnce(Child)) {
     let child: u32 =
         wait_for("the child", || read(&folder.path().join("child")).trim().parse().ok());
     end(check);
-    // In a container without an init process, the child remains a zombie.
-    let has_ended =
-        || matches!(ps(child, &["-o", "stat="]).trim().chars().next(), None | Some('Z'));
-    wait_for("the end of the child", || has_ended().then_some(()));
+    wait_for("the end of the child", || has_ended(child).then_some(()));
 }
 
 #[test]

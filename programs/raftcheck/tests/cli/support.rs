@@ -50,7 +50,7 @@ pub(crate) fn raftcheck(arguments: &[&str], folder: &Path) -> Output {
 
 /// Returns the program, not started yet.
 pub(crate) fn command(arguments: &[&str], folder: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftcheck"));
+    let mut command = raft_testing::program(env!("CARGO_BIN_EXE_raftcheck"));
     command.args(arguments).current_dir(folder);
     command
 }

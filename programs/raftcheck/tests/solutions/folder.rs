@@ -209,7 +209,7 @@ impl Said {
 }
 
 pub(crate) fn raftcheck(folder: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftcheck"));
+    let mut command = raft_testing::program(env!("CARGO_BIN_EXE_raftcheck"));
     command.current_dir(folder).env("GOPROXY", "off");
     command
 }

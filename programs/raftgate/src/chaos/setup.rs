@@ -1,17 +1,16 @@
 //! What the runs need from the machine: current servers, and the right to mount small file systems.
 
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use raft_chaos::{Feature, Plan, Programs, Target};
-use raft_cli::cargo::cargo;
+use raft_cli::cargo::{build_like, executable, is_in_target_directory};
 use raft_support::process::output;
 
 use crate::failure::Failure;
-use crate::run::is_current;
 
-/// Set in the process that runs in a mount namespace of its own.
+/// Set in the process that runs in a mount namespace of its own, to the directory of the servers.
 const IN_NAMESPACE: &str = "RAFTGATE_IN_NAMESPACE";
 
 const SERVERS: [&str; 2] = ["raftd", "raftctl"];
@@ -26,32 +25,20 @@ pub(super) fn prepare(plans: &[Plan], programs: Option<&Path>) -> Result<Program
     }
     let own = std::env::current_exe()
         .map_err(|source| Failure::Read { path: "raftgate".into(), source })?;
-    let directory = programs.or(own.parent()).unwrap_or(&own);
-    if std::env::var_os(IN_NAMESPACE).is_none() {
-        if plans.iter().any(|it| it.target == Target::Raftd) {
-            if programs.is_none() {
-                build_servers(directory)?;
-            }
-            if let Some(missing) = SERVERS.iter().find(|it| !directory.join(it).is_file()) {
-                let what = format!("there is no {missing} in {}", directory.display());
-                return Err(Failure::input(
-                    what,
-                    "install raft-kv, or name its directory with --programs",
-                ));
-            }
-        }
+    let directory = if let Some(directory) = std::env::var_os(IN_NAMESPACE) {
+        directory.into()
+    } else {
+        let directory = servers(plans, programs, &own)?;
         if plans.iter().any(|it| it.features.contains(&Feature::FullDisk)) {
-            let what = format!(
-                "cannot create a mount namespace for full disks: {}",
-                enter_namespace(&own)
-            );
+            let reason = enter_namespace(&own, &directory);
             return Err(Failure::input(
-                what,
+                format!("cannot create a mount namespace for full disks: {reason}"),
                 "allow unprivileged user namespaces, or pass --without full-disk",
             ));
         }
-    }
-    Programs::prepare(directory).map_err(|error| {
+        directory
+    };
+    Programs::prepare(&directory).map_err(|error| {
         Failure::input(
             format!("cannot build the library that injects faults: {error}"),
             "install a C compiler as `cc`",
@@ -59,41 +46,51 @@ pub(super) fn prepare(plans: &[Plan], programs: Option<&Path>) -> Result<Program
     })
 }
 
-/// In a build directory, an old raftd would pass for the changed sources.
-fn build_servers(directory: &Path) -> Result<(), Failure> {
-    let (Some(target), Some(profile)) = (directory.parent(), directory.file_name()) else {
-        return Ok(());
-    };
-    if !directory.join(".fingerprint").is_dir()
-        || SERVERS.iter().all(|it| is_current(&directory.join(it)))
-    {
-        return Ok(());
+/// Returns the directory of raftd and raftctl: the one that the user names, or else that of this program.
+fn servers(plans: &[Plan], named: Option<&Path>, own: &Path) -> Result<PathBuf, Failure> {
+    let directory = named.or(own.parent()).unwrap_or(own);
+    if plans.iter().all(|it| it.target != Target::Raftd) {
+        return Ok(directory.to_owned());
     }
-    let mut build = cargo();
-    build.current_dir(crate::repository::root()?).args([
-        "build",
-        "--bin=raftd",
-        "--bin=raftctl",
-        "--profile",
-    ]);
-    build
-        .arg(if profile == "debug" { "dev".as_ref() } else { profile })
-        .arg("--target-dir")
-        .arg(target);
-    if build.status().is_ok_and(|it| it.success()) {
-        return Ok(());
+    if named.is_none() && is_cargo_output(own) {
+        return build_servers(own);
     }
-    Err(Failure::input(
-        "cannot build raftd and raftctl",
-        "fix the errors above, or pass --programs",
-    ))
+    if let Some(missing) = SERVERS.iter().find(|it| !directory.join(it).is_file()) {
+        let what = format!("there is no {missing} in {}", directory.display());
+        return Err(Failure::input(what, "install raft-kv, or name its directory with --programs"));
+    }
+    Ok(directory.to_owned())
+}
+
+/// Returns the root of the sources from which this program was built. An installed program may have none.
+fn sources() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// Returns whether a program is where cargo has built it, and not installed. The dep-info file shows that also after
+/// `cargo run --target-dir`.
+fn is_cargo_output(program: &Path) -> bool {
+    program.with_extension("d").is_file() || is_in_target_directory(program, &sources())
+}
+
+/// Lets cargo bring the servers up to date, because an old raftd would pass for the changed sources. Returns their
+/// directory.
+fn build_servers(own: &Path) -> Result<PathBuf, Failure> {
+    let mut build = build_like(own, &sources());
+    build.args(SERVERS.map(|it| format!("--bin={it}")));
+    let mut raftd = executable(&mut build, "raftd").map_err(|reason| {
+        let what = format!("cannot build raftd and raftctl. {reason}");
+        Failure::input(what.trim_end(), "fix the errors above, or pass --programs")
+    })?;
+    raftd.pop();
+    Ok(raftd)
 }
 
 /// Returns only if it fails, with the reason.
-fn enter_namespace(program: &Path) -> String {
+fn enter_namespace(program: &Path, servers: &Path) -> String {
     let unshare = || {
         let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--mount"]).env(IN_NAMESPACE, "1");
+        command.args(["--map-root-user", "--mount"]).env(IN_NAMESPACE, servers);
         command
     };
     match output(unshare().arg("true")) {

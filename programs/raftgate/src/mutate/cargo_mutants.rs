@@ -135,8 +135,10 @@ impl<'a> CargoMutants<'a> {
         command
             .args(["mutants", "--package=checked-raft-core", "--no-shuffle"])
             .current_dir(self.root);
-        // Jobs must not share a target folder, and each change is built on top of the last one.
-        command.env_remove("CARGO_TARGET_DIR").env("CARGO_INCREMENTAL", "1");
+        // Each job builds within its own copy of the sources, whatever directories the user has configured. Each
+        // change is built on top of the last one.
+        command.env("CARGO_TARGET_DIR", "target").env("CARGO_BUILD_BUILD_DIR", "target");
+        command.env("CARGO_INCREMENTAL", "1");
         command.env_remove("UPDATE_GOLDENFILES");
         if let Some(diff) = &self.diff {
             command.arg("--in-diff").arg(diff);

@@ -50,7 +50,8 @@ impl Programs {
 
 /// Returns whether cargo has built a program after the last change of its sources.
 pub(crate) fn is_current(program: &Path) -> bool {
-    let is_older = |source: &PathBuf| last_change(source) <= last_change(program);
+    let is_older =
+        |source: &PathBuf| last_change(source).is_some_and(|at| Some(at) <= last_change(program));
     built_from(program).is_some_and(|sources| sources.iter().all(is_older))
 }
 

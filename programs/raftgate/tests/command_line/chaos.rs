@@ -3,9 +3,11 @@
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
+use raft_cli::options::shell_word;
 use raft_testing::{assert_exit, json, stderr, stdout};
 
 use super::command;
+use super::repository::Repository;
 use crate::processes::program::{raftctl, raftd};
 
 fn chaos(options: &str) -> std::process::Command {
@@ -50,6 +52,22 @@ fn a_server_that_cannot_restart_is_reported_with_its_files_and_the_one_feature_t
     assert!(smallest["features"].as_array().unwrap().len() < 2, "{smallest}");
     for file in ["timeline.log", "server-1.log"] {
         assert!(Path::new(smallest["files"].as_str().unwrap()).join(file).is_file(), "{file}");
+    }
+}
+
+#[test]
+fn a_raftgate_that_cargo_has_built_never_takes_the_raftd_beside_it_on_trust() {
+    let files =
+        [("out/release/raftgate.d", ""), ("out/release/raftd", ""), ("out/release/raftctl", "")];
+    let home = Repository::with(&files);
+    home.shell(&format!("cp {} out/release", shell_word(env!("CARGO_BIN_EXE_raftgate"))));
+    home.write_program("cargo", "echo \"$@\" >&2; exit 1");
+    let mut chaos = std::process::Command::new(home.path("out/release/raftgate"));
+    chaos.args(["chaos", "--target", "raftd"]).env("CARGO", home.path("cargo"));
+    let output = chaos.current_dir(home.path("")).output().unwrap();
+    assert_exit(&output, 2);
+    for text in ["build --locked --profile release --target-dir", "cannot build raftd"] {
+        assert!(stderr(&output).contains(text), "{}", stderr(&output));
     }
 }
 

@@ -39,7 +39,7 @@ const TRACE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus/vote-survives-a-crash.jsonl");
 
 fn command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
+    let mut command = raft_testing::program(env!("CARGO_BIN_EXE_raftgate"));
     command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

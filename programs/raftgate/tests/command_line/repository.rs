@@ -51,7 +51,7 @@ impl Repository {
     #[track_caller]
     pub(super) fn says(&self, arguments: &str, code: i32, words: &str) -> String {
         let mut raftgate = command(&arguments.split_whitespace().collect::<Vec<_>>());
-        let output = raftgate.current_dir(&self.0).env_remove("CARGO_TARGET_DIR").output();
+        let output = raftgate.current_dir(&self.0).env("CARGO_TARGET_DIR", "target").output();
         let output = output.expect("raftgate was built");
         assert_exit(&output, code);
         let text = stdout(&output) + &stderr(&output);

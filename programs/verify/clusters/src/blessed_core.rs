@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ChildStdout, Command, Stdio};
 
 use raft_checker::cluster::server::{Reaction, Server};
-use raft_cli::cargo::cargo;
+use raft_cli::cargo::{cargo, executable, target_directory};
 use raft_cli::progress::{INTERVAL, Progress};
 use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
 use raft_support::process::{ProcessGroup, output};
@@ -36,10 +36,10 @@ impl BlessedCore {
         build.args(["build", "--quiet", "--offline", "--target-dir", "."]).current_dir(&project);
         let mut progress = Progress::new();
         let look = || progress.show("compiling raft-core as it was accepted", None);
-        let compiled = watched(INTERVAL, look, || output(&mut build));
+        let compiled = watched(INTERVAL, look, || executable(&mut build, "blessed-core"));
         progress.clear();
-        compiled.map_err(|_| format!("`cargo build` fails in {}", project.display()))?;
-        let mut program = Command::new(project.join("debug/blessed-core"));
+        let failed = |_| format!("`cargo build` fails in {}", project.display());
+        let mut program = Command::new(compiled.map_err(failed)?);
         let mut group = ProcessGroup::spawn(program.stdin(Stdio::piped()).stdout(Stdio::piped()))
             .map_err(|error| {
             format!("cannot start the program in {}: {error}", project.display())
@@ -122,7 +122,7 @@ fn write_project(baseline: &Path) -> Result<PathBuf, String> {
     for name in names.lines().filter(|it| Path::new(it).extension().is_some_and(|it| it == "rs")) {
         files.push((format!("core/{name}"), show(&format!("{CORE}/{name}"))?));
     }
-    let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
+    let target = target_directory(root).unwrap_or_else(|| root.join("target"));
     let project = target.join("blessed-core");
     let written = files.iter().try_for_each(|(name, text)| write_if_new(&project.join(name), text));
     written.map_err(|error| format!("cannot write to {}: {error}", project.display()))?;
