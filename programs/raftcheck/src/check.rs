@@ -22,7 +22,7 @@ use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
-use raft_verify_clusters::{memory, queries, table};
+use raft_verify_clusters::{memory, overview, queries, table};
 use raft_view::exit_code::Exit;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
@@ -38,6 +38,9 @@ use crate::{
 
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
+
+const NEXT: &str =
+    "Next: `raftcheck list` shows all configurations, and what their bounds leave out.";
 
 pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failure> {
     let search = limits(args);
@@ -130,13 +133,19 @@ pub(crate) fn run_watched(
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &configs, changes)
         .with_queries(&results.queries, args.has_overrides())
-        .of_strategy(options.strategy);
+        .of_strategy(options.strategy)
+        .verbose(args.verbose);
     let written = json
         .write(&Json { total: total.json(), notes: &results.notes })
         .and(junit.write(&check_suite::suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    results.print(&mut out, folder, args, &traces)?;
-    out.print(&total.summary());
+    if total.verdict() == Verdict::Holds && results.fit_in_a_sentence(args) {
+        out.print(&overview::cluster(&configs[0], &results.reports[0]));
+    } else {
+        results.print(&mut out, folder, args, &traces)?;
+        out.print(&total.numbers());
+    }
+    out.print(&total.properties(NEXT));
     out.print(&ending(&total, &stopped_search::advice(&results.reports, &configs, &args.scale)));
     if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
         let file = args.baseline.as_ref().map(|it| shell_word(&it.to_string_lossy()));
@@ -202,6 +211,12 @@ impl Results<'_> {
         self.reports.push(report);
         self.queries.extend(queries);
         Ok(stored?)
+    }
+
+    /// Returns whether one built-in configuration was explored as it is defined, so that a table would add nothing.
+    fn fit_in_a_sentence(&self, args: &CheckArgs) -> bool {
+        let has_own_search = args.network.is_some() || args.strategy.is_some() || args.no_symmetry;
+        self.reports.len() == 1 && self.notes.is_empty() && !has_own_search && !args.verbose
     }
 
     fn print(

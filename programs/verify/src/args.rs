@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+use raft_cli::json::JsonArgs;
 use raft_cli::options::ThreadsArgs;
 
 /// The name of the command in advice.
@@ -29,6 +30,9 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Explore one small cluster under stateright, for the five properties of the paper's Figure 3
+    #[command(name = "figure-3")]
+    Figure3(Figure3Args),
     /// Accept the current behaviour of raft-core as the baseline
     Bless {
         /// Configuration names [default: all that the baseline has, and the default ones]
@@ -37,6 +41,19 @@ pub enum Command {
     },
     /// Keep a counterexample as a regression test
     Keep(KeepArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Figure3Args {
+    /// Show every property with its witness, and the statistics of the search
+    #[arg(long, short)]
+    pub verbose: bool,
+
+    #[command(flatten)]
+    pub threads: ThreadsArgs,
+
+    #[command(flatten)]
+    pub json: JsonArgs,
 }
 
 #[derive(Debug, clap::Args)]

@@ -56,6 +56,10 @@ pub(crate) struct CheckArgs {
     #[command(flatten, next_help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) own: OwnArgs,
 
+    /// Show every property with its witness, and the statistics of the search
+    #[arg(long, short, conflicts_with = "driver", help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) verbose: bool,
+
     /// Check all configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) tier: Option<TierArg>,

@@ -1,21 +1,23 @@
 //! The README and the tutorials show what the model checker prints.
 
+use std::process::Output;
+
 use itertools::Itertools as _;
-use raft_testing::{assert_exit, repository, stdout};
+use raft_testing::{assert_exit, parse_json, repository, stderr, stdout};
 
 use crate::support::raftcheck;
 
-/// Returns a line without its alignment, and without the time at the end of a table's row.
+/// Returns a line without its alignment, and without a time at its end.
 fn words(line: &str) -> String {
-    let time = if line.ends_with(" s") { 2 } else { 0 };
+    let time = if line.trim_end_matches('.').ends_with(" s") { 2 } else { 0 };
     line.split_whitespace().dropping_back(time).join(" ")
 }
 
 /// Runs the checks of a page in order, and looks for each line that the page shows below them.
-fn assert_shows_what_is_printed(page: &str, program: &str) {
+fn assert_shows_what_is_printed(page: &str) {
     let (text, folder) =
         (std::fs::read_to_string(repository(page)).unwrap(), tempfile::tempdir().unwrap());
-    let examples = text.split(&format!("$ {program} check ")).skip(1).collect_vec();
+    let examples = text.split("$ raftcheck check ").skip(1).collect_vec();
     assert!(!examples.is_empty());
     for example in examples {
         let (command, shown) = example.split_once('\n').unwrap();
@@ -37,40 +39,56 @@ fn assert_shows_what_is_printed(page: &str, program: &str) {
             ["check", "--threads", "1"].into_iter().chain(arguments).map(in_clone).collect_vec();
         let arguments = arguments.iter().map(String::as_str).collect_vec();
         let printed = stdout(&raftcheck(&arguments, folder.path()));
-        for line in shown.lines().take_while(|it| !it.starts_with("```")) {
-            assert!(
-                printed.lines().map(words).contains(&words(line)),
-                "{line}\nis not in\n{printed}"
-            );
-        }
+        assert_prints(&printed, shown.lines().take_while(|it| !it.starts_with("```")));
     }
 }
 
-#[test]
-fn the_readme_shows_what_its_check_prints() {
-    assert_shows_what_is_printed("README.md", "cargo run --release --");
+fn assert_prints(printed: &str, shown: impl Iterator<Item = impl AsRef<str>>) {
+    for line in shown.map(|it| words(it.as_ref())) {
+        assert!(printed.lines().map(words).contains(&line), "{line}\nis not in\n{printed}");
+    }
+}
+
+fn cargo_verify(arguments: &[&str]) -> Output {
+    let mut cargo = raft_cli::cargo::cargo();
+    cargo.arg("verify").args(arguments).current_dir(repository("")).output().unwrap()
+}
+
+/// Returns the lines that the README shows below a command.
+fn shown_in_readme(command: &str) -> Vec<String> {
+    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
+    let is_command = |line: &&str| line.split('#').next().map(str::trim) == Some(command);
+    let below = readme.lines().skip_while(|it| !is_command(it)).skip(1);
+    let shown = below.take_while(|it| !it.starts_with(['$', '`'])).map(str::to_owned).collect_vec();
+    assert!(!shown.is_empty(), "the README shows no output of {command}");
+    shown
 }
 
 #[test]
+fn the_readme_shows_what_its_first_command_prints() {
+    let output = cargo_verify(&["figure-3", "--json", "-"]);
+    assert_exit(&output, 0);
+    assert_eq!(parse_json(&stdout(&output))["verdict"], "HOLDS");
+    assert_prints(&stderr(&output), shown_in_readme("$ cargo verify figure-3").iter());
+}
+
+#[test]
+#[ignore = "sweep: every check of two tutorials"]
 fn the_tutorials_show_what_their_checks_print() {
     for page in ["docs/your-own-invariant.md", "docs/verification.md"] {
-        assert_shows_what_is_printed(page, "raftcheck");
+        assert_shows_what_is_printed(page);
     }
 }
 
 #[test]
 #[ignore = "sweep: all steps and all default configurations"]
-fn the_first_command_ends_with_the_verdict_that_the_readme_shows() {
-    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    let (_, shown) = readme.split_once("$ cargo verify").unwrap();
-    let shown = shown.lines().skip(1).take_while(|it| !it.starts_with('$')).collect_vec();
-    let verify =
-        raft_cli::cargo::cargo().arg("verify").current_dir(repository("")).output().unwrap();
+fn cargo_verify_ends_with_the_verdict_that_the_readme_shows() {
+    let (shown, verify) = (shown_in_readme("$ cargo verify"), cargo_verify(&[]));
     let of_raftcheck = raftcheck(&[], tempfile::tempdir().unwrap().path());
     for output in [&verify, &of_raftcheck] {
         assert_exit(output, 0);
         let text = stdout(output);
-        assert_eq!(text.lines().next_back(), shown.last().copied(), "{text}");
+        assert_eq!(text.lines().next_back(), shown.last().map(String::as_str), "{text}");
         assert!(text.contains("\nProved at any size: "), "{text}");
     }
     assert!(shown.iter().all(|line| stdout(&verify).contains(line)), "{}", stdout(&verify));

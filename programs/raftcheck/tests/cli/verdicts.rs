@@ -104,7 +104,8 @@ fn last_paragraph(text: &str) -> String {
 #[test]
 fn what_was_not_tested_is_named_and_never_claimed() {
     let (folder, _) = folder_with("small.toml", SMALL);
-    let output = raftcheck(&["check", "small.toml", "--json", "r.json"], folder.path());
+    let output =
+        raftcheck(&["check", "small.toml", "--verbose", "--json", "r.json"], folder.path());
     assert_exit(&output, 0);
     let last = last_paragraph(&stdout(&output));
     assert!(last.starts_with("HOLDS: 3 of 27 properties were tested"), "{last}");
@@ -161,4 +162,15 @@ fn a_configuration_of_the_repository_tests_what_it_says() {
     let output = raftcheck(&["check", "recover-2-snapshot"], folder.path());
     assert_exit(&output, 0);
     assert!(last_paragraph(&stdout(&output)).starts_with("HOLDS: 12 of 27"), "{}", stdout(&output));
+}
+
+#[test]
+fn one_configuration_that_holds_is_told_in_a_screen_and_verbose_shows_the_rest() {
+    let folder = tempfile::tempdir().unwrap();
+    let short = stdout(&raftcheck(&["check", "election-2"], folder.path()));
+    assert!(short.starts_with("election-2 is a cluster of 2 servers, with any network"), "{short}");
+    assert!(short.lines().count() <= 15 && !short.contains("NOWHERE"), "{short}");
+    assert!(short.contains(" State Machine Safety  not tested "), "{short}");
+    let long = stdout(&raftcheck(&["check", "election-2", "--verbose"], folder.path()));
+    assert!(long.contains(" transitions ") && long.contains("NOWHERE"), "{long}");
 }

@@ -24,27 +24,16 @@ use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
 use crate::harm::HarmSearch;
-use crate::keep;
+use crate::overview::FIGURE_3;
 use crate::verdict::{Total, overall};
 use crate::watch::{SearchArgs, Watch};
+use crate::{figure_3, keep};
 
 const BASELINE: &str = "specs/baseline.toml";
 
 /// Elections, a snapshot, the end of Figure 8, and recovery.
 const QUICK: [&str; 5] =
     ["election-2", "election-3", "snapshot-2", "figure-8-end-3", "recover-2-snapshot"];
-
-/// The configuration in which stateright checks the paper's Figure 3, and its five properties.
-const FIGURE_3: (&str, [Property; 5]) = (
-    "figure-3",
-    [
-        Property::ElectionSafety,
-        Property::LeaderAppendOnly,
-        Property::LogMatching,
-        Property::LeaderCompleteness,
-        Property::StateMachineSafety,
-    ],
-);
 
 pub fn main() -> ExitCode {
     let args = Args::parse();
@@ -71,6 +60,7 @@ fn run(args: &Args) -> Result<Exit, Error> {
     let (catalog, limits) =
         (Catalog::embedded()?, SearchArgs { threads: args.threads, ..SearchArgs::default() });
     match &args.command {
+        Some(Command::Figure3(args)) => figure_3::run(&catalog, args),
         Some(Command::Keep(args)) => keep::run(args),
         Some(Command::Bless { names }) => {
             let (chosen, all) = (catalog.choose_with_queries(names, None)?, names.is_empty());
@@ -157,7 +147,7 @@ impl Verification<'_> {
     fn configurations(&self) -> Result<Vec<QueriedConfig>, Error> {
         let names = if self.is_quick { QUICK.map(str::to_owned).to_vec() } else { Vec::new() };
         let mut chosen = self.catalog.choose_with_queries(&names, None)?;
-        chosen.sort_by_key(|it| it.config.name != FIGURE_3.0);
+        chosen.sort_by_key(|it| it.config.name != figure_3::NAME);
         Ok(chosen)
     }
 
@@ -172,7 +162,8 @@ impl Verification<'_> {
         } else {
             let sources = Sources::read(Path::new("."))
                 .map_err(|error| Error::unusable("specs/proof", &error))?;
-            let figure_3 = total.reports.iter().find(|it| it.name == FIGURE_3.0).map(figure_3);
+            let figure_3 =
+                total.reports.iter().find(|it| it.name == figure_3::NAME).map(under_stateright);
             (
                 total.numbers() + &figure_3.unwrap_or_default() + &claims(&sources.missing()),
                 total.conclusion(),
@@ -188,8 +179,9 @@ impl Verification<'_> {
     }
 }
 
-fn figure_3(report: &Report) -> String {
-    let tested = FIGURE_3.1.into_iter().filter(|it| report.properties_tested.contains(it));
+fn under_stateright(report: &Report) -> String {
+    let tested =
+        FIGURE_3.map(|it| it.0).into_iter().filter(|it| report.properties_tested.contains(it));
     paragraph(&format!(
         "Figure 3 under stateright: {} hold in all {} states of {}.",
         tested.map(Property::name).join(", "),

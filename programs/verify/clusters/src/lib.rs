@@ -17,6 +17,7 @@ pub mod command;
 pub mod counterexample;
 #[doc(hidden)]
 pub mod error;
+mod figure_3;
 #[doc(hidden)]
 pub mod growth_limit;
 #[doc(hidden)]
@@ -25,6 +26,8 @@ pub mod harm;
 pub mod keep;
 #[doc(hidden)]
 pub mod memory;
+#[doc(hidden)]
+pub mod overview;
 #[doc(hidden)]
 pub mod queries;
 #[doc(hidden)]

@@ -14,7 +14,7 @@ use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
-use crate::table;
+use crate::{overview, table};
 
 /// The total of all reports.
 pub struct Total<'a> {
@@ -29,6 +29,8 @@ pub struct Total<'a> {
     /// Whether the user has defined the check, so that the built-in properties are not its main subject.
     is_brief: bool,
     is_simulation: bool,
+    /// Whether to list every property, and not only those of Figure 3.
+    is_verbose: bool,
 }
 
 /// The JSON report.
@@ -64,6 +66,7 @@ impl<'a> Total<'a> {
             queries: &[],
             is_brief: false,
             is_simulation: false,
+            is_verbose: true,
         }
     }
 
@@ -73,6 +76,10 @@ impl<'a> Total<'a> {
 
     pub fn of_strategy(self, strategy: Strategy) -> Total<'a> {
         Total { is_simulation: strategy.simulation_seed().is_some(), ..self }
+    }
+
+    pub fn verbose(self, is_verbose: bool) -> Total<'a> {
+        Total { is_verbose, ..self }
     }
 
     /// Returns the worst of the verdicts.
@@ -112,17 +119,16 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Returns the text that precedes the verdict: the numbers and, where they matter, the witnesses.
-    pub fn summary(&self) -> String {
-        let mut out = self.numbers();
-        let holds = self.verdict() == Verdict::Holds && !self.is_brief;
-        if holds || (self.verdict() == Verdict::Vacuous && !self.missed.is_empty()) {
-            let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
+    /// Returns the properties with their witnesses, where they matter. `next` says what to try if they hold.
+    pub fn properties(&self, next: &str) -> String {
+        let all = || table::witnesses(self.reports) + "\n";
+        match self.verdict() {
+            Verdict::Holds if self.is_brief => String::new(),
+            Verdict::Holds if self.is_verbose => format!("\n{}{next}\n", all()),
+            Verdict::Holds => format!("\n{}{next}\n", overview::properties(self.tested)),
+            Verdict::Vacuous if !self.missed.is_empty() => format!("\n{}", all()),
+            _ => String::new(),
         }
-        if holds {
-            out += "Run `raftcheck list` to see what the bounds leave out.\n";
-        }
-        out
     }
 
     /// Returns the verdict as text.
@@ -151,7 +157,8 @@ impl<'a> Total<'a> {
         out
     }
 
-    pub(crate) fn numbers(&self) -> String {
+    /// Returns the statistics of the searches.
+    pub fn numbers(&self) -> String {
         let reports = self.reports;
         let sum = |field: fn(&Report) -> u64| reports.iter().map(field).sum::<u64>();
         let states = count(sum(|report| report.distinct_states));
@@ -199,15 +206,20 @@ impl<'a> Total<'a> {
     }
 
     fn what_was_tested(&self) -> String {
-        const WHERE: &str = "in every state within the bounds of these configurations";
-        let all = Property::ALL.len();
-        if self.not_tested().is_empty() {
-            return format!("all {all} properties were tested, {WHERE}.");
+        let bounds = match self.reports {
+            [only] => format!("in every state within the bounds of {}", only.name),
+            _ => "in every state within the bounds of these configurations".to_owned(),
+        };
+        let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
+        if tested == all {
+            return format!("all {all} properties were tested, {bounds}.");
+        }
+        let counts = format!("{tested} of {all} properties were tested, {bounds}");
+        if !self.is_verbose {
+            return counts + ".";
         }
         format!(
-            "{} of {all} properties were tested, {WHERE}: {}; not tested here (their witness did not \
-             occur): {}.",
-            self.tested.iter().count(),
+            "{counts}: {}; not tested here (their witness did not occur): {}.",
             names(self.tested),
             names(self.not_tested()),
         )
