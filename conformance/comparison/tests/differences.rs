@@ -101,10 +101,16 @@ fn a_list_shrinks_to_the_threshold() {
 }
 
 #[test]
-fn a_log_shrinks_to_the_threshold_and_the_function_that_sets_the_field_is_named() {
+fn a_log_shrinks_to_the_threshold() {
     let difference = COMMITS_IN_A_LONG_LOG.smallest();
     assert_eq!(node(&difference).log.entries().len(), 101);
     assert!(difference.fields().iter().any(|it| it.path == "node.commit_index"));
+}
+
+#[test]
+#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
+fn the_function_that_sets_the_field_is_named() {
+    let difference = COMMITS_IN_A_LONG_LOG.smallest();
     let now = Functions::read(&repository("")).unwrap();
     let field = difference.fields().into_iter().find(|it| it.path == "node.commit_index").unwrap();
     let found = suspects(&difference.case, &field, &now, &[]);
@@ -112,6 +118,7 @@ fn a_log_shrinks_to_the_threshold_and_the_function_that_sets_the_field_is_named(
 }
 
 #[test]
+#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
 fn a_changed_function_comes_first_if_the_step_can_use_it() {
     let (difference, now) =
         (VOTES_BY_ONE_BYTE.smallest(), Functions::read(&repository("")).unwrap());
