@@ -293,7 +293,8 @@ mod tests {
 
     #[test]
     fn no_run_of_a_cluster_is_refuted() {
-        for config in [with_learner(), config("election-2"), config("snapshot-late-3")] {
+        let configs = [config("election-2"), config("snapshot-late-3"), with_learner()];
+        for config in configs.into_iter().take(raft_testing::size(1, 3)) {
             let (graph, model) = (explored(&config), StaterightModel::new(config.clone()));
             let mut steps = 0;
             for seed in 0..raft_testing::size(10, 100) {

@@ -10,7 +10,8 @@ use super::ProductionNode;
 #[test]
 fn a_hunt_uses_all_features_of_the_node_and_finds_nothing() {
     let mut options = Options::default();
-    (options.method, options.threads, options.most_steps) = (Method::LongRuns, 1, Some(50_000));
+    (options.method, options.threads, options.most_steps) =
+        (Method::LongRuns, 1, Some(raft_testing::size(15_000, 50_000)));
     let report = hunt_with(&ProductionNode, &options, &Control::default(), &|_| {}).unwrap();
     assert!(report.found_nothing(), "{report}");
 

@@ -85,7 +85,7 @@ fn end(panics: PanicsIn) -> String {
 async fn write_and_take_a_snapshot(node: &NodeHandle) {
     let written = async {
         while node.propose(Bytes::from("a command")).await.is_err() {
-            tokio::task::yield_now().await;
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
         node.take_snapshot().await;
         std::future::pending::<()>().await;

@@ -192,7 +192,7 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
     let node = RunningNode::start_in(&directory, options, Box::new(Echo::default())).unwrap();
     // Wait until the server leads.
     while node.handle.propose(Bytes::from("first")).await.is_err() {
-        tokio::task::yield_now().await;
+        tokio::time::sleep(Duration::from_millis(5)).await;
     }
 
     gate.set_closed(true);
@@ -228,7 +228,7 @@ async fn acknowledged_is_synced_soon_after_an_answer_and_if_strict_before_it() {
         )
         .unwrap();
         while node.handle.propose(Bytes::from("first")).await.is_err() {
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(5)).await;
         }
 
         gate.set_closed(true);

@@ -255,6 +255,7 @@ fn elections_are_those_of_the_plain_model() {
 }
 
 #[test]
+#[ignore = "sweep: a search without reductions"]
 fn lost_writes_are_those_of_the_plain_model() {
     is_the_plain_model(QUEUED);
 }

@@ -18,6 +18,6 @@ fn the_rule_map_is_current() {
     let document = std::fs::read_to_string(repository("specs/rules.md")).expect("it is there");
     assert!(
         document == rule_map::document(&baseline()),
-        "write it again: cargo run --release -- coverage --write specs/rules.md"
+        "write it again: cargo run -- coverage --write specs/rules.md"
     );
 }

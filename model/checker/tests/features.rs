@@ -24,6 +24,6 @@ fn the_page_about_features_is_up_to_date() {
         std::fs::write(&path, &page).expect("it can be written");
     }
     let there = std::fs::read_to_string(&path).unwrap_or_default();
-    let command = "UPDATE_PAGES=1 cargo test -p raft-checker --test library features";
+    let command = "UPDATE_PAGES=1 cargo test-crate raft-checker features";
     assert!(there == page, "specs/features.md is out of date: {command}");
 }

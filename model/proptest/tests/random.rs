@@ -18,7 +18,7 @@ use crate::mixed_schedules;
 #[test]
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config::default();
-    config.cases *= at_night(1, 8);
+    config.cases = raft_testing::size(config.cases.div_ceil(4), config.cases * at_night(1, 8));
     if let Some(run) = search::counterexample(config, &mixed_schedules(), Test::of(&Paper)) {
         panic!("{}", report::describe(&run));
     }

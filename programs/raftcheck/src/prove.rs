@@ -110,7 +110,7 @@ fn another_statement(folder: &Path, differences: &[&str]) -> Result<Exit, Failur
     let sentence = format!(
         "NOT PROVED: the theorem statement in {} is not the one that raftcheck was built with. These files are \
          missing or differ: {}. If you have changed the statement, rebuild raftcheck from the same sources: \
-         `cargo run --release -- prove`.",
+         `cargo run -- prove`.",
         folder.display(),
         differences.join(", ")
     );

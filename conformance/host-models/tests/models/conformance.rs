@@ -177,7 +177,7 @@ fn each_kind_of_action_occurs_in_a_trace() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_servers_follow_the_stored_traces() {
-    let chosen = traces().into_iter().step_by(raft_testing::size(4, 1));
+    let chosen = traces().into_iter().step_by(raft_testing::size(16, 1));
     assert_all_conform(chosen.map(|it| (it.name, it.configuration, it.actions))).await;
 }
 

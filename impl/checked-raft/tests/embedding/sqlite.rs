@@ -125,6 +125,7 @@ impl Servers {
 }
 
 #[test]
+#[ignore = "sweep: three disasters of real servers"]
 fn three_processes_outlive_a_lost_disk_a_lost_majority_and_the_loss_of_all() {
     if let Ok(arguments) = std::env::var(ARGUMENTS) {
         // It must not outlive the test.

@@ -54,12 +54,18 @@ fn a_reply_in_the_order_of_a_hash_map_is_found() {
 }
 
 #[test]
-fn a_clock_is_found_whether_it_counts_seconds_or_milliseconds() {
-    assert_told(jobs::<{ in_memory::SECONDS }>(), Cause::NotDeterministic, ".since` is");
+fn a_clock_that_counts_milliseconds_is_found() {
     assert_told(jobs::<{ in_memory::MILLISECONDS }>(), Cause::NotDeterministic, ".since` is");
 }
 
 #[test]
+#[ignore = "sweep: each attempt to shrink waits for the real clock"]
+fn a_clock_that_counts_seconds_is_found() {
+    assert_told(jobs::<{ in_memory::SECONDS }>(), Cause::NotDeterministic, ".since` is");
+}
+
+#[test]
+#[ignore = "sweep: each attempt to shrink waits for the real clock"]
 fn a_timeout_on_the_real_clock_is_found() {
     assert_told(jobs::<{ in_memory::TIMEOUT }>(), Cause::NotDeterministic, "depends on a clock");
 }
@@ -191,7 +197,7 @@ fn the_same_states_without_their_mistakes_are_not_accused() {
         check
             .regressions(None)
             .seed(1)
-            .runs_alone(200)
+            .runs_alone(raft_testing::size(40, 200))
             .longest_run(300)
             .cluster_runs(3)
             .run()

@@ -51,7 +51,8 @@ impl<const MISTAKE: u8> Ledger<MISTAKE> {
     fn tear_if(&self, mistake: u8) {
         if MISTAKE == mistake {
             let sum = self.sum.swap(u64::MAX, SeqCst);
-            (0..100).for_each(|_| std::thread::yield_now());
+            // Yielding is not enough: on an idle core it returns before the query's thread wakes.
+            std::thread::sleep(std::time::Duration::from_millis(1));
             self.sum.store(sum, SeqCst);
         }
     }

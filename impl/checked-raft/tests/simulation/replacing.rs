@@ -20,7 +20,7 @@ fn a_cluster_grows_from_one_server_to_five_that_all_join_at_once() {
 #[test]
 fn no_acknowledged_command_is_lost_while_a_minority_at_a_time_loses_its_disks() {
     // In the last run, a server is added after it was wiped.
-    for seed in seeds(size(6, 60)).chain([2_666_316_026]) {
+    for seed in seeds(size(1, 60)).chain([2_666_316_026]) {
         let servers = if seed % 2 == 0 { 3 } else { 5 };
         let (mut fleet, mut first) = (Fleet::new(servers as u64, servers as u64, seed), 0);
         while !fleet.spare_ids.is_empty() {

@@ -170,7 +170,9 @@ fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_t
 #[test]
 fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_needed() {
     // It refuses entries when it is needed; its log fills while a restore waits; many commands are in flight.
-    for (apply, clients, bytes) in [(20, 20, 1000), (200, 20, 200), (100, 200, 400)] {
+    for (apply, clients, bytes) in
+        [(20, 20, 1000), (200, 20, 200), (100, 200, 400)].into_iter().take(size(1, 3))
+    {
         let mut load = Load::new(3, 1, clients, bytes);
         let [_, slow, fast] = load.run.servers();
         load.run.cluster.set_speeds(slow, Speeds { apply: apply * MS, ..Speeds::default() });
@@ -186,7 +188,7 @@ fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_need
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.
-    [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(2, 7)).for_each(assert_steady);
+    [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(1, 7)).for_each(assert_steady);
 }
 
 #[test]
@@ -236,7 +238,7 @@ fn a_leader_is_elected_and_stays_however_slow_the_disks_are() {
 
 #[test]
 fn a_leader_with_a_slow_disk_or_state_machine_hands_over_once() {
-    for (fsync, apply) in [(700, 0), (40, 0), (0, 300), (0, 20)] {
+    for (fsync, apply) in [(700, 0), (0, 300), (40, 0), (0, 20)].into_iter().take(size(2, 4)) {
         let mut load = Load::new(3, 1, 8, 100);
         let (term, healthy) = (load.term(), load.worst_of(1));
         load.run.cluster.set_speeds(
@@ -264,6 +266,7 @@ fn a_leader_whose_fsyncs_cause_timeouts_transfers_to_a_slightly_faster_follower(
 }
 
 #[test]
+#[ignore = "sweep: 70 periods under load"]
 fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
     let mut load = Load::new(3, 1, 1, 100);
     let mut transfers_in = |periods| {
@@ -282,7 +285,9 @@ fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
 
 #[test]
 fn a_slow_follower_costs_no_throughput_and_catches_up_when_it_can() {
-    for (fsync, apply, link) in [(5000, 0, 0), (0, 100, 0), (0, 0, 5000)] {
+    for (fsync, apply, link) in
+        [(0, 0, 5000), (5000, 0, 0), (0, 100, 0)].into_iter().take(size(1, 3))
+    {
         let mut load = Load::new(3, 1, 8, 2000);
         let ([leader, follower, _], healthy) = (load.run.servers(), load.worst_of(1));
         let speeds = Speeds { fsync: fsync * MS, apply: apply * MS, link: link.try_into().ok() };

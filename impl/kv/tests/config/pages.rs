@@ -1,4 +1,4 @@
-//! Pages that are generated from the code. `UPDATE_PAGES=1 cargo test -p raft-kv --test integration config::pages`
+//! Pages that are generated from the code. `UPDATE_PAGES=1 cargo test-crate raft-kv config::pages`
 //! writes them.
 
 use std::path::Path;
@@ -12,7 +12,7 @@ fn is_up_to_date(name: &str, page: &str) {
     let there = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
         there == page,
-        "impl/kv/{name} is out of date: UPDATE_PAGES=1 cargo test -p raft-kv --test integration config::pages"
+        "impl/kv/{name} is out of date: UPDATE_PAGES=1 cargo test-crate raft-kv config::pages"
     );
 }
 

@@ -48,6 +48,7 @@ fn create_from(cluster: &mut Cluster, ids: &[u64], name: &str, backup: &str) {
 }
 
 #[test]
+#[ignore = "sweep: several restores of real servers"]
 fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_earlier_restore() {
     let mut cluster = Cluster::started("");
     put(&cluster, "key");
@@ -70,6 +71,7 @@ fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_
 }
 
 #[test]
+#[ignore = "sweep: several restores of real servers"]
 fn histories_that_follow_the_same_one_have_numbers_far_from_it_and_from_each_other() {
     let mut cluster = Cluster::started("");
     let kept = put(&cluster, "kept");
@@ -110,6 +112,7 @@ fn a_recovery_keeps_snapshot_and_log_and_does_not_use_the_numbers_of_what_is_los
 }
 
 #[test]
+#[ignore = "sweep: several restores of real servers"]
 fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() {
     let mut cluster = Cluster::started("");
     put(&cluster, "key");

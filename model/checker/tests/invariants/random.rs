@@ -272,6 +272,7 @@ fn verdicts_agree_with_any_number_of_crashes() {
 }
 
 #[test]
+#[ignore = "sweep: random invariants on every engine"]
 fn verdicts_agree_with_a_command_and_a_snapshot() {
     compare(2, "", "terms = 1, snapshots = 1");
 }

@@ -38,6 +38,7 @@ fn false_invariant(name: &str) -> QueriedConfig {
 }
 
 #[test]
+#[ignore = "sweep: up to five million random steps"]
 fn a_stale_leader_is_found_and_shrunk_over_both_networks() {
     for network in [Network::Any, Network::Bounded] {
         let checked =

@@ -557,6 +557,9 @@ fn histories_are_varied() {
                 missing.remove(situation);
             }
         }
+        if missing.is_empty() {
+            break;
+        }
     }
     assert!(missing.is_empty(), "never: {missing:?}");
 }

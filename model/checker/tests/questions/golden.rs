@@ -60,6 +60,7 @@ fn without_joint_elections_both_sides_of_figure_10_elect_a_leader() {
 }
 
 #[test]
+#[ignore = "sweep: several searches of each question"]
 fn answers_do_not_depend_on_threads() {
     for name in ["figure-7", "figure-8-three", "retried-command", "split-vote", "stale-leader"] {
         let scenario = catalog::find(name).expect("it is embedded");

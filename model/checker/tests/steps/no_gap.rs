@@ -52,7 +52,10 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
     // The largest clusters take a minute and a half, which a merge does not have.
     let most = at_night(1_000_000, u64::MAX);
     let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= most);
-    let names = at_night(few.to_vec(), many.map(|it| it.name.as_str()).collect());
+    let names = at_night(
+        few[..raft_testing::size(2, few.len())].to_vec(),
+        many.map(|it| it.name.as_str()).collect(),
+    );
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
     let strategy = Strategy::Stateright(raft_checker::bounded_network::stateright::Strategy::Dfs);
     let options = Options { strategy, threads: 2, symmetry: true, network: None };

@@ -1,6 +1,6 @@
 //! Explanations of the runs in `tests/recorded`: one for each mistake that is planted in our own Raft. They need no Go.
 //!
-//! `BLESS=1 cargo test -p raft-course recorded` records the runs that are missing, with Go.
+//! `BLESS=1 cargo test-crate raft-course recorded` records the runs that are missing, with Go.
 
 #[path = "../../tests/subjects/mistakes.rs"]
 mod mistakes;

@@ -82,6 +82,7 @@ fn faults_up_to_cause(mutant: &Mutant, finding: &Finding) -> Vec<Fault> {
 }
 
 #[test]
+#[ignore = "sweep: a long hunt"]
 fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
     let mut named_by_both = BTreeSet::<Obligation>::new();
     for mutant in mutants::all().iter().take(at_night(8, usize::MAX)) {

@@ -72,5 +72,5 @@ fn the_picture_in_the_tutorial_is_what_the_program_draws_of_the_starter_that_for
         std::fs::write(&kept, read("run.svg")).unwrap();
     }
     let is_current = std::fs::read_to_string(kept).unwrap() == read("run.svg");
-    assert!(is_current, "write it again: BLESS=1 cargo test -p raftcheck --test cli picture");
+    assert!(is_current, "write it again: BLESS=1 cargo test-crate raftcheck picture");
 }

@@ -81,6 +81,7 @@ fn a_scenario_has_the_whole_language_and_reports_vacuous_answers() {
 }
 
 #[test]
+#[ignore = "sweep: several checks, each twice"]
 fn the_printed_settings_are_flags_that_repeat_the_check() {
     let file = "servers = 3\nspares = 1\nbatch = 2\nwindow = 3\ndisk = 'queued'\napply = 'separate'\n\
         stability.check_quorum = true\nbounds = { terms = 1, commands = 0, heartbeats = 0, duplicates = 1, \
@@ -118,6 +119,7 @@ fn a_time_limit_ends_the_evaluation_of_one_state() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "sweep: a search that fills its memory"]
 fn a_search_stops_before_it_runs_out_of_address_space() {
     let folder = tempfile::tempdir().unwrap();
     let line = "ulimit -v 300000; exec \"$0\" check --servers 5 --terms 3 --threads 2";

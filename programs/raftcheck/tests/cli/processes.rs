@@ -27,11 +27,12 @@ fn two_processes_print_the_hash_of_one() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
     hosts(folder);
-    let first = begin(folder, "reads-3", "0", &["--json", "first.json"]);
-    let second = begin(folder, "reads-3", "1", &["--json", "second.json"]);
+    let config = raft_testing::size("persistence-2", "reads-3");
+    let first = begin(folder, config, "0", &["--json", "first.json"]);
+    let second = begin(folder, config, "1", &["--json", "second.json"]);
     assert_exit(&end(first), 0);
     assert_exit(&end(second), 0);
-    let alone = ["check", "reads-3", "--network", "any", "--json", "alone.json"];
+    let alone = ["check", config, "--network", "any", "--json", "alone.json"];
     assert_exit(&raftcheck(&alone, folder), 0);
     let alone = counts(&folder.join("alone.json"));
     assert_eq!(counts(&folder.join("first.json")), alone);

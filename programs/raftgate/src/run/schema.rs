@@ -1,5 +1,5 @@
 //! The published form of `results.json`: `specs/results.schema.json` is made from the types that write
-//! the file, and other programs can rely on it. `UPDATE_SCHEMA=1 cargo test -p raft-gate schema` writes
+//! the file, and other programs can rely on it. `UPDATE_SCHEMA=1 cargo test-crate raft-gate schema` writes
 //! it again.
 //!
 //! The schema is that of what this program writes. So every field is there, null where there is nothing
@@ -38,7 +38,7 @@ fn the_schema_is_current() {
         std::fs::write(&path, &text).expect("the folder is ours");
     }
     let found = std::fs::read_to_string(&path).unwrap_or_default();
-    let advice = "it is out of date: UPDATE_SCHEMA=1 cargo test -p raft-gate schema";
+    let advice = "it is out of date: UPDATE_SCHEMA=1 cargo test-crate raft-gate schema";
     assert!(found == text, "{}: {advice}", path.display());
 }
 

@@ -340,7 +340,8 @@ fn a_program_that_does_not_exist_is_named() {
 
 #[test]
 fn the_plan_of_the_repository_has_a_check_for_every_tier() {
-    for tier in ["quick", "smoke", "merge", "nightly", "deep"] {
+    let tiers = ["quick", "smoke", "merge", "nightly", "deep"];
+    for tier in tiers.into_iter().take(raft_testing::size(1, 5)) {
         let mut list = command(&["run", "--list", "--tier", tier]);
         let output = list.current_dir(raft_testing::repository("")).output().expect("it was built");
         assert_exit(&output, 0);
