@@ -75,7 +75,7 @@ fn what_was_stored_is_read() {
     let mut reader = store.read(name).unwrap();
     reader.read_to_end(&mut read).unwrap();
     reader.finish().unwrap();
-    assert!(read == data(3_000_000));
+    assert!(read == data(3_000_000), "the bytes differ");
 }
 
 #[test]

@@ -165,7 +165,10 @@ fn a_salvage_keeps_the_writes_before_the_damage() {
     }
     cluster.start(3);
     assert_eq!(["kept", "dropped"].map(|key| version(&cluster, key)), [Some(kept), None]);
-    assert!(std::fs::read(cluster.path("node-3/damaged-1/kv/state.redb")).unwrap() == store);
+    assert!(
+        std::fs::read(cluster.path("node-3/damaged-1/kv/state.redb")).unwrap() == store,
+        "the copy differs"
+    );
 }
 
 #[test]

@@ -338,14 +338,17 @@ mod tests {
         outbox.push_frame(large.clone());
         outbox.push_frame(small.clone());
         let expected = [Some(PING), None, Some(large), Some(append(2, &[])), Some(small)];
-        assert!(arrivals(&mut outbox) == expected);
+        assert!(arrivals(&mut outbox) == expected, "other frames arrive");
     }
 
     #[test]
     fn the_heartbeats_between_fragments_name_the_position_before_the_entries() {
         let (mut outbox, large) = (after_the_first_pong(), append(4, &[2 * FRAGMENT]));
         outbox.push_frame(large.clone());
-        assert!(arrivals(&mut outbox) == [append(4, &[]), append(4, &[]), large].map(Some));
+        assert!(
+            arrivals(&mut outbox) == [append(4, &[]), append(4, &[]), large].map(Some),
+            "other frames arrive"
+        );
     }
 
     #[test]

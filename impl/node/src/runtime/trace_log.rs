@@ -45,12 +45,12 @@ impl TraceLog {
     ) -> io::Result<TraceLog> {
         let mut file = for_the_owner_alone().read(true).append(true).create(true).open(path)?;
         // If the process was killed, the last line may be incomplete.
-        let mut last = [b'\n'];
+        let mut last = *b"\n";
         if file.seek(SeekFrom::End(0))? > 0 {
             file.seek(SeekFrom::End(-1))?;
             file.read_exact(&mut last)?;
         }
-        let mut out = if last == [b'\n'] { Vec::new() } else { vec![b'\n'] };
+        let mut out = if last == *b"\n" { Vec::new() } else { vec![b'\n'] };
         let start = NodeRecord::Start { config: config.clone(), state: state.clone(), applied };
         start.write(&mut out)?;
         file.write_all(&out)?;

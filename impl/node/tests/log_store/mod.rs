@@ -58,13 +58,13 @@ fn the_files_take_turns_and_the_log_stays() {
     for _ in 0..3 {
         for _ in 0..60 {
             store.commit(vec![append(&mut state, 200 << 10)]).unwrap();
-            assert!(disks.after_kill().open().unwrap().1 == state);
+            assert!(disks.after_kill().open().unwrap().1 == state, "the log differs");
         }
         let covered = state.log.last_index().0 - 3;
         store.commit(vec![compact(&mut state, covered)]).unwrap();
     }
     drop(store);
-    assert!(disks.open().unwrap().1 == state);
+    assert!(disks.open().unwrap().1 == state, "the log differs");
     let [first, second, _] = disks.files.map(|disk| disk.contents().len());
     assert!(first < 40 << 20 && second < 40 << 20, "{first} and {second} bytes");
 }
@@ -90,7 +90,7 @@ fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
         }
         drop(store);
         let (opened, found) = disks.open().unwrap();
-        assert!(found == state);
+        assert!(found == state, "the log differs");
         store = opened;
     }
     assert!(longest < 2 << 20, "{longest} bytes");
@@ -111,7 +111,7 @@ fn an_idle_log_gives_its_room_back_also_after_a_start() {
         assert!((0..100).any(|_| !store.reclaim_space().unwrap()), "it comes to an end");
         let bytes: usize = disks.files.iter().map(|file| file.contents().len()).sum();
         assert!(bytes < 5 << 20, "{bytes} bytes");
-        assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+        assert!(disks.after_power_loss(|| false).open().unwrap().1 == state, "the log differs");
     }
 }
 
@@ -124,7 +124,7 @@ fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
     assert!((0..5).all(|_| !store.reclaim_space().unwrap()));
     assert_eq!(disks.files[1].contents().len(), 512);
     store.commit(vec![append(&mut state, 100)]).unwrap();
-    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state, "the log differs");
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_transaction_that_finds_no_room_takes_that_of_the_other_file() {
     disks.faults.fail_once(0);
     store.commit(vec![append(&mut state, 100)]).unwrap();
     assert_eq!(disks.files[1].contents().len(), 512);
-    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state, "the log differs");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_start_after_a_finished_change_of_files_does_not_need_the_former_one() {
     let (mut store, state) = about_to_change_files(&disks);
     store.finish_checkpoint().unwrap();
     disks.files[0] = Disk::default();
-    assert!(disks.open().unwrap().1 == state);
+    assert!(disks.open().unwrap().1 == state, "the log differs");
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn a_record_hidden_in_a_value_is_not_taken_for_one() {
     let write = Write { vote: None, log: Some(append) };
     state.write(&write);
     store.commit(vec![write]).unwrap();
-    assert!(disks.after_kill().open().unwrap().1 == state);
+    assert!(disks.after_kill().open().unwrap().1 == state, "the log differs");
 }
 
 #[test]

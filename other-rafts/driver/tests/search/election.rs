@@ -205,7 +205,7 @@ impl Voter {
             if self.flaw == Flaw::RewritesVote {
                 self.store(None, out);
             }
-            self.store(Some(from).filter(|_| is_new || self.flaw != Flaw::DiskWithoutVote), out);
+            self.store((is_new || self.flaw != Flaw::DiskWithoutVote).then_some(from), out);
         }
         let sent = out.send(from, format!("{answer} {}", self.view.term));
         sent.answers = self.has_calls().then(|| format!("vote? {term}"));

@@ -194,6 +194,9 @@ fn lengths_beyond_16_bits_keep_their_bytes_and_come_back() {
     let map: BTreeMap<u32, u8> = (0..1 << 16).map(|key| (key, 0)).collect();
     let text = "x".repeat(1 << 16);
     let value = (CString::new(&*text).unwrap(), text, vec![0_u8; 1 << 16], map);
-    assert!(encode(&value).unwrap().as_slice() == rmp_serde::to_vec_named(&value).unwrap());
+    assert!(
+        encode(&value).unwrap().as_slice() == rmp_serde::to_vec_named(&value).unwrap(),
+        "the bytes differ"
+    );
     assert!(is_taken(value));
 }

@@ -16,7 +16,7 @@ where
 {
     let (mut file, reads) = (Vec::new(), Cell::new(0));
     let summary = Summary::write(state, &mut file).unwrap();
-    assert!(file == encode(state).unwrap().as_slice());
+    assert!(file == encode(state).unwrap().as_slice(), "the bytes differ");
     change(&mut file);
     let open: Reopen<'_> = &|| {
         reads.update(|count| count + 1);

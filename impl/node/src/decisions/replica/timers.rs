@@ -180,8 +180,8 @@ impl Timers {
         match &node.role {
             Role::Leader(leadership) => {
                 transfer = leadership.transfer.map(|_| (Timer::Transfer, self.transfer));
-                check_quorum = Some((Timer::CheckQuorum, self.check_quorum))
-                    .filter(|_| node.config.stability.check_quorum);
+                let is_enabled = node.config.stability.check_quorum;
+                check_quorum = is_enabled.then_some((Timer::CheckQuorum, self.check_quorum));
                 heartbeat = Some((Timer::Heartbeat, self.heartbeat));
             }
             Role::Follower { in_contact, .. } => {
