@@ -1,10 +1,11 @@
 //! The mistakes in a configuration, and their places in the file.
 
+use std::fmt::Display;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use miette::{Diagnostic, NamedSource, SourceSpan};
+use miette::{Diagnostic, LabeledSpan, NamedSource, SourceCode, SourceSpan};
 use raft_cli::file_kind::{Kind, mistaken};
 use toml::de::{DeTable, DeValue};
 
@@ -45,11 +46,10 @@ impl KeyError {
 }
 
 /// The reason why a configuration cannot be used.
-#[derive(Debug, thiserror::Error, Diagnostic)]
+#[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot read the configuration {}: {error}", path.display())]
-    #[diagnostic(help("pass the file with --config; `raftd run --help` describes its format"))]
     Read {
         /// The file.
         path: PathBuf,
@@ -62,15 +62,33 @@ pub enum ConfigError {
         /// A description of the mistake.
         message: String,
         /// Advice on how to correct the mistake.
-        #[help]
         help: String,
         /// The file's text.
-        #[source_code]
         text: Arc<NamedSource<String>>,
         /// The place of the mistake in the text, if there is one.
-        #[label("here")]
         place: Option<SourceSpan>,
     },
+}
+
+impl Diagnostic for ConfigError {
+    fn help(&self) -> Option<Box<dyn Display + '_>> {
+        Some(Box::new(match self {
+            ConfigError::Read { .. } => {
+                "pass the file with --config; `raftd run --help` describes its format"
+            }
+            ConfigError::Mistake { help, .. } => help.as_str(),
+        }))
+    }
+
+    fn source_code(&self) -> Option<&dyn SourceCode> {
+        let ConfigError::Mistake { text, .. } = self else { return None };
+        Some(text)
+    }
+
+    fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {
+        let ConfigError::Mistake { place, .. } = self else { return None };
+        Some(Box::new(place.iter().map(|it| LabeledSpan::at(*it, "here"))))
+    }
 }
 
 impl ConfigError {
