@@ -151,8 +151,8 @@ impl<'r> Cluster<'r> {
             log_limit: None,
         };
         let name = format!("server-{}", self.servers_created);
-        let server =
-            Server::create(name, settings, role, self.shared.clone(), self.programs.clone())?;
+        let (random, shared) = (SmallRng::from_rng(&mut self.random), self.shared.clone());
+        let server = Server::create(name, settings, role, random, shared, self.programs.clone())?;
         server.disk.set(Register::LatencyMs, self.fsync_ms)?;
         self.certify(&server).map(|()| server)
     }

@@ -1,4 +1,4 @@
-//! A server's disk: the registers of `preload.c`, and a small file system that can fill up.
+//! A server's disk: the registers of `preload.c`, its unsynced changes, and a small file system that can fill up.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -8,10 +8,11 @@ use std::process::Command;
 
 use raft_support::process::output;
 
+use super::power_loss::PageCache;
 use crate::protocol::VOLUME;
 
 /// The file of the registers, in a server's directory.
-pub(crate) const REGISTERS: &str = "disk-registers";
+const REGISTERS: &str = "disk-registers";
 
 const CAPACITY: u64 = 256 << 20;
 
@@ -30,6 +31,8 @@ pub(crate) enum Register {
 
 pub(crate) struct Disk {
     registers: File,
+    pub(crate) cache: PageCache,
+    pub(crate) may_lose_power: bool,
     /// The mount point, if the disk can fill up.
     tmpfs: Option<PathBuf>,
 }
@@ -41,11 +44,16 @@ impl Disk {
         fs::create_dir_all(&volume)?;
         let registers = File::create_new(directory.join(REGISTERS))?;
         registers.set_len(4 * (Register::FailedOpens as u64 + 1))?;
-        let disk = Disk { registers, tmpfs: can_fill.then_some(volume) };
         if can_fill {
-            disk.mount(&format!("size={CAPACITY}"))?;
+            mount(&volume, &format!("size={CAPACITY}"))?;
         }
-        Ok(disk)
+        let cache = PageCache::create(&volume, &directory.join("undo"))?;
+        Ok(Disk { registers, cache, may_lose_power: true, tmpfs: can_fill.then_some(volume) })
+    }
+
+    /// Tells the preloaded library of a process about this disk. The process has to start in the server's directory.
+    pub(crate) fn attach(&self, command: &mut Command) {
+        self.cache.attach(command.env("CHAOS_DISK", REGISTERS));
     }
 
     pub(crate) fn set(&self, register: Register, value: u32) -> io::Result<()> {
@@ -63,7 +71,7 @@ impl Disk {
         let volume = self.volume()?;
         let free = || rustix::fs::statvfs(volume).map(|it| it.f_bavail * it.f_frsize);
         // Shrinking is cheaper than writing, but a tmpfs cannot shrink below what the server writes meanwhile.
-        self.mount(&format!("remount,size={}", CAPACITY - free()? + left.max(16 << 20)))?;
+        mount(volume, &format!("remount,size={}", CAPACITY - free()? + left.max(16 << 20)))?;
         let mut filler = File::create(volume.join("filler"))?;
         match io::copy(
             &mut File::open("/dev/zero")?.take(free()?.saturating_sub(left)),
@@ -77,18 +85,18 @@ impl Disk {
     /// Undoes [`fill`](Disk::fill).
     pub(crate) fn free(&self) -> io::Result<()> {
         fs::remove_file(self.volume()?.join("filler"))?;
-        self.mount(&format!("remount,size={CAPACITY}"))
+        mount(self.volume()?, &format!("remount,size={CAPACITY}"))
     }
 
     fn volume(&self) -> io::Result<&Path> {
         self.tmpfs.as_deref().ok_or(ErrorKind::Unsupported.into())
     }
+}
 
-    fn mount(&self, options: &str) -> io::Result<()> {
-        let mut mount = Command::new("mount");
-        mount.args(["-n", "-t", "tmpfs", "-o", options, "chaos"]).arg(self.volume()?);
-        output(&mut mount).map(drop).map_err(io::Error::other)
-    }
+fn mount(volume: &Path, options: &str) -> io::Result<()> {
+    let mut mount = Command::new("mount");
+    mount.args(["-n", "-t", "tmpfs", "-o", options, "chaos"]).arg(volume);
+    output(&mut mount).map(drop).map_err(io::Error::other)
 }
 
 impl Drop for Disk {

@@ -1,5 +1,5 @@
 // Preloaded into each server. It gives the server a disk whose fsyncs are slow, fail or kill the process, and sends its
-// connections to peers through proxies. No fsync reaches the real disk: a killed process loses no written data anyway.
+// connections to peers through proxies. No fsync reaches the real disk: page_cache.c simulates what is durable.
 
 #define _GNU_SOURCE
 #include <errno.h>
@@ -11,6 +11,10 @@
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+// In page_cache.c.
+void cache_synced(int file);
+int cache_open(const char *path, int flags, int mode);
 
 // Shared with the test through a file. `Register` in disk.rs has the same order.
 static struct {
@@ -29,7 +33,6 @@ __attribute__((constructor)) static void attach(void) {
 }
 
 int fsync(int file) {
-    (void)file;
     if (disk->fsyncs_until_crash > 0 && --disk->fsyncs_until_crash == 0) {
         disk->crashes++;
         raise(SIGKILL);
@@ -43,6 +46,7 @@ int fsync(int file) {
     // In steps, so that a hung fsync returns when the fault ends.
     for (int waited = 0; waited < disk->extra_latency_ms; waited += 20) usleep(20 * 1000);
     usleep(disk->latency_ms * 1000);
+    cache_synced(file);
     return 0;
 }
 
@@ -52,7 +56,7 @@ int open64(const char *path, int flags, ...) {
     va_list rest;
     va_start(rest, flags);
     int has_mode = flags & O_CREAT || (flags & O_TMPFILE) == O_TMPFILE;
-    int file = syscall(SYS_openat, AT_FDCWD, path, flags, has_mode ? va_arg(rest, int) : 0);
+    int file = cache_open(path, flags, has_mode ? va_arg(rest, int) : 0);
     va_end(rest);
     if (file < 0 && errno == EMFILE && disk) disk->failed_opens++;
     return file;

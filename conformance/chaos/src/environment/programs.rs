@@ -30,9 +30,12 @@ impl Programs {
     pub fn prepare(directory: &Path) -> io::Result<Programs> {
         rlimit::increase_nofile_limit(1 << 16)?;
         let (directory, build) = (std::path::absolute(directory)?, tempfile::tempdir()?);
-        let [source, preload] = ["preload.c", "preload.so"].map(|it| build.path().join(it));
-        fs::write(&source, include_str!("preload.c"))?;
-        output(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&preload, &source]))
+        let [preload, main, cache] =
+            ["preload.so", "preload.c", "page_cache.c"].map(|it| build.path().join(it));
+        fs::write(&main, include_str!("preload.c"))?;
+        fs::write(&cache, include_str!("page_cache.c"))?;
+        let mut cc = Command::new("cc");
+        output(cc.args(["-shared", "-fPIC", "-pthread", "-o"]).args([&preload, &main, &cache]))
             .map_err(|why| io::Error::other(format!("cc: {why}")))?;
         let [raftd, raftctl] = ["raftd", "raftctl"].map(|it| directory.join(it));
         Ok(Programs { service: std::env::current_exe()?, raftd, raftctl, preload, _build: build })

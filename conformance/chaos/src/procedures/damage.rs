@@ -65,6 +65,7 @@ pub(super) fn damage(
     let kind = kinds[cluster.random.random_range(0..kinds.len())];
     cluster.expected_alarms.extend([AlarmKind::DiskDamaged, AlarmKind::SnapshotDamaged]);
     cluster.servers[at].note(format_args!("{kind:?}: {}", file.display()));
+    cluster.servers[at].disk.cache.write_back()?;
     kind.apply(file, &mut cluster.random)?;
     Ok(kind)
 }

@@ -339,12 +339,15 @@ pub(super) fn poison(cluster: &mut Cluster) -> Checked<bool> {
         "a mistyped index has dropped a command"
     );
     if server.run(&Task::RecoverWithout(index))?.is_err() {
-        // This server has not got as far as the command.
+        // This server has not got as far as the command, or a power loss has taken its note of the failure. The manual
+        // allows that, and the operator would repeat these steps.
+        server.disk.may_lose_power = false;
         must(server, &Task::Recover)?;
         (server.is_enabled, server.failure) = (true, None);
         let index = cluster
             .wait_for("the recovered server to fail", |it| Ok(failed_index(&it.servers[0])))?;
         cluster.disable_all();
+        cluster.servers[0].disk.may_lose_power = true;
         run_with_crash(cluster, 0, &Task::RecoverWithout(index))?;
     }
     cluster.servers[0].excuses -= 1;
