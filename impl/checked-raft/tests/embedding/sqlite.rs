@@ -73,7 +73,10 @@ impl Servers {
         let seeds = [1, 2, 3].map(|id| self.0.address(id)).join(",");
         let arguments = [&self.0.address(id), &self.folder(id), &seeds, action].join("\n");
         let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", NAME]).env(ARGUMENTS, arguments).env("SECRET", "s");
+        command
+            .args(["--include-ignored", "--exact", NAME])
+            .env(ARGUMENTS, arguments)
+            .env("SECRET", "s");
         Process(
             command
                 .stdin(Stdio::piped())
