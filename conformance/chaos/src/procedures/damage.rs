@@ -114,6 +114,12 @@ pub(super) fn while_stopped(cluster: &mut Cluster) -> Checked<bool> {
             "a damaged log that had index {applied} opens with {kept:?}"
         );
         if cluster.try_start(at)?.is_ok() {
+            // Until then the server is damaged, and a recovery in the next round would rightly refuse its data.
+            if let Some(damaged) = snapshot_index(&file) {
+                cluster.wait_until("a scrub to replace the damaged snapshot", |it| {
+                    it.servers[at].status().is_some_and(|it| it.compacted > damaged)
+                })?;
+            }
             return Ok(true);
         }
         fs::write(&file, intact)?;
