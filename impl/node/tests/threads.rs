@@ -264,6 +264,10 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
     let [one, two] = [1, 2].map(NodeId);
     let leader = TcpListener::bind("127.0.0.1:0").unwrap();
     let leader_address = leader.local_addr().unwrap().to_string();
+    // Like release 0.1.0, it hangs up at an inquiry.
+    std::thread::spawn(move || {
+        leader.incoming().flatten().for_each(|mut it| drop(it.read(&mut [0; 4096])));
+    });
     let founders = BTreeMap::from([one, two].map(|id| (id, leader_address.clone())));
     let address = ([127, 0, 0, 1], 0).into();
     let options = Options::new("test", one, founders, address, place.path().to_owned());

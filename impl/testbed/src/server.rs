@@ -243,8 +243,10 @@ impl<M> Running<M> {
         observer: Option<Observer>,
     ) -> Running<M> {
         let Setup { timing, bounds, batch, .. } = *setup;
+        let mut replica = Replica::new(started.node, timing, bounds, now, seed, observer);
+        replica.set_backup(started.log.identity().backup);
         Running {
-            replica: Replica::new(started.node, timing, bounds, now, seed, observer),
+            replica,
             writes: VecDeque::new(),
             tasks: VecDeque::new(),
             storing: None,

@@ -19,6 +19,8 @@ pub enum Action {
     Crash(usize),
     StopAll,
     Isolate(usize),
+    /// The IP address behind the name of the first pod has passed to the second.
+    Misdirect(usize, usize),
     Heal,
     LoseDisk(usize),
     LoseSeeds,
@@ -68,6 +70,7 @@ pub enum Kind {
     Crash,
     StopAll,
     NetworkFault,
+    Misdirect,
     LoseDisk,
     LoseSeeds,
     Damage,
@@ -98,6 +101,7 @@ impl Kind {
             Kind::Crash => "crash",
             Kind::StopAll => "stop of all",
             Kind::NetworkFault => "network fault",
+            Kind::Misdirect => "reused IP address",
             Kind::LoseDisk => "lost disk",
             Kind::LoseSeeds => "loss of all seeds",
             Kind::Bootstrap => "bootstrap request",
@@ -140,7 +144,7 @@ impl Action {
         ];
         let at_two = |(one, other)| {
             let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
-            [A::Move, A::Swap, A::Copy].map(|it| it(one, other)).into_iter().chain(faults)
+            [A::Move, A::Swap, A::Copy, A::Misdirect].map(|it| it(one, other)).into_iter().chain(faults)
         };
         let pairs = itertools::iproduct!(0..pods, 0..pods).filter(|(one, other)| one != other);
         (0..pods).flat_map(move |pod| at_one.map(|it| it(pod))).chain(global).chain(pairs.flat_map(at_two))
@@ -155,6 +159,7 @@ impl Action {
             Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
                 Kind::NetworkFault
             }
+            Action::Misdirect(..) => Kind::Misdirect,
             Action::LoseDisk(_) => Kind::LoseDisk,
             Action::LoseSeeds => Kind::LoseSeeds,
             Action::Bootstrap => Kind::Bootstrap,
@@ -204,6 +209,7 @@ impl fmt::Display for Action {
             Action::Crash(pod) => write!(f, "Kill pod {pod}."),
             Action::StopAll => write!(f, "Stop all pods."),
             Action::Isolate(pod) => write!(f, "Cut pod {pod} off the network."),
+            Action::Misdirect(pod, to) => write!(f, "Let the address of pod {pod} lead to pod {to}."),
             Action::Heal => write!(f, "Repair the network."),
             Action::LoseDisk(pod) => write!(f, "Stop pod {pod}, and wipe its disk."),
             Action::LoseSeeds => write!(f, "Stop all seeds, and wipe their disks."),

@@ -7,11 +7,11 @@ use itertools::Itertools as _;
 use raft_node::lifecycle::{Guard, Mode};
 
 use super::action::{Action, Kind};
-use super::pod::SEEDS;
+use super::pod::{SEEDS, TWIN};
 use super::properties::Witness;
 
 /// The guards that a search can switch off, by their names on the command line.
-pub const GUARDS: [(&str, Guard); 17] = [
+pub const GUARDS: [(&str, Guard); 18] = [
     ("two-rounds", Guard::TwoRounds),
     ("bootstrap-request", Guard::BootstrapRequest),
     ("keep-asking", Guard::KeepAsking),
@@ -29,11 +29,16 @@ pub const GUARDS: [(&str, Guard); 17] = [
     ("founder-disks", Guard::FounderDisks),
     ("remember-members", Guard::RememberMembers),
     ("new-contacts", Guard::NewContacts),
+    ("identity", Guard::Identity),
 ];
 
 /// The configurations that would take more than minutes with larger bounds.
 const AT_THEIR_LIMIT: [&str; 5] =
     ["bootstrap-two-faults-3", "recover-5", "salvage-3", "move-twice-3", "staging-3"];
+
+/// The configurations in which a second stale name would lead an empty server to a majority of the twin. It cannot tell
+/// that from gateways, as `specs/host.md` says.
+const ONE_STALE_NAME: [&str; 3] = ["fixed-empty-twin-3", "fixed-twin-3", "fixed-twin-recover-3"];
 
 /// Two servers join, and then two of the three initial members leave.
 #[rustfmt::skip]
@@ -66,6 +71,26 @@ const CONTACTS_REPLACED: &[Action] = {
     ]
 };
 
+/// The twin's seeds run. With manual bootstrap they stay empty.
+const TWIN_RUNS: &[Action] =
+    &[Action::Start(TWIN), Action::Start(TWIN + 1), Action::Start(TWIN + 2), Action::Settle];
+
+/// One initial member of the twin waits for the others.
+const TWIN_WAITS: &[Action] = &[Action::Start(TWIN + 1), Action::Settle];
+
+/// The twin has replaced an initial member. So it has an id that the cluster may never have seen, and has removed another.
+#[rustfmt::skip]
+const TWIN_HAS_REPLACED: &[Action] = {
+    use Action::{Remove, Settle, Start};
+    &[Start(TWIN), Start(TWIN + 1), Start(TWIN + 2), Settle, Start(TWIN + 3), Settle, Remove(TWIN + 2), Settle]
+};
+
+#[rustfmt::skip]
+const RECOVERY_BESIDE_TWIN: &[Action] = {
+    use Action::{Recover, Settle, Start};
+    &[Start(TWIN), Start(TWIN + 1), Start(TWIN + 2), Settle, Recover(0)]
+};
+
 /// A run has at most this many actions of these kinds together.
 type Bound = (u8, &'static [Kind]);
 
@@ -87,18 +112,18 @@ pub struct Configuration {
 #[rustfmt::skip]
 pub fn configurations(larger: bool) -> Vec<Configuration> {
     use Kind::{
-        Bootstrap, Copy, Crash, Damage, LoseDisk, LoseLog, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover,
+        Bootstrap, Copy, Crash, Damage, LoseDisk, LoseLog, LoseSeeds, Misdirect, Move, MoveAll, NetworkFault, OwnSeed, Recover,
         RecoverOnly, RecoverStaging, Resize, Respell, RestoreOnly, ReuseId, SalvageOnly, Stage, StopAll, Write,
     };
     use Mode::{Automatic, FixedIds, OnRequest};
-    use Witness::{Complete, Fenced, Replaced, Split};
+    use Witness::{Complete, Fenced, Replaced, Split, Stray};
     const FAULTS: &[Kind] = &[Crash, NetworkFault];
     const CARELESS: &[Kind] = &[RecoverOnly, RestoreOnly];
 
     let formed = |name, servers, mode, bounds: &[Bound], witnesses| {
         let mut bounds = bounds.to_vec();
         if let Some((count, _)) = bounds.last_mut() {
-            *count += u8::from(larger && !AT_THEIR_LIMIT.contains(&name));
+            *count += u8::from(larger && !AT_THEIR_LIMIT.contains(&name) && !ONE_STALE_NAME.contains(&name));
         }
         Configuration { name, servers, begins_empty: false, without: [].into(), mode, opening: &[], bounds, witnesses }
     };
@@ -128,6 +153,14 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         empty(formed("fixed-bootstrap-3", 3, FixedIds, &[(1, &[Write]), (1, FAULTS)], &[Complete])),
         formed("fixed-replace-3", 3, FixedIds, &[(1, &[Write]), (1, &[LoseDisk]), (1, FAULTS)], &[Complete]),
         formed("fixed-recover-3", 3, FixedIds, &[(1, &[Recover]), (1, FAULTS)], &[Complete]),
+        // A twin deployment.
+        after(TWIN_RUNS, formed("empty-twin-3", 3, OnRequest, &[(2, &[Misdirect])], &[Complete, Stray])),
+        after(TWIN_RUNS, empty(formed("twin-bootstrap-3", 3, Automatic, &[(1, &[Misdirect])], &[Complete, Stray]))),
+        after(TWIN_RUNS, formed("twin-3", 3, Automatic, &[(1, &[Resize, LoseDisk, Recover]), (1, &[Misdirect])], &[Complete, Stray])),
+        after(TWIN_WAITS, empty(formed("fixed-empty-twin-3", 3, FixedIds, &[(1, &[Misdirect])], &[Complete, Stray]))),
+        after(TWIN_HAS_REPLACED, empty(formed("fixed-twin-bootstrap-3", 3, FixedIds, &[(1, &[Misdirect])], &[Complete, Stray]))),
+        after(TWIN_HAS_REPLACED, formed("fixed-twin-3", 3, FixedIds, &[(1, &[Resize, LoseDisk]), (1, &[Misdirect])], &[Complete, Stray])),
+        after(RECOVERY_BESIDE_TWIN, formed("fixed-twin-recover-3", 3, FixedIds, &[(1, &[Misdirect])], &[Complete, Stray])),
         // Operator errors.
         formed("wiped-seeds-5", 5, Automatic, &[(1, &[LoseSeeds]), (1, &[StopAll, NetworkFault])], &[]),
         formed("careless-3", 3, Automatic, &[(1, &[StopAll]), (2, CARELESS), (1, FAULTS)], &[Fenced, Split]),
@@ -156,10 +189,16 @@ impl Configuration {
         self.bounds.iter().position(|(_, kinds)| kinds.contains(&kind))
     }
 
+    pub(super) fn has_twin(&self) -> bool {
+        self.bound_of(Kind::Misdirect).is_some()
+    }
+
     /// Returns the number of pods, including those that the operator can create.
     pub(super) fn pods(&self) -> usize {
         let has = |kinds: &[Kind]| kinds.iter().any(|it| self.bound_of(*it).is_some());
-        if has(&[Kind::MoveAll, Kind::Stage]) {
+        if self.has_twin() {
+            return 2 * TWIN;
+        } else if has(&[Kind::MoveAll, Kind::Stage]) {
             return 2 * self.servers;
         }
         let added = self.opening.iter().filter(|it| matches!(it, Action::Add(_))).count();
@@ -175,6 +214,9 @@ impl fmt::Display for Configuration {
             Mode::OnRequest => "seeds, manual bootstrap",
         };
         write!(f, "{} servers, {SEEDS} {mode}", self.servers)?;
+        if self.has_twin() {
+            write!(f, "; a twin deployment from pod {TWIN} on")?;
+        }
         if !self.opening.is_empty() {
             write!(f, "; after {:?}", self.opening)?;
         }

@@ -34,7 +34,7 @@ impl World {
             if fault == Fault::Lost {
                 self.input(place, &Input::Receive(&address, silence()));
             } else {
-                let answer = (fault == Fault::LateAnswer).then(|| self.inquire(place, to));
+                let answer = (fault == Fault::LateAnswer).then(|| self.inquire(place, &address));
                 self.delayed
                     .replace(Delayed::Inquiry(place, address, answer))
                     .is_none()
@@ -89,7 +89,7 @@ impl World {
     pub(super) fn deliver(&mut self) -> Option<()> {
         match self.delayed.take()? {
             Delayed::Inquiry(place, address, answer) => {
-                let answer = answer.unwrap_or_else(|| self.inquire(place, place_of(&address)));
+                let answer = answer.unwrap_or_else(|| self.inquire(place, &address));
                 self.input(place, &Input::Receive(&address, answer));
                 self.continue_round(place, Earshot::Asked(None));
             }
@@ -105,7 +105,7 @@ impl World {
 
     /// Returns the answers that an offline operation at a pod gets.
     pub(super) fn ask(&self, from: usize, addresses: BTreeSet<String>) -> Answers {
-        let answer = |at: &str| Answer::clone(&self.answer(from, place_of(at)));
+        let answer = |at: &str| Answer::clone(&self.answer(from, self.resolve(at)));
         addresses.into_iter().map(|at| (at.clone(), answer(&at))).collect()
     }
 
@@ -120,17 +120,28 @@ impl World {
         let about = |other: usize| {
             let (member, answer) = (pod.member()?, self.answer(place, other));
             let Answer::Member(report) = &*answer else { return None };
-            let alarm =
-                cached(("alarm", pod, &answer), || member.alarm(&pod.node(false), &report.profile));
-            alarm.filter(|_| self.would_ask(place, other) || self.would_ask(other, place))
+            let node = || pod.node(false);
+            let alarm = cached(("alarm", pod, &answer), || member.alarm(&node(), &report.profile))?;
+            let is_heeded = |to: String| member.heeds_inquiry(&node(), &report.profile, Some(&to));
+            let is_seen = self.would_ask(place, other).next().is_some()
+                && member.heeds_answer(&node(), &answer)
+                || self.would_ask(other, place).any(is_heeded);
+            is_seen.then_some(alarm)
         };
-        self.places().filter_map(about).collect()
+        self.places().filter(|it| self.may_meet(place, *it)).filter_map(about).collect()
     }
 
-    fn would_ask(&self, from: usize, to: usize) -> bool {
-        let mut world = self.clone();
-        world.input(from, &self.begin_round(from));
-        world.ask_all(from).contains(&to)
+    /// Returns the addresses at which the next round of one pod would reach another.
+    pub(super) fn would_ask(&self, from: usize, to: usize) -> impl Iterator<Item = String> {
+        let asked = if self.are_of_one_deployment(from, to) {
+            let mut world = self.clone();
+            world.input(from, &self.begin_round(from));
+            world.ask_all(from)
+        } else {
+            // No server follows the referrals of another deployment.
+            self.pod_after(from, &self.begin_round(from)).unanswered().cloned().collect()
+        };
+        asked.into_iter().filter(move |it| self.resolve(it) == to)
     }
 
     fn begin_round(&self, place: usize) -> Input<'static> {
@@ -152,7 +163,7 @@ impl World {
         for from in self.places() {
             if self.pods[from].member().is_some() {
                 for to in self.pod_after(from, &self.begin_round(from)).unanswered() {
-                    self.inquire(from, place_of(to));
+                    self.inquire(from, to);
                 }
             }
         }
@@ -167,27 +178,31 @@ impl World {
         cached(("answer", pod, has_leader, asker), || Shared::new(pod.answer(has_leader, asker)))
     }
 
-    fn inquire(&mut self, from: usize, to: usize) -> Shared<Answer> {
-        let sender = self.pods[from].clone();
+    fn inquire(&mut self, from: usize, address: &str) -> Shared<Answer> {
+        let (sender, to) = (self.pods[from].clone(), self.resolve(address));
         match &sender.process {
             _ if !self.reaches(from, to) => {}
-            Process::Member(_) => self.input(to, &Input::ContactedBy(&sender.settings.address)),
-            Process::Newcomer(it) if it.seeks_confirmation() => self.input(to, &Input::Confirm),
+            Process::Member(_) => {
+                self.input(to, &Input::ContactedBy(self.answer(from, from), address));
+            }
+            Process::Newcomer(it) if it.seeks_confirmation() => {
+                self.input(to, &Input::Confirm(address));
+            }
             _ => {}
         }
         self.answer(from, to)
     }
 
-    /// Gets all answers of a round that are not delayed. Returns the pods that were asked.
-    fn ask_all(&mut self, place: usize) -> Vec<usize> {
+    /// Gets all answers of a round that are not delayed. Returns the addresses that were asked.
+    fn ask_all(&mut self, place: usize) -> Vec<String> {
         let mut asked = Vec::new();
         loop {
             let pod = self.pods[place].clone();
             let is_delayed = |address: &String| matches!(&self.delayed, Some(Delayed::Inquiry(from, to, _)) if *from == place && to == address);
             let Some(address) = pod.unanswered().find(|it| !is_delayed(it)) else { return asked };
-            let answer = self.inquire(place, place_of(address));
+            let answer = self.inquire(place, address);
             self.input(place, &Input::Receive(address, answer));
-            asked.push(place_of(address));
+            asked.push(address.clone());
         }
     }
 

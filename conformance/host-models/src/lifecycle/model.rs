@@ -10,7 +10,7 @@ use stateright::{Model, Property};
 
 use super::action::Action;
 use super::configurations::{Configuration, configurations};
-use super::pod::{Data, Disk, Pod, Process, SEEDS, address_of};
+use super::pod::{Data, Disk, Pod, Process, SEEDS, TWIN, address_of};
 use super::properties::Witness;
 use super::world::{Cause, Fact, History, World};
 use crate::harness::{Exemption, Explorable, Search};
@@ -29,8 +29,12 @@ impl Model for Configuration {
     type Action = Action;
 
     fn init_states(&self) -> Vec<World> {
+        let own_pods = if self.has_twin() { TWIN } else { self.pods() };
         let pod = |place| {
-            let (address, seeds) = (address_of(place), (0..SEEDS).map(address_of).collect());
+            let first = if place < own_pods { 0 } else { TWIN };
+            let seeds = first..first + SEEDS;
+            let (address, founders) = (address_of(place), seeds.clone());
+            let seeds = seeds.map(address_of).collect();
             let mut pod = Pod {
                 assigned: None,
                 settings: Arc::new(Settings {
@@ -46,14 +50,16 @@ impl Model for Configuration {
                 drawn: 100 * (place as u64 + 1),
             };
             if self.mode == Mode::FixedIds {
-                let id = |place: usize| NodeId(place as u64 + 1);
-                pod.assign(id(place), &(0..SEEDS).map(|it| (id(it), address_of(it))).collect());
+                let id = |place: usize| NodeId((place - first) as u64 + 1);
+                pod.assign(id(place), &founders.map(|it| (id(it), address_of(it))).collect());
             }
             Shared::new(pod)
         };
         let empty = World {
             pods: (0..self.pods()).map(pod).collect(),
             isolated: None,
+            detours: Vec::new(),
+            own_pods,
             delayed: None,
             leaders: Vec::new(),
             deceived: 0,
@@ -96,6 +102,7 @@ impl Model for Configuration {
             always("poison-stays-out", |_, it| it.leaders.iter().all(|at| !it.log(*at).has_poison)),
             always("copies-stay-out", |_, it| it.keeps_copies_out()),
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
+            always("twins-stay-apart", |_, it| it.keeps_twins_apart()),
             always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
             always("healing-needs-a-quorum", |_, it| !it.knows(Fact::HealedWithoutQuorum)),
             always("recovery-needs-a-lost-quorum", |_, it| !it.knows(Fact::RecoveredBesideQuorum)),
@@ -113,6 +120,9 @@ impl Model for Configuration {
                 sometimes("a member is replaced", |_, it| it.shows(Witness::Replaced))
             }
             Witness::Fenced => sometimes("a server is fenced", |_, it| it.shows(Witness::Fenced)),
+            Witness::Stray => {
+                sometimes("a dial reaches the other deployment", |_, it| it.shows(Witness::Stray))
+            }
             Witness::Split => {
                 sometimes("two clusters can commit", |_, it| it.shows(Witness::Split))
             }
@@ -169,7 +179,7 @@ impl Explorable for Configuration {
             ),
             exemption(
                 &["dead-members-do-not-accumulate"],
-                "the operator removes dead members, because ids are fixed or a server has moved",
+                "the operator removes dead members, because ids are fixed or an address has changed",
                 |_, it| it.has_manual_removals(),
             ),
             exemption(
@@ -184,12 +194,20 @@ impl Explorable for Configuration {
 /// Returns whether the pods of a bounded action exist, and are in a state in which it means something.
 fn applies(world: &World, action: Action) -> bool {
     let is_deployed = |pod: usize| world.pods[pod].is_deployed;
-    let votes = |pod: usize| world.pods[pod].data().is_some_and(Data::is_voter);
+    let votes =
+        |pod: usize| pod < world.own_pods && world.pods[pod].data().is_some_and(Data::is_voter);
     match action {
-        Action::Write(pod) => world.leaders.iter().any(|it| it.place == pod),
+        Action::Write(pod) => world.own_leaders().any(|it| it.place == pod),
         Action::FaultyRound(_, _, to) => world.pods[to].runs(),
         Action::Isolate(pod) => is_deployed(pod) && world.isolated.is_none(),
-        Action::Add(pod) => !is_deployed(pod),
+        // The twin's address of a server that it has removed is still a seed there.
+        Action::Misdirect(pod, to) => {
+            let exists =
+                |it: usize| is_deployed(it) || it >= world.own_pods && world.pods[it].runs();
+            let is_dialled = exists(pod) || (TWIN..TWIN + SEEDS).contains(&pod);
+            is_dialled && exists(to) && pod.min(to) < world.own_pods
+        }
+        Action::Add(pod) => pod < world.own_pods && !is_deployed(pod),
         // The manual says that a seed has to remain.
         Action::Remove(pod) => votes(pod) && pod >= SEEDS - 1,
         Action::Move(from, to) | Action::Copy(from, to) => votes(from) && !is_deployed(to),

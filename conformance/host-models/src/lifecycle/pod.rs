@@ -15,12 +15,20 @@ use crate::shared::Shared;
 /// The first three pods are the seeds. With fixed ids, they are the initial members.
 pub(super) const SEEDS: usize = 3;
 
+/// The pods from this one on belong to a twin deployment, with the same name, the same fixed ids, and its own seeds.
+pub(super) const TWIN: usize = 4;
+
 /// The distance between the indexes before and after a restore or recovery.
 const GAP: u64 = 2_000_000_000_000;
 
 /// Returns the pod at which an address arrives. `pod-1` and `other-name-1` are the same.
 pub fn place_of(address: &str) -> usize {
     address.bytes().last().map_or(usize::MAX, |digit| usize::from(digit.wrapping_sub(b'0')))
+}
+
+/// Returns the pod at which a random number was drawn.
+pub(super) fn drawn_at(number: u64) -> usize {
+    usize::try_from(number / 100 - 1).unwrap_or(usize::MAX)
 }
 
 pub(super) fn address_of(place: usize) -> String {
@@ -110,8 +118,9 @@ pub(super) enum Input<'i> {
     Receive(&'i str, Shared<Answer>),
     StopWaiting,
     EndRound,
-    ContactedBy(&'i str),
-    Confirm,
+    /// An inquiry of a member, which would give this answer, to an address.
+    ContactedBy(Shared<Answer>, &'i str),
+    Confirm(&'i str),
     BootstrapRequest(BTreeSet<NodeId>),
     Replicated(Shared<Log>),
 }
@@ -260,11 +269,19 @@ impl Pod {
             (Process::Newcomer(it), Input::Receive(at, answer)) => {
                 it.receive(at, Answer::clone(answer));
             }
-            (Process::Newcomer(it), Input::ContactedBy(address)) => it.contacted_by(address),
+            (Process::Newcomer(it), Input::ContactedBy(sender, to)) => {
+                if let (Some(sender), true) =
+                    (sender.profile(), it.settings().is_addressee(Some(to)))
+                {
+                    it.contacted_by(sender.address());
+                }
+            }
             (Process::Newcomer(it), Input::BootstrapRequest(ids)) => {
                 it.request_bootstrap(ids.clone());
             }
-            (Process::Newcomer(it), Input::Confirm) => it.confirm(),
+            (Process::Newcomer(it), Input::Confirm(to)) if it.settings().is_addressee(Some(to)) => {
+                it.confirm();
+            }
             (Process::Newcomer(it), Input::EndRound) => {
                 if let Ok(seat) = it.end_round(true) {
                     self.disk = Disk::Data(Data::discovered(seat));
@@ -277,7 +294,13 @@ impl Pod {
             (Process::Member(it), Input::Receive(at, answer)) => {
                 it.receive(&node, at, Answer::clone(answer));
             }
-            (Process::Member(it), Input::ContactedBy(address)) => it.contacted_by(&node, address),
+            (Process::Member(it), Input::ContactedBy(sender, to)) => {
+                if let Some(sender) =
+                    sender.profile().filter(|sender| it.heeds_inquiry(&node, sender, Some(to)))
+                {
+                    it.contacted_by(&node, sender);
+                }
+            }
             (Process::Member(it), Input::Replicated(_)) => it.remember_members(&node),
             (Process::Member(it), Input::StopWaiting) => it.stop_waiting(&node),
             (Process::Member(it), Input::EndRound) => it.end_round(&node),

@@ -30,7 +30,9 @@ pub enum Operation {
     /// With fixed ids: writes an id and the initial members into a configuration.
     Assign(usize, NodeId, Addresses),
     Delete(usize),
-    Isolate(Option<usize>),
+    Isolate(usize),
+    Misdirect(usize, usize),
+    RepairNetwork,
     // Calls of the library, which can be refused.
     Write(usize),
     Snapshot(usize),
@@ -70,13 +72,17 @@ impl World {
             Deploy(pod + count, Settings { seeds, ..self.settings(pod + count).clone() })
         };
         let reinstall = |pod, settings| vec![Stop(pod), Wipe(pod), Deploy(pod, settings)];
-        let leader = self.leaders.first().map_or(0, |it| it.place);
+        let leader_beside = |pod| {
+            let mut leaders = self.leaders.iter().map(|it| it.place);
+            leaders.find(|it| self.are_of_one_deployment(*it, pod)).unwrap_or(0)
+        };
         match action {
             Action::Write(pod) => vec![Operation::Write(pod)],
             Action::Crash(pod) => vec![Stop(pod)],
             Action::StopAll => stop_all.collect(),
-            Action::Isolate(pod) => vec![Operation::Isolate(Some(pod))],
-            Action::Heal => vec![Operation::Isolate(None)],
+            Action::Isolate(pod) => vec![Operation::Isolate(pod)],
+            Action::Misdirect(pod, to) => vec![Operation::Misdirect(pod, to)],
+            Action::Heal => vec![Operation::RepairNetwork],
             Action::LoseDisk(pod) => [Stop(pod)].into_iter().chain(replace(pod)).collect(),
             Action::ReuseId(pod) => reinstall(pod, self.settings(pod).clone()),
             Action::LoseSeeds => seeds().flat_map(wipe).collect(),
@@ -84,10 +90,15 @@ impl World {
             Action::Bootstrap | Action::DuplicatedBootstrap => vec![Operation::Bootstrap(0)],
             Action::Add(pod) => vec![deploy(pod)],
             Action::Remove(pod) => {
-                vec![Operation::RemoveServer(leader, pod), Stop(pod), Wipe(pod), Delete(pod)]
+                vec![
+                    Operation::RemoveServer(leader_beside(pod), pod),
+                    Stop(pod),
+                    Wipe(pod),
+                    Delete(pod),
+                ]
             }
-            Action::AddServer(pod) => vec![Operation::AddServer(leader, pod)],
-            Action::RemoveDead => vec![Operation::RemoveDead(leader)],
+            Action::AddServer(pod) => vec![Operation::AddServer(leader_beside(pod), pod)],
+            Action::RemoveDead => vec![Operation::RemoveDead(leader_beside(0))],
             Action::Move(from, to) => {
                 vec![Stop(from), SwapDisks(from, to), Delete(from), deploy(to)]
             }
@@ -183,7 +194,13 @@ impl World {
                 });
             }
             Operation::Delete(pod) => self.edit(pod, |it| it.is_deployed = false),
-            Operation::Isolate(pod) => self.isolated = pod,
+            Operation::Isolate(pod) => self.isolated = Some(pod),
+            Operation::Misdirect(pod, to) => {
+                self.detours.retain(|it| it.0 != pod);
+                self.detours.push((pod, to));
+                self.detours.sort_unstable();
+            }
+            Operation::RepairNetwork => (self.isolated, self.detours) = (None, Vec::new()),
             Operation::Write(pod) => {
                 let own = self.leaders.iter().copied().find(|it| it.place == pod);
                 self.write(own.or(self.leader_of(pod)).filter(|it| self.has_begun(*it))?);
@@ -298,7 +315,10 @@ impl World {
         let on_some_disk = self.disks().fold(0, |all, it| all | it.log.writes);
         let (count, has_data) = (self.deployed().count(), self.latest().is_some());
         let facts = match action {
-            Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
+            Action::FaultyRound(..)
+            | Action::LateRequest(_)
+            | Action::Isolate(_)
+            | Action::Misdirect(..) => {
                 vec![Fact::NetworkFault]
             }
             // The manual says that automatic bootstrap needs one seed to keep its disk.
@@ -306,7 +326,7 @@ impl World {
                 vec![Fact::OperatorError]
             }
             Action::Bootstrap if has_data => vec![Fact::OperatorError],
-            Action::Move(..) | Action::Swap(..) => vec![Fact::Moved],
+            Action::Move(..) | Action::Swap(..) | Action::Respell(_) => vec![Fact::Moved],
             Action::MoveAll => vec![Fact::Moved, Fact::UnconfirmedMove],
             Action::ReuseId(pod) => vec![Fact::OperatorError, Fact::ReusedId(pod)],
             Action::Copy(_, to) => vec![Fact::OperatorError, Fact::Copy(to)],

@@ -4,7 +4,7 @@ use itertools::Itertools as _;
 use raft_node::Alarm;
 use raft_node::lifecycle::{Fence, Participation};
 
-use super::pod::{Data, place_of};
+use super::pod::{Data, drawn_at, place_of};
 use super::steps::FAIR_STEPS;
 use super::world::{Fact, Leader, World};
 use crate::shared::cached;
@@ -24,6 +24,7 @@ pub(super) enum Witness {
     Replaced,
     Fenced,
     Split,
+    Stray,
 }
 
 impl World {
@@ -33,7 +34,7 @@ impl World {
 
     /// A cluster that was recovered from a staging copy has its own clients.
     fn production_leaders(&self) -> impl Iterator<Item = Leader> + Clone {
-        self.leaders.iter().copied().filter(|it| !self.knows(Fact::Staging(it.place)))
+        self.own_leaders().filter(|it| !self.knows(Fact::Staging(it.place)))
     }
 
     /// Returns the pairs of leaders that commit without each other.
@@ -84,6 +85,24 @@ impl World {
         })
     }
 
+    /// No server has anything of the other deployment: its cluster, its members, or the disk from one of its handshakes. Any
+    /// message or refusal would need such a handshake.
+    pub(super) fn keeps_twins_apart(&self) -> bool {
+        let is_apart = |place: usize| {
+            self.pods[place].data().is_none_or(|data| {
+                let addresses =
+                    data.seat.founders.clone().into_values().chain(data.addresses().into_values());
+                let learned = data.record.iter().filter_map(|it| it.cluster.founder_disks.as_ref());
+                let disks = learned.chain([&data.known_disks]).flat_map(|it| it.values());
+                let mut sources =
+                    addresses.map(|it| place_of(&it)).chain(disks.map(|it| drawn_at(*it)));
+                sources.all(|it| self.are_of_one_deployment(it, place))
+            })
+        };
+        self.own_places() == self.places()
+            || self.places().all(|it| cached(("apart", &self.pods[it]), || is_apart(it)))
+    }
+
     pub(super) fn raises_no_false_alarm(&self) -> bool {
         let is_quiet = |it: usize| {
             !self.pods[it].fence().is_some_and(Fence::needs_operator) && self.alarms(it).is_empty()
@@ -117,7 +136,9 @@ impl World {
 
     /// Returns whether exactly the deployed servers vote, with the same log, which has their addresses.
     fn is_complete(&self) -> bool {
-        let ([leader], Some(latest)) = (&self.leaders[..], self.latest()) else { return false };
+        let (Ok(leader), Some(latest)) = (self.own_leaders().exactly_one(), self.latest()) else {
+            return false;
+        };
         let is_ready = |place: usize| {
             let is_recorded =
                 |id| latest.addresses().get(&id) == Some(&self.settings(place).address);
@@ -182,6 +203,15 @@ impl World {
                 self.pods.iter().any(|it| it.fence().is_some()) && !self.is_excused()
             }
             Witness::Split => self.splits().next().is_some(),
+            Witness::Stray => self.detours.iter().any(|(pod, to)| {
+                !self.are_of_one_deployment(*pod, *to)
+                    && self.pods[*to].runs()
+                    && self.places().any(|from| {
+                        self.pods[from].runs()
+                            && self.are_of_one_deployment(from, *pod)
+                            && self.would_ask(from, *to).next().is_some()
+                    })
+            }),
         }
     }
 }

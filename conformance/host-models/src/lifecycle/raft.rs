@@ -28,8 +28,9 @@ pub(super) enum Route {
     Fallback,
 }
 
-/// Returns whether `to` accepts the handshake of `from`.
-fn accepts(from: &Data, to: &Data) -> bool {
+/// Returns whether a handshake of `from` with `to` succeeds.
+fn accepts(from: &Pod, to: &Pod) -> bool {
+    let (Some(sender), Some(receiver)) = (from.data(), to.data()) else { return false };
     let identity = |data: &Data| Identity {
         cluster: String::new(),
         node: data.seat.id,
@@ -37,29 +38,36 @@ fn accepts(from: &Data, to: &Data) -> bool {
         backup: None,
         disk: data.disk,
     };
-    let Identity { cluster, node, founders, backup, disk } = identity(from);
+    let recognizes = |one: &Pod, other: &Pod| {
+        let both = one.member().zip(other.member());
+        both.is_some_and(|(own, it)| {
+            own.recognize(&one.node(false), &it.profile(&other.node(false))).is_ok()
+        })
+    };
+    let Identity { cluster, node, founders, backup, disk } = identity(sender);
     let (address, purpose) = (String::new(), Purpose::Messages);
-    let hello =
-        Hello { cluster, from: node, to: to.seat.id, address, founders, backup, disk, purpose };
-    to.known_disks.get(&node).is_none_or(|known| *known == disk)
-        && handshake::verdict(&identity(to), &to.members(), &hello).is_ok()
+    let hello = Hello {
+        cluster,
+        from: node,
+        to: receiver.seat.id,
+        address,
+        founders,
+        backup,
+        disk,
+        purpose,
+    };
+    handshake::verdict(&identity(receiver), &hello).is_ok()
+        && !receiver.members().have_removed(node)
+        && recognizes(from, to)
+        && recognizes(to, from)
 }
 
 /// Returns whether two servers heed each other's messages. A node ignores those from the other side of an index gap.
-fn are_peers(one: &Data, other: &Data) -> bool {
-    let is_near =
-        one.log.gaps == other.log.gaps || [one, other].iter().any(|it| it.log.last_index().0 == 0);
-    is_near && accepts(one, other) && accepts(other, one)
-}
-
-fn dials(from: &Pod, to: &Pod) -> Option<Route> {
-    let (data, id) = (from.data()?, to.id()?);
-    let is_there =
-        |at: Option<&String>| at.is_some_and(|it| place_of(it) == place_of(&to.settings.address));
-    if is_there(data.addresses().get(&id).or(from.contacts()?.get(&id))) {
-        return Some(Route::Usual);
-    }
-    is_there(from.member()?.found_elsewhere(id)).then_some(Route::Fallback)
+fn are_peers(one: &Pod, other: &Pod) -> bool {
+    let is_near = |(one, other): (&Data, &Data)| {
+        one.log.gaps == other.log.gaps || [one, other].iter().any(|it| it.log.last_index().0 == 0)
+    };
+    one.data().zip(other.data()).is_some_and(is_near) && accepts(one, other) && accepts(other, one)
 }
 
 /// Returns the next change that `join` asks for. It leaves the removal of a dead member to the operator.
@@ -80,15 +88,37 @@ impl World {
     pub(super) fn route(&self, from: usize, to: usize) -> Option<Route> {
         let (one, other) = (&self.pods[from], &self.pods[to]);
         self.can_connect(from, to).then_some(())?;
-        cached(("route", one, other), || {
-            are_peers(one.data()?, other.data()?).then_some(())?;
-            dials(one, other).or(dials(other, one).map(|_| Route::Fallback))
+        cached(("route", one, other, &self.detours), || {
+            // Each sends on its own connection. Without an address, it takes the one in the other's handshake.
+            let (there, back) = (self.dials(one, other), self.dials(other, one));
+            let answers = |it: &Pod, place| self.resolve(&it.settings.address) == place;
+            let route = match (there, back) {
+                (Some(_), None) => there.filter(|_| answers(one, from)),
+                (None, Some(_)) => answers(other, to).then_some(Route::Fallback),
+                _ => there,
+            };
+            route.filter(|_| are_peers(one, other))
         })
+    }
+
+    fn dials(&self, from: &Pod, to: &Pod) -> Option<Route> {
+        let (data, id) = (from.data()?, to.id()?);
+        let is_there = |at: Option<&String>| {
+            at.is_some_and(|it| self.resolve(it) == place_of(&to.settings.address))
+        };
+        if is_there(data.addresses().get(&id).or(from.contacts()?.get(&id))) {
+            return Some(Route::Usual);
+        }
+        is_there(from.member()?.found_elsewhere(id)).then_some(Route::Fallback)
     }
 
     fn can_connect(&self, from: usize, to: usize) -> bool {
         let takes_part = |it: usize| self.pods[it].participation() != Participation::None;
-        from != to && takes_part(from) && takes_part(to) && self.reaches(from, to)
+        from != to
+            && self.may_meet(from, to)
+            && takes_part(from)
+            && takes_part(to)
+            && self.reaches(from, to)
     }
 
     /// Makes all handshakes that are possible. Their receivers store the senders' disks.
@@ -99,8 +129,8 @@ impl World {
             if !receiver.known_disks.contains_key(&sender.seat.id)
                 && self.can_connect(from, to)
                 && (self.route(from, to).is_some()
-                    || cached(("greets", one, other), || {
-                        dials(one, other).is_some() && accepts(sender, receiver)
+                    || cached(("greets", one, other, &self.detours), || {
+                        self.dials(one, other).is_some() && accepts(one, other)
                     }))
             {
                 let mut data = receiver.clone();
@@ -183,7 +213,11 @@ impl World {
 
     /// Returns the position of a leader's next entry. Like a new term, it is above all others in the cluster.
     fn next_entry(&self, leader: Leader) -> u64 {
-        let logs = self.disks().filter(|it| it.log.cluster == self.log(leader).cluster);
+        let logs = self
+            .pods
+            .iter()
+            .filter_map(|it| it.data())
+            .filter(|it| it.log.cluster == self.log(leader).cluster);
         1 + logs.map(|it| it.log.entries).max().unwrap_or(0)
     }
 

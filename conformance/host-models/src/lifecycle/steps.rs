@@ -66,9 +66,11 @@ impl World {
     pub(super) fn repairs(&self) -> impl Iterator<Item = Action> {
         let confirm = self.deployed().take(1).filter(|_| self.knows(Fact::UnconfirmedMove));
         let stopped = self.deployed().filter(|it| !self.pods[*it].runs());
-        let heal = self.isolated.iter().map(|_| Action::Heal);
-        let remove =
-            (self.has_fixed_ids() && !self.leaders.is_empty()).then_some(Action::RemoveDead);
+        let heal = (self.isolated.is_some() || !self.detours.is_empty())
+            .then_some(Action::Heal)
+            .into_iter();
+        let remove = (self.has_fixed_ids() && self.own_leaders().next().is_some())
+            .then_some(Action::RemoveDead);
         heal.chain(confirm.map(Action::ConfirmMove)).chain(stopped.map(Action::Start)).chain(remove)
     }
 

@@ -8,7 +8,7 @@ use raft_node::MemberChange;
 use raft_node::lifecycle::{Seat, Settings};
 use raft_node::protocol::inquiry::Answer;
 
-use super::pod::{Data, Input, Pod};
+use super::pod::{Data, Input, Pod, place_of};
 use crate::shared::{Shared, cached};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -16,6 +16,10 @@ pub struct World {
     pub(super) pods: Vec<Shared<Pod>>,
     /// The pod that no other can reach.
     pub(super) isolated: Option<usize>,
+    /// The pods whose addresses lead to other pods.
+    pub(super) detours: Vec<(usize, usize)>,
+    /// The number of pods before those of the twin deployment.
+    pub(super) own_pods: usize,
     pub(super) delayed: Option<Delayed>,
     /// The servers that can commit. They follow from the fields above.
     pub(super) leaders: Vec<Leader>,
@@ -123,6 +127,31 @@ impl World {
         0..self.pods.len()
     }
 
+    /// Returns the pods of the operator. The twin has the others, and no operator after the opening.
+    pub fn own_places(&self) -> Range<usize> {
+        0..self.own_pods
+    }
+
+    pub(super) fn are_of_one_deployment(&self, one: usize, other: usize) -> bool {
+        (one < self.own_pods) == (other < self.own_pods)
+    }
+
+    /// Returns false if no dial can connect two pods. `twins-stay-apart` shows that neither has an address of the other side.
+    pub(super) fn may_meet(&self, one: usize, other: usize) -> bool {
+        self.are_of_one_deployment(one, other)
+            || self.detours.iter().any(|it| [one, other].contains(&it.1))
+    }
+
+    pub(super) fn own_leaders(&self) -> impl Iterator<Item = Leader> + Clone {
+        self.leaders.iter().copied().filter(|it| it.place < self.own_pods)
+    }
+
+    /// Returns the pod at which a dial arrives.
+    pub(super) fn resolve(&self, address: &str) -> usize {
+        let place = place_of(address);
+        self.detours.iter().find(|it| it.0 == place).map_or(place, |it| it.1)
+    }
+
     pub fn settings(&self, place: usize) -> &Settings {
         &self.pods[place].settings
     }
@@ -149,7 +178,7 @@ impl World {
     }
 
     pub(super) fn disks(&self) -> impl Iterator<Item = &Data> + Clone {
-        self.pods.iter().filter_map(|pod| pod.data())
+        self.pods[self.own_places()].iter().filter_map(|pod| pod.data())
     }
 
     /// Returns the disk with the longest log.
@@ -158,7 +187,7 @@ impl World {
     }
 
     pub(super) fn has_disk(&self, id: NodeId) -> bool {
-        self.pods.iter().any(|pod| pod.id() == Some(id))
+        self.pods[self.own_places()].iter().any(|pod| pod.id() == Some(id))
     }
 
     pub(super) fn reaches(&self, from: usize, to: usize) -> bool {

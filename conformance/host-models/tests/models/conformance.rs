@@ -83,7 +83,10 @@ impl Replay {
 
     async fn step(&mut self, action: Action, faults: &[Action]) -> Result<(), String> {
         for operation in self.worlds[0].procedure(action) {
-            if matches!(operation, Operation::Start(_) | Operation::Isolate(_)) {
+            if matches!(
+                operation,
+                Operation::Start(_) | Operation::Isolate(_) | Operation::RepairNetwork
+            ) {
                 self.real.set_faults(faults);
             }
             // The others take an election timeout to notice that a server has stopped.

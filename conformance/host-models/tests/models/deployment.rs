@@ -1,7 +1,8 @@
 //! Real servers with real files, on a network in memory that can fail. They perform the operations of the model.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Cursor, ErrorKind};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -42,6 +43,8 @@ type Server = Service<Writes>;
 #[derive(Default)]
 struct Weather {
     isolated: Option<usize>,
+    /// The pods whose addresses lead to other pods.
+    detours: BTreeMap<usize, usize>,
     /// A server that is being stopped says no goodbye.
     dying: Option<usize>,
     faults: Vec<Action>,
@@ -56,6 +59,10 @@ impl Weather {
         })
     }
 
+    fn resolve(&self, dialled: usize) -> usize {
+        self.detours.get(&dialled).copied().unwrap_or(dialled)
+    }
+
     fn cuts(&self, from: usize, to: usize) -> bool {
         from != to && [self.isolated, self.dying].iter().flatten().any(|it| [from, to].contains(it))
     }
@@ -64,6 +71,7 @@ impl Weather {
 /// Carries one connection, until the network cuts it.
 async fn carry(
     ends: (usize, usize),
+    dialled: usize,
     mut near: DuplexStream,
     to: Transport,
     mut weather: watch::Receiver<Weather>,
@@ -81,7 +89,7 @@ async fn carry(
     }
     tokio::select! {
         biased;
-        _ = weather.wait_for(|it| it.cuts(ends.0, ends.1)) => {}
+        _ = weather.wait_for(|it| it.cuts(ends.0, ends.1) || it.resolve(dialled) != ends.1) => {}
         _ = copy_bidirectional(&mut near, &mut middle) => {}
     }
 }
@@ -93,6 +101,8 @@ struct Process {
 
 pub(crate) struct Deployment {
     settings: Vec<Settings>,
+    /// The pods that are not the twin's.
+    own_places: Range<usize>,
     /// With fixed ids, the id and the initial members.
     assigned: Vec<Option<(NodeId, Addresses)>>,
     /// The pods whose data cannot start.
@@ -117,14 +127,15 @@ impl Deployment {
     pub(crate) fn new(world: &World) -> Deployment {
         raise_open_file_limit();
         let (transports, weather) =
-            (Arc::<Mutex<Vec<Transport>>>::default(), watch::Sender::default());
+            (Arc::<Mutex<Vec<Transport>>>::default(), watch::Sender::<Weather>::default());
         for from in world.places() {
             let (others, weather) = (Arc::downgrade(&transports), weather.subscribe());
             let dial = move |address: String| {
-                let ((near, far), to) = (duplex(64 << 10), place_of(&address));
+                let ((near, far), dialled) = (duplex(64 << 10), place_of(&address));
+                let to = weather.borrow().resolve(dialled);
                 let target =
                     others.upgrade().ok_or(ErrorKind::NotFound)?.lock().unwrap()[to].clone();
-                tokio::spawn(carry((from, to), far, target, weather.clone()));
+                tokio::spawn(carry((from, to), dialled, far, target, weather.clone()));
                 Ok(near)
             };
             transports.lock().unwrap().push(Transport::new(move |it| std::future::ready(dial(it))));
@@ -135,6 +146,7 @@ impl Deployment {
                 .places()
                 .map(|it| world.assigned(it).map(|it| (it.id, it.founders.clone())))
                 .collect(),
+            own_places: world.own_places(),
             damaged: BTreeSet::new(),
             deleted: BTreeSet::new(),
             stored_ids: world.places().map(|_| None).collect(),
@@ -244,7 +256,13 @@ impl Deployment {
             }
             Operation::Salvage(pod) => Server::salvage(self.config(pod)).await.map(drop).ok()?,
             Operation::Delete(_) => {}
-            Operation::Isolate(pod) => self.weather.send_modify(|it| it.isolated = pod),
+            Operation::Isolate(pod) => self.weather.send_modify(|it| it.isolated = Some(pod)),
+            Operation::Misdirect(pod, to) => {
+                self.weather.send_modify(|it| _ = it.detours.insert(pod, to));
+            }
+            Operation::RepairNetwork => {
+                self.weather.send_modify(|it| (it.isolated, it.detours) = (None, BTreeMap::new()));
+            }
             Operation::Write(pod) => {
                 self.server(pod)?.submit(self.writes).await.ok()?;
                 if self.writes == 0 {
@@ -264,7 +282,7 @@ impl Deployment {
             }
             Operation::RemoveDead(at) => {
                 let has_disk =
-                    |id: &u64| (0..self.processes.len()).any(|it| self.id(it) == Some(*id));
+                    |id: &u64| self.own_places.clone().any(|it| self.id(it) == Some(*id));
                 let dead = self.server(at)?.members().into_keys().find(|id| !has_disk(id))?;
                 self.server(at)?.remove_server(dead).await.ok()?;
             }

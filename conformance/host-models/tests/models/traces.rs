@@ -36,7 +36,7 @@ pub(crate) fn traces() -> Vec<Trace> {
 }
 
 fn action(text: &str) -> Action {
-    Action::all(6)
+    Action::all(8)
         .find(|it| it.to_string() == text)
         .unwrap_or_else(|| panic!("no action reads {text:?}"))
 }

@@ -11,6 +11,7 @@ mod example;
 mod feed;
 mod guide;
 mod import;
+mod neighbours;
 mod pipes;
 mod poison;
 pub(crate) mod process;

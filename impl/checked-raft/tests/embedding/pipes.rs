@@ -46,6 +46,11 @@ impl Pipes {
             .clone()
     }
 
+    /// Makes a name lead to a transport, which may be one of other `Pipes`. Open pipes stay.
+    pub(super) fn lead(&self, name: &str, to: &Transport) {
+        self.names.lock().unwrap().insert(name.to_owned(), to.clone());
+    }
+
     pub(super) fn folder(&self, own: &str) -> PathBuf {
         self.home.path().join(own)
     }

@@ -127,7 +127,9 @@ fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() 
     drop(four);
     restore(&mut cluster, "test", &backup);
     let _four = Processes(vec![start(&cluster, 4)]);
-    wait_for("a word about it", || cluster.log(1).contains("before the restore").then_some(()));
+    wait_for("a word about it", || {
+        cluster.log(1).contains("cluster identity mismatch").then_some(())
+    });
 }
 
 #[test]

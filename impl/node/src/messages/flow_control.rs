@@ -18,14 +18,12 @@ use std::time::Duration;
 use raft_core::{Message, Term};
 
 use super::forwarded::Forwarded;
+use super::tag;
 use super::wire::{self, Frame, HEADER, Header, WireError};
 use crate::types::Scratch;
 
 /// The bytes of a frame in one fragment: 26 ms at 20 Mbit/s.
 const FRAGMENT: usize = 64 << 10;
-
-/// The first byte of the body of a fragment. No [`Frame`] begins with it. The lane and the bytes follow.
-const TAG: u8 = 0x7c;
 
 /// Asks for a pong, unless it is the first frame of its connection: that one asks for health reports.
 pub const PING: Frame = Frame::LeaderAlive(Term::ZERO);
@@ -242,7 +240,7 @@ impl Outbox {
     fn write_fragment(&mut self, lane: Lane, out: &mut Vec<u8>) {
         let Some((frame, sent)) = self.begun[lane as usize].take() else { return };
         let end = frame.len().min(sent + FRAGMENT);
-        wire::encode_body(&(TAG, lane, Slice(&frame[sent..end])), out);
+        wire::encode_body(&(tag::FRAGMENT, lane, Slice(&frame[sent..end])), out);
         self.begun[lane as usize] = (end < frame.len()).then_some((frame, end));
     }
 }
@@ -259,7 +257,7 @@ pub struct Reassembly([Vec<u8>; 2]);
 impl Reassembly {
     /// Returns whether this is the body of a fragment.
     pub fn is_fragment(body: &[u8]) -> bool {
-        body.first() == Some(&TAG)
+        body.first() == Some(&tag::FRAGMENT)
     }
 
     /// Takes the body of a fragment. If that was the last one of a frame, returns its header and all its bytes.
@@ -381,7 +379,7 @@ mod tests {
         two.extend_from_within(..);
         for (lane, bytes) in [(0_u8, &two[..]), (0, &two[..3]), (0, &two[1..]), (2, &two[..HEADER])]
         {
-            let body = postcard::to_stdvec(&(TAG, lane, bytes)).unwrap();
+            let body = postcard::to_stdvec(&(tag::FRAGMENT, lane, bytes)).unwrap();
             assert!(Reassembly::default().add(&body).is_err(), "{lane} {bytes:?}");
         }
     }

@@ -6,11 +6,9 @@
 use raft_core::{Bytes, Index};
 use serde::{Deserialize, Serialize};
 
+use super::tag;
 use super::wire;
 use crate::types::{MemberChange, MemberChangeError};
-
-/// The first byte of the body. No [`Frame`](wire::Frame) begins with it.
-const TAG: u8 = 0x7d;
 
 /// What a leader is asked for.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -91,12 +89,12 @@ impl Forwarded {
 
     /// Appends it to `out`, as a frame.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, self), out);
+        wire::encode_body(&(tag::FORWARDED, self), out);
     }
 
     /// Reads the body of a frame. Returns none if that is something else.
     pub fn decode(body: &[u8]) -> Option<Forwarded> {
-        match postcard::take_from_bytes(body.strip_prefix(&[TAG])?) {
+        match postcard::take_from_bytes(body.strip_prefix(&[tag::FORWARDED])?) {
             Ok((forwarded, [])) => Some(forwarded),
             _ => None,
         }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::digest::{ComparisonId, Digest};
 use super::release::{Announcement, Release};
 use super::server_health::ServerHealth;
+use super::tag;
 use super::wire::{self, Frame};
 use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
 
@@ -21,9 +22,6 @@ pub(crate) const WANTS_REPORTS: Frame = Frame::LeaderAlive(Term::ZERO);
 /// The time between two reports, and the time for which a report is valid.
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(3);
-
-/// The first byte of the body. No [`Frame`] begins with it.
-const TAG: u8 = 0x7f;
 
 /// What a server tells the others of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,7 +83,7 @@ impl HealthReport {
         let ServerHealth { log, pace, speed, .. } = self.health.unwrap_or_default();
         wire::encode_body(
             &(
-                TAG,
+                tag::HEALTH_REPORT,
                 first,
                 self.health,
                 &self.release,
@@ -100,7 +98,8 @@ impl HealthReport {
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<HealthReport> {
-        let (report, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let (report, rest) =
+            postcard::take_from_bytes(body.strip_prefix(&[tag::HEALTH_REPORT])?).ok()?;
         let (health, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (release, rest): (Option<Release>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();

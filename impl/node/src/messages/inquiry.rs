@@ -1,7 +1,8 @@
 //! The question by which a server learns who runs at an address, and the answer.
 //!
-//! An inquiry takes the place of the handshake, and the connection ends after the answer. Releases before 0.2.0 end it at
-//! once. Both frames begin with what 0.2.0 sends, continue with what 0.3.0 sends, and each release ignores the rest.
+//! Every connection begins with an inquiry. It ends after the answer, unless the sender is a [peer](Sender::Peer) whose
+//! handshake follows. Releases before 0.2.0 end it at once. Both frames begin with what 0.2.0 sends, each later release
+//! appends its fields, and each ignores the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +11,16 @@ use serde::{Deserialize, Serialize};
 
 use super::index_gap;
 use super::initial_state::Basis;
+use super::tag;
 use super::wire;
 pub use crate::types::Addresses;
 use crate::types::MAX_ADDRESS;
 
-/// The first byte of both bodies. No [`Frame`](wire::Frame) begins with it.
-const TAG: u8 = 0x7b;
-
-/// The maximum length of the body of an answer, in bytes. It has up to three lists of addresses.
+/// The maximum length of the body of an answer, in bytes. It has up to three lists of addresses, and some seeds.
 pub(crate) const MAX_ANSWER: usize = 32 << 10;
+
+/// The number of its seeds that a server names. More may not fit into an answer.
+pub(crate) const NAMED_SEEDS: usize = 8;
 
 /// Servers, each with the random name of its disk.
 pub type Disks = BTreeMap<NodeId, u64>;
@@ -28,6 +30,8 @@ pub type Disks = BTreeMap<NodeId, u64>;
 pub(crate) struct Inquiry {
     pub(crate) cluster: String,
     pub(crate) sender: Sender,
+    /// The address that was dialled. Releases up to 0.4.0 do not name it.
+    pub(crate) to: Option<String>,
 }
 
 /// Who sends an inquiry.
@@ -41,6 +45,8 @@ pub(crate) enum Sender {
     Bootstrap(BTreeSet<NodeId>),
     /// The first seed, which bootstraps a cluster if all answers are as before.
     Confirming,
+    /// A member whose handshake follows on this connection. Releases up to 0.4.0 take it for an anonymous sender.
+    Peer(Profile),
 }
 
 /// The outcome of an inquiry.
@@ -82,6 +88,9 @@ pub struct Report {
     /// Whether its cluster has removed the sender of the inquiry for good. It travels at the end of the frame.
     #[serde(skip)]
     pub(crate) has_removed_asker: bool,
+    /// The first of its seeds. They travel at the end of the frame. Releases up to 0.4.0 do not name them.
+    #[serde(skip)]
+    pub(crate) seeds: Option<BTreeSet<String>>,
 }
 
 /// The identity of a server with data, and that of its cluster.
@@ -118,9 +127,32 @@ pub(crate) enum Status {
     WithLeader,
 }
 
+impl Report {
+    /// Returns whether the server takes a handshake after this answer, and answers pings. Those up to 0.4.0 may not.
+    pub(crate) fn takes_handshake(&self) -> bool {
+        self.seeds.is_some()
+    }
+
+    /// Returns its seeds, in order. For an earlier release, those with which its cluster was bootstrapped.
+    pub(crate) fn seeds(&self) -> BTreeSet<&String> {
+        self.seeds
+            .as_ref()
+            .map_or_else(|| self.founders.values().collect(), |it| it.iter().collect())
+    }
+}
+
 impl Profile {
+    /// Returns the address that the server advertises.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     pub(crate) fn has_leader(&self) -> bool {
         self.status == Status::WithLeader
+    }
+
+    pub(crate) fn is_founder(&self) -> bool {
+        self.id.is_some_and(|id| self.founders.contains(&id))
     }
 
     pub(crate) fn has_empty_log(&self) -> bool {
@@ -137,11 +169,10 @@ impl Profile {
         let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
         // A restore with fixed ids can keep the initial members, but it leaves a gap.
         let is_continuous = !index_gap::separates(self.last.index, other.last.index);
-        // A wiped server is no cluster until it has a log. What the two know of a third server does not count: one of them
-        // may have met that server only after it was wiped.
+        // A wiped server is no cluster until it has a log.
         let began_apart = !self.has_empty_log()
             && !other.has_empty_log()
-            && (self.knows_other_disk_of(other) || other.knows_other_disk_of(self));
+            && self.shares_founder_disk(other) == Some(false);
         self.founders == other.founders
             && !began_apart
             && both.is_none_or(|(a, b)| a == b && is_continuous)
@@ -152,11 +183,11 @@ impl Profile {
         other.id.and_then(|id| self.founder_disks.get(&id)).is_some_and(|it| *it != other.disk)
     }
 
-    /// Returns whether the disks of their initial members prove that the two servers descend from one bootstrap.
-    pub(crate) fn shares_founder_disks(&self, other: &Profile) -> bool {
+    /// Returns whether the two servers know some initial member with the same disk, or none if they know of no common one.
+    /// One is proof enough, because the names of disks are random. Another may differ if it was wiped in between.
+    pub(crate) fn shares_founder_disk(&self, other: &Profile) -> Option<bool> {
         let compare = |(id, disk)| Some(other.founder_disks.get(id)? == disk);
-        let mut are_equal = self.founder_disks.iter().filter_map(compare).peekable();
-        are_equal.peek().is_some() && are_equal.all(|it| it)
+        self.founder_disks.iter().filter_map(compare).max()
     }
 
     /// Adds the disks from the end of a frame.
@@ -210,34 +241,41 @@ enum Summary {
 }
 
 impl Inquiry {
-    pub(crate) fn anonymous(cluster: &str) -> Inquiry {
-        Inquiry { cluster: cluster.to_owned(), sender: Sender::Anonymous }
+    pub(crate) fn new(cluster: &str, sender: Sender) -> Inquiry {
+        Inquiry { cluster: cluster.to_owned(), sender, to: None }
     }
 
-    /// Appends the inquiry to `out`, as a frame.
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+    /// Appends the inquiry for an address to `out`, as a frame.
+    pub(crate) fn encode(&self, to: &str, out: &mut Vec<u8>) {
         let disks = match &self.sender {
-            Sender::Member(profile) => &profile.founder_disks,
+            Sender::Member(profile) | Sender::Peer(profile) => &profile.founder_disks,
             _ => &Disks::new(),
         };
-        wire::encode_body(&(TAG, &self.cluster, &self.sender, disks), out);
+        wire::encode_body(&(tag::INQUIRY, &self.cluster, &self.sender, disks, to), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<Inquiry> {
-        let (cluster, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
-        let sender = match postcard::take_from_bytes(rest).unwrap_or_default() {
-            (Sender::Member(profile), _) if !is_address(&profile.address) => return None,
-            (Sender::Member(profile), rest) => {
-                Sender::Member(profile.with_disks(postcard::from_bytes(rest).unwrap_or_default()))
-            }
-            (sender, _) => sender,
+        let (cluster, rest) =
+            postcard::take_from_bytes(body.strip_prefix(&[tag::INQUIRY])?).ok()?;
+        let (sender, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (disks, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let sender = match sender {
+            Sender::Member(it) | Sender::Peer(it) if !is_address(&it.address) => return None,
+            Sender::Member(profile) => Sender::Member(profile.with_disks(disks)),
+            Sender::Peer(profile) => Sender::Peer(profile.with_disks(disks)),
+            sender => sender,
         };
-        Some(Inquiry { cluster, sender })
+        Some(Inquiry { cluster, sender, to: postcard::from_bytes(rest).ok() })
     }
 }
 
 impl Answer {
+    /// Returns who has answered, if it has data.
+    pub fn profile(&self) -> Option<&Profile> {
+        if let Answer::Member(report) = self { Some(&report.profile) } else { None }
+    }
+
     /// Returns the servers with data to which an empty server refers.
     pub(crate) fn callers(&self) -> impl Iterator<Item = &String> {
         let empty = if let Answer::Empty(empty) = self { Some(empty) } else { None };
@@ -257,20 +295,23 @@ impl Answer {
             }
         };
         let end = match self {
-            Answer::Member(it) => (&it.profile.founder_disks, it.has_removed_asker),
-            _ => (&Disks::new(), false),
+            Answer::Member(it) => (&it.profile.founder_disks, it.has_removed_asker, &it.seeds),
+            _ => (&Disks::new(), false, &None),
         };
-        wire::encode_body(&(TAG, summary, self, end), out);
+        wire::encode_body(&(tag::INQUIRY, summary, self, end), out);
     }
 
     /// Reads the body of a frame from the address that was `asked`. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8], asked: &str) -> Option<Answer> {
-        let (summary, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let (summary, rest) =
+            postcard::take_from_bytes(body.strip_prefix(&[tag::INQUIRY])?).ok()?;
         match (summary, postcard::take_from_bytes(rest)) {
             (Summary::InCluster { founders, .. }, Ok((Answer::Member(report), rest))) => {
-                let (disks, has_removed_asker) = postcard::from_bytes(rest).unwrap_or_default();
+                let ((disks, has_removed_asker), rest) =
+                    postcard::take_from_bytes(rest).unwrap_or_default();
+                let seeds = postcard::from_bytes(rest).unwrap_or_default();
                 let profile = report.profile.with_disks(disks);
-                let report = Report { profile, founders, has_removed_asker, ..report };
+                let report = Report { profile, founders, has_removed_asker, seeds, ..report };
                 is_address(&report.profile.address).then_some(Answer::Member(report))
             }
             (Summary::Empty { .. }, Ok((answer @ Answer::Empty(_), _))) => Some(answer),
@@ -300,6 +341,7 @@ impl Answer {
                     learners: [].into(),
                     basis: None,
                     has_removed_asker: false,
+                    seeds: None,
                 }))
             }
         }
@@ -328,8 +370,8 @@ mod tests {
             status: Status::Leaderless,
             founder_disks,
         };
-        let (members, learners, basis, has_removed_asker) = Default::default();
-        Report { profile, founders, members, learners, basis, has_removed_asker }
+        let (members, learners, basis, has_removed_asker, seeds) = Default::default();
+        Report { profile, founders, members, learners, basis, has_removed_asker, seeds }
     }
 
     fn body(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
@@ -343,8 +385,9 @@ mod tests {
         let report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
         let (profile, answer) = (report.profile.clone(), Answer::Member(report));
         assert_eq!(Answer::decode(&body(|out| answer.encode(out)), "one"), Some(answer));
-        let inquiry = Inquiry { cluster: String::new(), sender: Sender::Member(profile.clone()) };
-        let received = Inquiry::decode(&body(|out| inquiry.encode(out))).unwrap();
+        let inquiry = Inquiry::new("", Sender::Member(profile.clone()));
+        let received = Inquiry::decode(&body(|out| inquiry.encode("two", out))).unwrap();
+        assert_eq!(received.to.as_deref(), Some("two"));
         assert!(matches!(received.sender, Sender::Member(it) if it == profile));
     }
 
@@ -352,7 +395,22 @@ mod tests {
     fn an_answer_of_release_0_3_0_names_no_disk_and_no_removal() {
         let answer = Answer::Member(report(Disks::new()));
         let mut bytes = body(|out| answer.encode(out));
-        assert_eq!(bytes.split_off(bytes.len() - 2), [0, 0], "no disks, and false");
+        assert_eq!(bytes.split_off(bytes.len() - 3), [0, 0, 0], "no disks, false, and no seeds");
         assert_eq!(Answer::decode(&bytes, "one"), Some(answer));
+    }
+
+    #[test]
+    fn the_longest_answer_fits_into_the_limit_of_every_release() {
+        let ids = || (0..crate::types::MAX_VOTERS as u64).map(|it| NodeId(u64::MAX - it));
+        let address = |id: NodeId| format!("{:1$}", id.0, MAX_ADDRESS);
+        let mut report = report(ids().map(|id| (id, u64::MAX)).collect());
+        report.founders = ids().map(|id| (id, address(id))).collect();
+        (report.members, report.learners) = (report.founders.clone(), ids().collect());
+        report.seeds = Some(ids().take(NAMED_SEEDS).map(address).collect());
+        let profile = &mut report.profile;
+        (profile.address, profile.founders) = (address(NodeId(1)), ids().collect());
+        profile.recoveries = Some((0..128).map(|it| u64::MAX - it).collect());
+        profile.status = Status::WithLeader;
+        assert!(body(|out| Answer::Member(report).encode(out)).len() <= 32 << 10);
     }
 }

@@ -13,4 +13,5 @@ pub mod inquiry;
 pub mod peer_message;
 pub(crate) mod release;
 pub(crate) mod server_health;
+pub(crate) mod tag;
 pub mod wire;

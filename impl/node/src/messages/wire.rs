@@ -19,7 +19,7 @@ use raft_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::types::SnapshotName;
+use crate::types::{Identity, SnapshotName};
 pub use crate::types::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_COMMAND, MAX_VOTERS};
 
 /// The version of the format that this program writes, and the only one that it reads.
@@ -38,14 +38,10 @@ pub const BATCH_BYTES: usize = 1 << 20;
 /// The number of bytes of a snapshot in one frame.
 pub const CHUNK: usize = 256 << 10;
 
-/// The body of the frame that follows the refusal of a server that was removed. It is no [`Frame`]: earlier releases
-/// read nothing after a refusal.
-pub(crate) const REMOVED: [u8; 1] = [0x7e];
-
 /// The contents of a frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
-    /// The first frame of each connection, from the server that dialled.
+    /// The first frame of the server that dialled, after both ends have told each other who they are.
     Hello(Hello),
     /// The answer to a hello that is accepted.
     Welcome,
@@ -88,6 +84,14 @@ pub struct Hello {
     pub disk: u64,
     /// The purpose of the connection.
     pub purpose: Purpose,
+}
+
+impl Hello {
+    /// Returns the greeting of the server that others reach at `address`.
+    pub(crate) fn new(identity: &Identity, address: &str, to: NodeId, purpose: Purpose) -> Hello {
+        let Identity { cluster, node: from, founders, backup, disk } = identity.clone();
+        Hello { cluster, from, to, address: address.to_owned(), founders, backup, disk, purpose }
+    }
 }
 
 /// The purpose of a connection.

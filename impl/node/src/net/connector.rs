@@ -73,23 +73,25 @@ impl Connector {
         inquiry: &Inquiry,
     ) -> Result<Answer, NetError> {
         // Any server answers an inquiry, so a name that is gone must stay silent.
-        self.inquire_with(address, expected, inquiry, OnLookupError::Fail).await
+        Ok(self.inquire_with(address, expected, inquiry, OnLookupError::Fail).await?.1)
     }
 
+    /// Also returns the connection, on which a handshake may follow.
     pub(super) async fn inquire_with(
         &self,
         address: &str,
         expected: Option<NodeId>,
         inquiry: &Inquiry,
         on_error: OnLookupError,
-    ) -> Result<Answer, NetError> {
+    ) -> Result<(Connection, Answer), NetError> {
         let asking = async {
             let stream = self.connect(address, expected, on_error);
             let mut connection = Connection::new(stream.await?);
-            connection.send_other(|out| inquiry.encode(out)).await?;
+            connection.send_other(|out| inquiry.encode(address, out)).await?;
             match connection.receive(MAX_ANSWER).await {
                 Err(error @ NetError::Wire(WireError::Body)) => {
-                    Answer::decode(&connection.buffer, address).ok_or(error)
+                    let answer = Answer::decode(&connection.buffer, address).ok_or(error)?;
+                    Ok((connection, answer))
                 }
                 Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
                 other => Err(other.err().unwrap_or(NetError::OutOfTurn)),

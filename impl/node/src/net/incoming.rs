@@ -82,6 +82,21 @@ impl Incoming {
         }
     }
 
+    /// Returns the address that the sender of an inquiry has dialled, if it says so.
+    pub(crate) fn dialled(&self) -> Option<&str> {
+        if let Opening::Inquiry(it) = &self.opening { it.to.as_deref() } else { None }
+    }
+
+    /// Answers the inquiry of a peer, and returns the hello that follows, unless the peer hangs up.
+    pub(super) async fn await_hello(&mut self, answer: &Answer) -> Result<Option<Hello>, NetError> {
+        self.connection.send_other(|out| answer.encode(out)).await?;
+        match self.connection.receive(MAX_GREETING).await {
+            Ok(Frame::Hello(hello)) => Ok(Some(hello)),
+            Err(error) if error.is_closed() => Ok(None),
+            other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
+        }
+    }
+
     /// Answers an inquiry, as a server of `cluster`.
     pub(crate) async fn answer(mut self, cluster: &str, answer: &Answer) -> Result<(), NetError> {
         if self.opening.cluster() == cluster {

@@ -5,7 +5,6 @@
 //! checked. The disk in the greeting is stored last, after all other checks have succeeded.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -13,21 +12,22 @@ use std::time::Instant;
 use raft_core::NodeId;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use super::SharedMonitor;
 use super::incoming::{Credentials, Incoming, Opening};
 use super::refusals::Origin;
 use super::stream::{Naming, certificate_name, host};
 use super::{
-    By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle, blocking,
+    By, Connection, Connector, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle,
+    blocking,
 };
 use crate::decisions::lifecycle::handshake::{Mismatch, verdict};
 use crate::decisions::lifecycle::{Participation, is_drawn};
 use crate::messages::flow_control::{PING, Reassembly};
 use crate::messages::forwarded::Forwarded;
 use crate::messages::health_report::{HealthReport, WANTS_REPORTS};
-use crate::messages::inquiry::{Answer, Sender};
+use crate::messages::inquiry::{Answer, Inquiry, Profile, Sender, is_address};
 use crate::messages::peer_message::{FromPeer, PeerMessage};
 use crate::messages::wire::{Frame, Hello, Purpose, WireError};
 use crate::metrics::{OpenConnection, rejected_frame};
@@ -42,6 +42,7 @@ use crate::types::{Addresses, Identity, Members};
 pub(crate) struct Listener {
     pub(crate) identity: Identity,
     pub(crate) founders: Addresses,
+    pub(crate) connector: Connector,
     pub(crate) lifecycle: Arc<SharedLifecycle>,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) reception: Reception,
@@ -64,12 +65,8 @@ pub(crate) enum GreetingError {
     OtherPeer { peer: Peer, from: NodeId },
     #[error(transparent)]
     Mismatch(#[from] Mismatch),
-    #[error(
-        "{0} previously connected with a different data directory: either two servers share an \
-         id, or {0} has lost its data and could vote twice. Replace it with a server that has a \
-         new id"
-    )]
-    OtherDisk(NodeId),
+    #[error("{0} has not said which cluster it belongs to, and does not answer at its address")]
+    Unidentified(NodeId),
     #[error("{here} cannot record the disk identity of {from}: {why}")]
     NotStored { here: NodeId, from: NodeId, why: String },
 }
@@ -80,7 +77,7 @@ impl GreetingError {
         match self {
             GreetingError::Certificate(_) | GreetingError::OtherPeer { .. } => "certificate",
             GreetingError::Mismatch(mismatch) => mismatch.label(),
-            GreetingError::OtherDisk(_) => "other_disk",
+            GreetingError::Unidentified(_) => "other_identity",
             GreetingError::NotStored { .. } => "not_stored",
         }
     }
@@ -90,6 +87,7 @@ impl Listener {
     pub(crate) fn new(
         lifecycle: &Arc<SharedLifecycle>,
         founders: &Addresses,
+        connector: &Connector,
         snapshots: &SnapshotStore,
         inbox: mpsc::Sender<FromPeer>,
         refusals: &Arc<Refusals>,
@@ -98,6 +96,7 @@ impl Listener {
         Arc::new(Listener {
             identity: lifecycle.identity.clone(),
             founders: founders.clone(),
+            connector: connector.clone(),
             lifecycle: lifecycle.clone(),
             snapshots: snapshots.clone(),
             reception: Reception::default(),
@@ -112,11 +111,17 @@ impl Listener {
     }
 
     /// Answers the first frame of a connection, and serves it if that is the greeting of a server of this cluster.
-    pub(crate) async fn greet(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
-        let Incoming { opening: Opening::Hello(hello), mut connection, credentials, ip, .. } =
-            incoming
-        else {
-            return self.answer_inquiry(incoming).await;
+    pub(crate) async fn greet(self: Arc<Self>, mut incoming: Incoming) -> Result<(), NetError> {
+        let (hello, profile) = match (&incoming.opening, incoming.sender(&self.identity.cluster)) {
+            (Opening::Hello(hello), _) => (hello.clone(), None),
+            (_, Sender::Peer(profile)) => {
+                let Some(hello) = incoming.await_hello(&self.answer(None)).await? else {
+                    return Ok(());
+                };
+                let is_sender = (profile.id, profile.disk) == (Some(hello.from), hello.disk);
+                (hello, is_sender.then_some(profile))
+            }
+            (_, sender) => return self.answer_inquiry(incoming, sender).await,
         };
         // For a member, this server is down. The founders of a restored cluster still need the handshakes of its successor.
         if self.lifecycle.member.borrow().participation() == Participation::None
@@ -124,25 +129,39 @@ impl Listener {
         {
             return Ok(());
         }
-        // The first greeting of a server is written to the disk.
-        let (listener, claimed) = (self.clone(), hello.clone());
-        let examined = blocking(move || listener.examine(ip, &claimed, &credentials));
-        if let Err(objection) = examined.await? {
-            let (why, ip) = (objection.to_string(), ip.map(tracing::field::display));
-            warn!(from = %hello.from, address = hello.address, ip, why, "rejected a peer connection");
-            let is_removed = matches!(objection, GreetingError::Mismatch(Mismatch::Removed(_)));
-            connection.refuse(why, is_removed).await?;
-            return Err(objection.into());
-        }
-        connection.send(&Frame::Welcome).await?;
-        self.serve(connection, &hello);
-        Ok(())
+        let Incoming { mut connection, credentials, ip, .. } = incoming;
+        let objection = match self.authenticate(hello.from, &hello.address, &credentials) {
+            Ok(()) => match self.examine(&hello, profile).await {
+                Ok(()) => {
+                    connection.send(&Frame::Welcome).await?;
+                    self.serve(connection, &hello);
+                    return Ok(());
+                }
+                // The next round of inquiries will tell. Until then, this server is down for the other.
+                Err(why @ GreetingError::Mismatch(Mismatch::Unconfirmed { .. })) => {
+                    debug!(%why, "postponed a peer connection");
+                    return Ok(());
+                }
+                Err(objection) => {
+                    self.report(ip, &hello, &objection);
+                    objection
+                }
+            },
+            Err(objection) => objection,
+        };
+        let (why, ip) = (objection.to_string(), ip.map(tracing::field::display));
+        warn!(from = %hello.from, address = hello.address, ip, why, "rejected a peer connection");
+        let is_removed = matches!(objection, GreetingError::Mismatch(Mismatch::Removed(_)));
+        connection.refuse(why, is_removed).await?;
+        Err(objection.into())
     }
 
-    async fn answer_inquiry(&self, incoming: Incoming) -> Result<(), NetError> {
+    async fn answer_inquiry(&self, incoming: Incoming, sender: Sender) -> Result<(), NetError> {
         let (node, mut asker) = (self.lifecycle.node(), None);
-        if let Sender::Member(profile) = incoming.sender(&self.identity.cluster) {
-            self.lifecycle.saw(&profile);
+        if let Sender::Member(profile) = sender {
+            if self.lifecycle.member.borrow().heeds_inquiry(&node, &profile, incoming.dialled()) {
+                self.lifecycle.saw(&profile);
+            }
             asker = profile.id;
             // A wiped initial member is fenced before its first handshake. The status shows it as refused all the same.
             if let Some(from) = asker.filter(|_| node.is_wiped_member(&profile))
@@ -150,14 +169,19 @@ impl Listener {
             {
                 let origin =
                     Origin { address: profile.address, ip: incoming.ip, disk: profile.disk };
-                self.note_refusal(from, origin, &GreetingError::OtherDisk(from));
+                self.note_refusal(from, origin, &Mismatch::OtherDisk(from).into());
             }
         }
+        incoming.answer(&self.identity.cluster, &self.answer(asker)).await
+    }
+
+    fn answer(&self, asker: Option<NodeId>) -> Answer {
+        let node = self.lifecycle.node();
         let mut answer = self.lifecycle.member.borrow().answer(&node, asker);
         if let Answer::Member(report) = &mut answer {
             report.basis = self.refusals.basis();
         }
-        incoming.answer(&self.identity.cluster, &answer).await
+        answer
     }
 
     fn note_refusal(&self, from: NodeId, origin: Origin, objection: &GreetingError) {
@@ -192,37 +216,70 @@ impl Listener {
         }
     }
 
-    /// Decides whether to accept a greeting. The identity of the sender is verified first. Before
-    /// that, nothing from the greeting is stored, neither for `status` nor for later greetings.
-    fn examine(
-        &self,
-        ip: Option<IpAddr>,
-        hello: &Hello,
-        credentials: &Credentials,
-    ) -> Result<(), GreetingError> {
-        self.authenticate(hello.from, &hello.address, credentials)?;
+    /// Decides whether to accept the greeting of an authenticated server, which may have sent its profile before.
+    async fn examine(&self, hello: &Hello, profile: Option<Profile>) -> Result<(), GreetingError> {
         let (here, from) = (self.identity.node, hello.from);
-        let belongs = verdict(&self.identity, &self.members.borrow(), hello).map_err(Into::into);
-        let examined = belongs.and_then(|()| match self.known_peers.store(hello) {
+        verdict(&self.identity, hello)?;
+        let profile = match profile {
+            None if self.known_peers.disk(from).is_none() => self.ask_back(hello).await?,
+            profile => profile,
+        };
+        let is_of_cluster = match profile.map(|it| self.lifecycle.recognize(&it)) {
+            Some(Ok(()) | Err(Mismatch::OtherDisk(_))) => true,
+            Some(Err(mismatch)) => return Err(mismatch.into()),
+            None => self.known_peers.disk(from).is_none_or(|it| it == hello.disk),
+        };
+        if is_of_cluster && self.members.borrow().have_removed(from) {
+            return Err(Mismatch::Removed(from).into());
+        }
+        // The first greeting of a server is written to the disk.
+        let (known_peers, hello) = (self.known_peers.clone(), hello.clone());
+        match blocking(move || known_peers.store(&hello)).await.flatten() {
             Ok(true) => Ok(()),
-            Ok(false) => Err(GreetingError::OtherDisk(from)),
+            Ok(false) => Err(Mismatch::OtherDisk(from).into()),
             Err(error) => Err(GreetingError::NotStored { here, from, why: error.to_string() }),
-        });
+        }
+    }
+
+    /// Asks for the profile of a server that has begun with its hello, as releases up to 0.4.0 do. Returns none if it
+    /// cannot have one.
+    async fn ask_back(&self, hello: &Hello) -> Result<Option<Profile>, GreetingError> {
+        let recorded = self.members.borrow().addresses(&self.founders).remove(&hello.from);
+        let inquiry = Inquiry::new(&self.identity.cluster, Sender::Anonymous);
+        for address in recorded.iter().chain([&hello.address]).filter(|it| is_address(it)) {
+            match self.connector.inquire(address, Some(hello.from), &inquiry).await {
+                Ok(Answer::Member(it)) if it.profile.id.is_none() => return Ok(None),
+                Ok(Answer::Member(it)) if it.profile.disk == hello.disk => {
+                    return Ok(Some(it.profile));
+                }
+                // Releases before 0.2.0 know no inquiries.
+                Err(error) if error.is_closed() => return Ok(None),
+                // A restored founder that comes late. The random index in the name of its backup shows its cluster.
+                Err(NetError::Refused(_))
+                    if hello.backup.is_some() && hello.backup == self.identity.backup =>
+                {
+                    return Ok(None);
+                }
+                _ => {}
+            }
+        }
+        Err(GreetingError::Unidentified(hello.from))
+    }
+
+    /// Shows a refusal in the status, if the greeting had the id of a member.
+    fn report(&self, ip: Option<IpAddr>, hello: &Hello, objection: &GreetingError) {
+        let (here, from) = (self.identity.node, hello.from);
         // With discovery, members keep dialling the server that was at this address until it is replaced.
         let is_for_predecessor = hello.to != here && is_drawn(here);
-        if let Err(objection) = &examined
-            && !is_for_predecessor
-            && self.members.borrow().membership.members().contains(&hello.from)
-        {
-            self.monitor.lock().refused_backups.extend(hello.backup.map(|name| (from, name)));
-            // A founder that comes late learns the gap from this server's greeting, and then greets again.
-            if hello.cluster.starts_with(GAP_AGREEMENT) {
-                return examined;
-            }
+        if is_for_predecessor || !self.members.borrow().membership.members().contains(&from) {
+            return;
+        }
+        self.monitor.lock().refused_backups.extend(hello.backup.map(|name| (from, name)));
+        // A founder that comes late learns the gap from this server's greeting, and then greets again.
+        if !hello.cluster.starts_with(GAP_AGREEMENT) {
             let origin = Origin { address: hello.address.clone(), ip, disk: hello.disk };
             self.note_refusal(from, origin, objection);
         }
-        examined
     }
 
     /// Serves a connection whose greeting was accepted. It replaces the earlier connection of that
@@ -244,7 +301,7 @@ impl Listener {
             };
             match end {
                 Ok(()) => {}
-                Err(NetError::Io(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Err(error) if error.is_closed() => {
                     info!(%from, "peer disconnected");
                 }
                 Err(error) => {

@@ -2,7 +2,7 @@
 //!
 //! Each server dials every other server, and sends its messages on the connection that it dialled.
 //! So a pair of servers has two connections, each of which carries frames in one direction after the
-//! *greeting*: the handshake in which the dialling server says who it is ([`Hello`]). A snapshot is
+//! *greeting*: the [handshake] in which both ends learn who the other is. A snapshot is
 //! sent on a separate connection, so that it does not delay messages.
 
 #[cfg(feature = "tls")]
@@ -11,6 +11,7 @@ pub mod certificates;
 mod connector;
 mod dial;
 mod fallback_addresses;
+mod handshake;
 mod incoming;
 mod inquirer;
 mod known_peers;
@@ -36,12 +37,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 
 pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
+pub(crate) use handshake::greet_unidentified;
 pub(crate) use incoming::{Incoming, Opening};
 pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT};
 pub(crate) use known_peers::{KnownPeers, PEERS_FILE};
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals, printable};
-use resolver::OnLookupError;
 pub(crate) use shared_lifecycle::SharedLifecycle;
 pub(crate) use shared_monitor::SharedMonitor;
 use snapshot::Reception;
@@ -52,8 +53,10 @@ pub use stream::{Peer, certificate_name, host};
 pub use tls::Security;
 pub use transport::Transport;
 
+use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::messages::flow_control::Reassembly;
-use crate::messages::wire::{self, Frame, HEADER, Header, Hello, WireError};
+use crate::messages::tag;
+use crate::messages::wire::{self, Frame, HEADER, Header, WireError};
 use crate::metrics::ServiceScope;
 use crate::types::Scratch;
 
@@ -82,9 +85,14 @@ pub(crate) enum NetError {
     Greeting(#[from] listen::GreetingError),
     #[error("rejected by the peer: {0}")]
     Refused(String),
-    /// A refusal because this server was removed from the cluster.
+    /// A refusal by a server that may not be the intended one, and so says nothing about this server.
     #[error("rejected by the peer: {0}")]
-    Removed(String),
+    Stranger(String),
+    /// This server's own verdict on the server that it has dialled.
+    #[error("{0}")]
+    Mismatch(#[from] Mismatch),
+    #[error("the server at this address has no data yet")]
+    Empty,
     #[error("protocol error: the peer sent an unexpected frame")]
     OutOfTurn,
     #[error("{0}")]
@@ -99,10 +107,16 @@ impl NetError {
             NetError::Wire(error) => error.label(),
             NetError::Slow => "slow",
             NetError::Greeting(objection) => objection.label(),
-            NetError::Refused(_) | NetError::Removed(_) => "refused",
-            NetError::OutOfTurn => "out_of_turn",
+            NetError::Mismatch(mismatch) => mismatch.label(),
+            NetError::Refused(_) | NetError::Stranger(_) => "refused",
+            NetError::OutOfTurn | NetError::Empty => "out_of_turn",
             NetError::Snapshot(_) => "snapshot",
         }
+    }
+
+    /// Returns whether the other end has closed the connection in an orderly way.
+    fn is_closed(&self) -> bool {
+        matches!(self, NetError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof)
     }
 }
 
@@ -113,40 +127,14 @@ pub(crate) struct Connection {
     buffer: Vec<u8>,
     /// The bytes that were sent since the last keepalive.
     unprobed: usize,
+    /// Whether the other end is known to answer keepalives.
+    answers_pings: bool,
 }
 
 impl Connection {
     fn new(stream: Box<dyn Stream>) -> Connection {
-        Connection { stream: BufReader::new(stream), buffer: Vec::new(), unprobed: 0 }
-    }
-
-    /// Dials a server and greets it.
-    async fn dial(
-        address: &str,
-        hello: Hello,
-        connector: &Connector,
-    ) -> Result<Connection, NetError> {
-        connector.first_lookup(address).await?;
-        let greeting = async {
-            let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown);
-            let mut connection = Connection::new(stream.await?);
-            connection.send(&Frame::Hello(hello)).await?;
-            match connection.receive(MAX_GREETING).await? {
-                Frame::Welcome => Ok(connection),
-                Frame::Refused(why) if connection.tells_of_removal().await => {
-                    Err(NetError::Removed(why))
-                }
-                Frame::Refused(why) => Err(NetError::Refused(why)),
-                _ => Err(NetError::OutOfTurn),
-            }
-        };
-        tokio::time::timeout(GREETING, greeting).await.unwrap_or(Err(NetError::Slow))
-    }
-
-    /// Reads what follows a refusal. The other side closes the connection after it.
-    async fn tells_of_removal(&mut self) -> bool {
-        let next = self.receive(MAX_GREETING).await;
-        matches!(next, Err(NetError::Wire(WireError::Body))) && self.buffer == wire::REMOVED
+        let stream = BufReader::new(stream);
+        Connection { stream, buffer: Vec::new(), unprobed: 0, answers_pings: false }
     }
 
     /// Refuses a greeting.
@@ -154,7 +142,7 @@ impl Connection {
         self.buffer.clear();
         wire::encode(&Frame::Refused(why), &mut self.buffer);
         if is_removed {
-            wire::encode_body(&wire::REMOVED, &mut self.buffer);
+            wire::encode_body(&tag::REMOVED, &mut self.buffer);
         }
         self.send_buffer().await
     }

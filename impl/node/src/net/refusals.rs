@@ -1,6 +1,6 @@
 //! The recent refusals of greetings, by this server and by its peers: for `status`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Mutex;
@@ -25,6 +25,8 @@ pub(crate) enum By {
     Us,
     /// The peer refused a greeting of this server.
     Them,
+    /// Some server at the peer's address refused a greeting of this server.
+    Stranger,
 }
 
 /// The sender of a greeting that this server has refused.
@@ -56,8 +58,6 @@ pub(crate) fn printable(text: &str) -> String {
 pub(crate) struct Refusals {
     reasons: Mutex<BTreeMap<(NodeId, By), (Instant, String)>>,
     origins: Mutex<BTreeMap<NodeId, Origin>>,
-    /// The peers that have refused this server as a removed one, and have not accepted it since.
-    removers: Mutex<BTreeSet<NodeId>>,
     /// What peers are compared with. Without it, no peer is refused for its initial state.
     basis: Option<Mutex<Basis>>,
 }
@@ -83,16 +83,6 @@ impl Refusals {
         self.reasons.locked().insert((peer, by), (now, printable(reason)));
     }
 
-    /// Records that a peer knows this server to be removed from the cluster.
-    pub(crate) fn note_removal(&self, peer: NodeId) {
-        self.removers.locked().insert(peer);
-    }
-
-    /// Returns whether a peer knows this server to be removed from the cluster.
-    pub(crate) fn is_removed(&self) -> bool {
-        !self.removers.locked().is_empty()
-    }
-
     /// Records who has sent the greeting that this server has refused last under the id of a peer.
     pub(crate) fn note_origin(&self, peer: NodeId, origin: Origin) {
         self.origins.locked().insert(peer, origin);
@@ -105,8 +95,12 @@ impl Refusals {
     /// Forgets a peer's refusal after it has accepted a later greeting. Our own refusals only expire: if two
     /// servers use one id, this server accepts one of them while it still refuses the other.
     pub(crate) fn note_welcome(&self, peer: NodeId) {
-        self.reasons.locked().remove(&(peer, By::Them));
-        self.removers.locked().remove(&peer);
+        self.reasons.locked().retain(|(id, by), _| *id != peer || *by == By::Us);
+    }
+
+    /// Returns why a greeting to a peer was refused lately, whoever has answered at its address.
+    pub(crate) fn at_address_of(&self, peer: NodeId, now: Instant) -> Option<String> {
+        self.lately(peer, By::Them, now).or_else(|| self.lately(peer, By::Stranger, now))
     }
 
     /// Returns the reason of a recent refusal between this server and a peer, if there is one.

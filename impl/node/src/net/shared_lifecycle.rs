@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::KnownPeers;
 use super::SharedMonitor;
+use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::decisions::lifecycle::{Member, NodeView};
 use crate::messages::inquiry::Profile;
 use crate::threads::lock::Locked as _;
@@ -79,9 +80,9 @@ impl SharedLifecycle {
         fenced.into_iter().chain(self.recently_seen().into_iter().filter_map(about)).collect()
     }
 
-    /// Returns whether this server's log may have outdated addresses, so that refused handshakes are not final.
-    pub(crate) fn may_be_outdated(&self) -> bool {
-        let (node, member) = (self.node(), self.member.borrow().clone());
-        member.may_be_outdated(&node, &self.recently_seen())
+    /// Checks the other end of a connection.
+    pub(super) fn recognize(&self, other: &Profile) -> Result<(), Mismatch> {
+        let node = self.node();
+        self.member.borrow().recognize(&node, other)
     }
 }

@@ -1,11 +1,15 @@
 //! Greetings over real sockets, with and without certificates.
 
-use std::collections::BTreeSet;
+mod earlier_releases;
+mod silence;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raft_core::{InstallSnapshot, Membership, NodeId, ReadRound, Snapshot, Term};
+use raft_core::{
+    Index, InstallSnapshot, LogPosition, Membership, NodeId, ReadRound, Snapshot, Term,
+};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::WebPkiClientVerifier;
@@ -19,10 +23,11 @@ use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
     Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
-use crate::decisions::lifecycle::NodeView;
+use crate::decisions::lifecycle::{NodeView, Record};
 use crate::interface::options::{Network, Options};
 use crate::messages::flow_control::PING;
 use crate::messages::health_report::WANTS_REPORTS;
+use crate::messages::inquiry::{Inquiry, Sender};
 use crate::messages::peer_message::FromPeer;
 use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
 use crate::storage::directory::{OsDirectory, is_damage};
@@ -84,6 +89,7 @@ struct One {
     refusals: Arc<Refusals>,
     known_peers: Arc<KnownPeers>,
     members: watch::Sender<Members>,
+    lifecycle: Arc<SharedLifecycle>,
     inbox: mpsc::Receiver<FromPeer>,
     directory: tempfile::TempDir,
 }
@@ -100,54 +106,37 @@ impl One {
     fn listens_on(directory: tempfile::TempDir, connector: &Connector) -> One {
         let (sender, inbox) = mpsc::channel(1);
         let refusals = Arc::new(Refusals::default());
-        let founders: BTreeSet<NodeId> = [ONE, TWO, THREE].into();
-        let membership = Membership::of_voters(founders.clone());
-        let (members, known) =
-            watch::channel(Members { membership: membership.into(), ..Members::default() });
+        let (shared, members) = lifecycle_of(&hello(ONE, 1), 1);
         let peers = OsDirectory::at(directory.path()).unwrap();
         let known_peers = Arc::new(KnownPeers::open(SmallFiles::new(peers)).unwrap());
-        let cluster = "test".to_owned();
-        let options = Options::new(&cluster, ONE, [].into(), ([127, 0, 0, 1], 0).into(), "".into());
-        let identity = Identity { cluster, node: ONE, founders, backup: None, disk: 1 };
-        let lifecycle = Arc::new(SharedLifecycle {
-            member: watch::Sender::new(Network::default().member(
-                &options,
-                None,
-                &NodeView::default(),
-            )),
-            identity,
-            members: known,
-            overview: watch::channel(Overview::default()).1,
-            monitor: SharedMonitor::default(),
-            known_peers: known_peers.clone(),
-            seen: std::sync::Mutex::default(),
-        });
+        let shared = Arc::into_inner(shared).unwrap();
+        let lifecycle = Arc::new(SharedLifecycle { known_peers: known_peers.clone(), ..shared });
         let founders = [(THREE, "host:3".to_owned())].into();
         let snapshots = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
         let supervisor = Supervisor::new().0;
-        let listener =
-            Listener::new(&lifecycle, &founders, &snapshots, sender, &refusals, &supervisor);
+        let listener = Listener::new(
+            &lifecycle,
+            &founders,
+            connector,
+            &snapshots,
+            sender,
+            &refusals,
+            &supervisor,
+        );
         let (port, address) = connector.listen("test", "127.0.0.1:0".parse().unwrap()).unwrap();
         tokio::spawn(port.serve(move |it| listener.clone().greet(it)).unwrap());
-        One { address, refusals, known_peers, members, inbox, directory }
+        One { address, refusals, known_peers, members, lifecycle, inbox, directory }
     }
 
     fn dialler(&self, hello: Hello, security: Option<Security>) -> Dialler {
-        let refusals = Arc::new(Refusals::default());
-        Dialler {
-            address: self.address.to_string(),
-            fallbacks: Arc::default(),
-            hello,
-            connector: Connector::Tcp(security, Naming::Id),
-            refusals,
-        }
+        dialler(&self.address.to_string(), hello, Connector::Tcp(security, Naming::Id))
     }
 
     /// Dials the server and sends a greeting. Returns the reason if the greeting is refused.
     async fn greet(&self, hello: Hello, security: Option<Security>) -> Result<(), String> {
         match self.dialler(hello, security).dial().await {
             Ok(_) => Ok(()),
-            Err(NetError::Refused(why) | NetError::Removed(why)) => Err(why),
+            Err(NetError::Refused(why) | NetError::Stranger(why)) => Err(why),
             Err(error) => panic!("no answer to the greeting: {error}"),
         }
     }
@@ -155,6 +144,39 @@ impl One {
     fn why_refused(&self, id: NodeId) -> Option<String> {
         self.refusals.lately(id, By::Us, Instant::now())
     }
+}
+
+/// Returns the lifecycle of the sender of a hello. It knows `origin` as the disk of server 1, which identifies its cluster.
+fn lifecycle_of(hello: &Hello, origin: u64) -> (Arc<SharedLifecycle>, watch::Sender<Members>) {
+    let Hello { cluster, from: node, address, founders, backup, disk, .. } = hello.clone();
+    let membership = Membership::of_voters(founders.clone()).into();
+    let (members, known) = watch::channel(Members { membership, ..Members::default() });
+    let addresses = founders.iter().map(|id| (*id, format!("host:{}", id.0))).collect();
+    let options = Options::new(&cluster, node, addresses, ([127, 0, 0, 1], 0).into(), "".into());
+    let mut record = Record { address: address.clone(), ..Record::default() };
+    record.cluster.founder_disks = Some([(ONE, origin)].into());
+    let view =
+        NodeView { last: LogPosition { term: Term(1), index: Index(1) }, ..NodeView::default() };
+    let member = Network::default().member(&Options { address, ..options }, Some(record), &view);
+    let directory = tempfile::tempdir().unwrap();
+    let files = SmallFiles::new(OsDirectory::at(directory.path()).unwrap());
+    let lifecycle = SharedLifecycle {
+        member: watch::Sender::new(member),
+        identity: Identity { cluster, node, founders, backup, disk },
+        members: known,
+        overview: watch::channel(Overview::default()).1,
+        monitor: SharedMonitor::default(),
+        known_peers: Arc::new(KnownPeers::open(files).unwrap()),
+        seen: std::sync::Mutex::default(),
+    };
+    (Arc::new(lifecycle), members)
+}
+
+/// Returns a dialler of the cluster of [`One`].
+fn dialler(address: &str, hello: Hello, connector: Connector) -> Dialler {
+    let (lifecycle, fallbacks, refusals) =
+        (lifecycle_of(&hello, 1).0, Arc::default(), Arc::default());
+    Dialler { address: address.to_owned(), fallbacks, hello, connector, lifecycle, refusals }
 }
 
 fn hello(from: NodeId, disk: u64) -> Hello {
@@ -186,7 +208,7 @@ async fn with_discovery_a_certificate_names_the_host_of_a_server() {
     let authority = Authority::new();
     let of = |name| Connector::Tcp(Some(authority.security_of(name)), Naming::Host);
     let one = One::listens_on(tempfile::tempdir().unwrap(), &of("127.0.0.1"));
-    let inquiry = crate::messages::inquiry::Inquiry::anonymous("test");
+    let inquiry = Inquiry::new("test", Sender::Anonymous);
     assert!(of("host").inquire(&one.address.to_string(), None, &inquiry).await.is_ok());
     let elsewhere = Hello { address: "other:3".to_owned(), ..hello(THREE, 99) };
     for (name, hello) in
@@ -242,6 +264,25 @@ async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
 }
 
 #[tokio::test]
+async fn a_twin_with_the_same_name_and_ids_is_refused_in_words_that_name_both_clusters() {
+    let one = One::listens(None);
+    let removed = AddressBook { removed: [FOUR].into(), ..AddressBook::default() };
+    one.members.send_modify(|members| members.book = removed);
+    for (from, purpose) in
+        [(TWO, Purpose::Messages), (FOUR, Purpose::Messages), (FIVE, Purpose::Snapshot)]
+    {
+        let hello = Hello { purpose, ..hello(from, 7) };
+        let twin =
+            Dialler { lifecycle: lifecycle_of(&hello, 0xbeef).0, ..one.dialler(hello, None) };
+        let Err(NetError::Stranger(why)) = twin.dial().await else { panic!("it is believed") };
+        let names =
+            ["n1 at \"host:1\", of cluster 0000000000000001", "of cluster 000000000000beef"];
+        assert!(names.iter().all(|it| why.contains(it)) && !why.contains("removed"), "{why}");
+    }
+    assert_eq!(one.known_peers.disks(), [].into());
+}
+
+#[tokio::test]
 async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
     let mut one = One::listens(None);
     // Server 1 does not know yet that server 4 has joined.
@@ -269,14 +310,14 @@ async fn a_server_of_other_founders_is_refused_and_both_sides_know_why() {
     let one = One::listens(None);
     let other = Hello { founders: [THREE, FOUR, FIVE].into(), ..hello(THREE, 3) };
     let dialler = one.dialler(other, None);
-    let Err(NetError::Refused(why)) = dialler.dial().await else { panic!("it is listened to") };
+    let Err(NetError::Stranger(why)) = dialler.dial().await else { panic!("it is listened to") };
     assert_eq!(why, "the initial members differ: n3 has 3 4 5, n1 has 1 2 3");
     assert_eq!(one.why_refused(THREE).as_ref(), Some(&why));
-    assert_eq!(dialler.refusals.lately(ONE, By::Them, Instant::now()), Some(why));
+    assert_eq!(dialler.refusals.at_address_of(ONE, Instant::now()), Some(why));
     // A refusal ends when a later greeting is accepted.
-    let mended = Dialler { hello: hello(THREE, 3), ..dialler };
+    let mended = Dialler { refusals: dialler.refusals, ..one.dialler(hello(THREE, 3), None) };
     assert!(mended.dial().await.is_ok());
-    assert_eq!(mended.refusals.lately(ONE, By::Them, Instant::now()), None);
+    assert_eq!(mended.refusals.at_address_of(ONE, Instant::now()), None);
 }
 
 #[tokio::test]
@@ -360,14 +401,7 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
         stream.write_all(&refusal).await.unwrap();
         stream
     };
-    let refusals = Arc::new(Refusals::default());
-    let dialler = Dialler {
-        address,
-        fallbacks: Arc::default(),
-        hello: hello(THREE, 3),
-        connector: Connector::Tcp(None, Naming::Id),
-        refusals,
-    };
+    let dialler = dialler(&address, hello(THREE, 3), Connector::Tcp(None, Naming::Id));
     let (connection, _stream) = tokio::join!(dialler.dial(), newer);
     assert!(connection.is_err());
     let why = dialler.refusals.lately(ONE, By::Them, Instant::now());
@@ -387,7 +421,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
     *dialler.fallbacks.offered.lock().unwrap() = vec![silent.local_addr().unwrap().to_string()];
     let server = one.address;
     tokio::spawn(async move {
-        drop(usual.accept().await?);
+        usual.accept().await?.0.set_zero_linger()?;
         let _unanswered = silent.accept().await?;
         let (mut second, _) = usual.accept().await?;
         tokio::io::copy_bidirectional(&mut second, &mut TcpStream::connect(server).await?).await
@@ -397,7 +431,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
 }
 
 /// The name of a snapshot of four bytes.
-const SNAPSHOT: &str = "snapshot-7-1-4-00000000";
+const SNAPSHOT: &str = "snapshot-7-1-4-90c1667d";
 
 fn offer(term: u64) -> InstallSnapshot {
     let name: SnapshotName = SNAPSHOT.parse().unwrap();
@@ -445,6 +479,9 @@ async fn a_leader_that_is_deposed_ends_its_transfer() {
     let mut link = super::SnapshotLink::default();
     link.start(&dialler, offer(2), &store, &Supervisor::new().0);
     let mut connection = Connection::new(Box::new(receiver.accept().await.unwrap().0));
+    connection.receive(MAX_GREETING).await.unwrap_err();
+    let answer = one.lifecycle.member.borrow().answer(&one.lifecycle.node(), None);
+    connection.send_other(|out| answer.encode(out)).await.unwrap();
     connection.receive(MAX_GREETING).await.unwrap();
     link.end_unless(Some(Term(2)));
     connection.send(&Frame::Welcome).await.unwrap();
@@ -500,13 +537,7 @@ async fn a_peer_that_stays_down_is_dialled_at_least_once_a_second() {
         let _ = sender.try_send(());
         async { Err::<tokio::io::Empty, _>(std::io::ErrorKind::ConnectionRefused.into()) }
     });
-    let dialler = Dialler {
-        address: "host:1".to_owned(),
-        fallbacks: Arc::default(),
-        hello: hello(TWO, 2),
-        connector: Connector::Program(transport),
-        refusals: Arc::default(),
-    };
+    let dialler = dialler("host:1", hello(TWO, 2), Connector::Program(transport));
     let (supervisor, _panics) = Supervisor::new();
     let _link = super::Link::start(dialler, 1 << 20, &supervisor);
     for _ in 0..100 {

@@ -11,7 +11,7 @@ use super::Connection;
 use super::incoming::Incoming;
 use super::stream::Stream;
 use super::transport::Transport;
-use crate::messages::inquiry::Inquiry;
+use crate::messages::inquiry::{Inquiry, Sender};
 use crate::messages::wire::MAX_BODY;
 
 /// The time for each requirement.
@@ -49,8 +49,12 @@ impl Transport {
     pub async fn check(&self, address: &str) -> io::Result<()> {
         let cluster = format!("check {:x}", rand::random::<u64>());
         let accepted = self.listen(&cluster).ok_or(io::ErrorKind::AddrInUse)?;
-        let mut it =
-            Loopback { transport: self, address, inquiry: Inquiry::anonymous(&cluster), accepted };
+        let mut it = Loopback {
+            transport: self,
+            address,
+            inquiry: Inquiry::new(&cluster, Sender::Anonymous),
+            accepted,
+        };
         require("a dialled stream reaches `accept` with its first bytes", it.open()).await?;
         require("flushed bytes arrive unchanged and in order", it.carries_bytes()).await?;
         require("a few bytes can be written before they are read", it.buffers()).await?;
@@ -81,7 +85,9 @@ struct Loopback<'l> {
 impl Loopback<'_> {
     async fn open(&mut self) -> io::Result<Ends> {
         let mut near = Connection::new(self.transport.dial(self.address).await?);
-        near.send_other(|out| self.inquiry.encode(out)).await.map_err(io::Error::other)?;
+        near.send_other(|out| self.inquiry.encode(self.address, out))
+            .await
+            .map_err(io::Error::other)?;
         let far = self.accepted.recv().await.ok_or(io::ErrorKind::BrokenPipe)?.connection;
         Ok((Box::new(near.stream), Box::new(far.stream)))
     }

@@ -78,6 +78,12 @@ impl Peers {
         self.all.get_mut(&id)
     }
 
+    /// Stops dialling the removed servers that are gone. One that had asked for its own removal was dialled for the reply.
+    pub(super) fn forget_removed(&mut self) {
+        let members = self.lifecycle.members.borrow();
+        self.all.retain(|id, peer| !(peer.link.fails() && members.have_removed(*id)));
+    }
+
     /// Tells the diallers where else to look for their servers.
     pub(super) fn offer_fallbacks(&self) {
         let SharedLifecycle { members, member, known_peers, monitor, .. } = &*self.lifecycle;
@@ -112,7 +118,7 @@ impl Peers {
                 announced: known.address(id),
                 fails: peer.is_some_and(|it| it.link.fails()),
                 receives_snapshot: peer.is_some_and(|it| it.snapshot.is_receiving()),
-                refuses: refusals.lately(id, By::Them, now),
+                refuses: refusals.at_address_of(id, now),
                 refused: refused.zip(refusals.origin(id)).map(|(reason, origin)| Refused {
                     reason,
                     origin: origin.to_string(),
@@ -122,9 +128,6 @@ impl Peers {
             }
         };
         let servers = replica.stepper().node().peers().chain(self.all.keys().copied());
-        Links {
-            peers: servers.map(|id| (id, link(id))).collect(),
-            is_removed: refusals.is_removed(),
-        }
+        Links { peers: servers.map(|id| (id, link(id))).collect() }
     }
 }

@@ -275,8 +275,15 @@ impl RunningNode {
             let (supervisor, panics) = Supervisor::new();
             let refusals = Arc::new(Refusals::with_basis(basis));
             let (founders, store) = (&options.founders, &snapshots);
-            let listener =
-                Listener::new(&lifecycle, founders, store, inbox, &refusals, &supervisor);
+            let listener = Listener::new(
+                &lifecycle,
+                founders,
+                &connector,
+                store,
+                inbox,
+                &refusals,
+                &supervisor,
+            );
             let listening = port.serve(move |incoming| listener.clone().greet(incoming));
             supervisor.task(
                 "raft-listener",
@@ -284,10 +291,10 @@ impl RunningNode {
             );
             let inquiries = Inquiries::new(&lifecycle, &connector, &files, stored);
             supervisor.task("raft-inquiries", inquiries.run());
-            let (identity, address) = (lifecycle.identity.clone(), options.address.clone());
+            let address = options.address.clone();
             let peers = Peers {
                 all: [].into(),
-                dial: DialContext { identity, address, connector, refusals },
+                dial: DialContext { lifecycle: lifecycle.clone(), address, connector, refusals },
                 founders: options.founders.clone(),
                 contacts: network.seat.map(|seat| seat.contacts),
                 lifecycle,

@@ -3,6 +3,7 @@
 mod answers;
 mod check_quorum;
 mod followers;
+mod former_cluster;
 mod former_names;
 mod leader_alive;
 mod member_changes;

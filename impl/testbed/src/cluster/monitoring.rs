@@ -113,10 +113,7 @@ impl<A: Application> Cluster<A> {
             (to, Link { address: Some(to.to_string()), fails, ..Link::default() })
         };
         let peers = self.running(id).into_iter().flat_map(|it| it.replica.stepper().node().peers());
-        Links {
-            peers: peers.filter(|to| to.0 <= self.options.servers).map(link).collect(),
-            is_removed: false,
-        }
+        Links { peers: peers.filter(|to| to.0 <= self.options.servers).map(link).collect() }
     }
 
     /// Tells a server's monitor whether another server is connected to it.
@@ -150,8 +147,7 @@ impl<A: Application> Cluster<A> {
             monitor.compare_regularly();
         }
         let link = |to: &NodeId| (*to, Link { address: Some(String::new()), ..Link::default() });
-        let links =
-            |_: &_| Links { peers: connected.iter().map(link).collect(), is_removed: false };
+        let links = |_: &_| Links { peers: connected.iter().map(link).collect() };
         let mut reports = None;
         for effect in monitor.advance(clock, &mut running.replica, links) {
             match effect {

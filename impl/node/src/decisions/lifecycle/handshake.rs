@@ -1,18 +1,23 @@
 //! The verdict on a handshake: whether two servers may exchange Raft messages.
+//!
+//! The receiver checks the [`Hello`] with [`verdict`]. Each end checks the other's profile with
+//! [`Member::recognize`](super::Member::recognize).
 
 use std::collections::BTreeSet;
 
 use raft_core::NodeId;
 
 use crate::messages::wire::Hello;
-use crate::types::{Identity, Members, SnapshotName, ids};
+use crate::types::{Identity, SnapshotName, ids};
 
 /// The reason why the sender of a handshake is not a peer of its receiver.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Mismatch {
     #[error("cluster name mismatch: this is cluster \"{here}\", not \"{there}\"")]
     OtherCluster { here: String, there: String },
-    #[error("server id mismatch: this is {here}, not {wanted}; check the addresses")]
+    #[error(
+        "server id mismatch: this is {here}, not {wanted}; check the addresses, or remove {wanted} if it is gone for good"
+    )]
     WrongAddress { here: NodeId, wanted: NodeId },
     #[error("duplicate server id: another server is also {0}; give each server its own id")]
     SameId(NodeId),
@@ -34,6 +39,22 @@ pub enum Mismatch {
          id and an empty data directory"
     )]
     Removed(NodeId),
+    #[error(
+        "cluster identity mismatch: {here}, has met {there}. If an IP address was reused, this ends \
+         when the name is updated; otherwise correct the address, or stop the server that is left of a former cluster"
+    )]
+    OtherIdentity { here: String, there: String },
+    #[error(
+        "{here}, cannot tell yet that {there}, belongs to the same cluster. If this lasts, list the \
+         initial members at the same addresses in both configurations"
+    )]
+    Unconfirmed { here: String, there: String },
+    #[error(
+        "{0} previously connected with a different data directory: either two servers share an \
+         id, or {0} has lost its data and could vote twice. Replace it with a server that has a \
+         new id"
+    )]
+    OtherDisk(NodeId),
 }
 
 impl Mismatch {
@@ -46,17 +67,19 @@ impl Mismatch {
             Mismatch::OtherFounders { .. } => "other_founders",
             Mismatch::OtherBackup { .. } => "other_backup",
             Mismatch::Removed(_) => "removed",
+            Mismatch::OtherIdentity { .. } | Mismatch::Unconfirmed { .. } => "other_identity",
+            Mismatch::OtherDisk(_) => "other_disk",
         }
     }
 }
 
-/// Checks that the sender is another server of the receiver's cluster, and wants to reach the receiver. It need not be
-/// one of the receiver's `members`: it may have joined, or may lead, before the receiver learns of it (paper, section 6).
+/// Checks that the sender is configured as another server of the receiver's cluster, and wants to reach the receiver. It
+/// need not be a member: it may have joined, or may lead, before the receiver learns of it (paper, section 6).
 ///
 /// # Errors
 ///
 /// The handshake has to be refused.
-pub fn verdict(receiver: &Identity, members: &Members, hello: &Hello) -> Result<(), Mismatch> {
+pub fn verdict(receiver: &Identity, hello: &Hello) -> Result<(), Mismatch> {
     let Identity { cluster, node: here, founders, backup, .. } = receiver;
     let from = hello.from;
     if hello.cluster != *cluster {
@@ -72,9 +95,6 @@ pub fn verdict(receiver: &Identity, members: &Members, hello: &Hello) -> Result<
     if hello.founders != *founders {
         let (theirs, ours) = (hello.founders.clone(), founders.clone());
         return Err(Mismatch::OtherFounders { from, theirs, here: *here, ours });
-    }
-    if members.have_removed(from) {
-        return Err(Mismatch::Removed(from));
     }
     // A server that joins begins empty, and gets the state of the others.
     let are_founders = founders.contains(&from) && founders.contains(here);

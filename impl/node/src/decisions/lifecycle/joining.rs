@@ -28,8 +28,6 @@ pub(super) struct Survey {
     pub(super) moved: Addresses,
     /// The members that take the place of a joining server's contacts.
     pub(super) new_contacts: Option<Addresses>,
-    /// Other spellings of this server's address: it has answered there itself.
-    aliases: BTreeSet<String>,
     /// The other members that are recorded at this server's address, and still answer somewhere.
     alive: BTreeSet<NodeId>,
     /// The learners that other logs record at this server's address, and that answer nowhere.
@@ -45,19 +43,14 @@ impl Survey {
         let mut survey = Survey::default();
         for (at, report) in peers.clone() {
             let Profile { id: Some(id), address, .. } = &report.profile else { continue };
-            if Some(*id) == own.id {
-                survey
-                    .aliases
-                    .extend((*address == own.address && at != address).then(|| at.clone()));
-            } else if at == address && members.get(id).is_some_and(|in_log| in_log != at) {
+            let is_elsewhere = members.get(id).is_some_and(|in_log| in_log != at);
+            if Some(*id) != own.id && at == address && is_elsewhere {
                 survey.moved.insert(*id, at.clone());
             }
         }
         for (_, report) in peers.clone() {
-            let is_here = |at: &String| *at == own.address || survey.aliases.contains(at);
-            for (id, _) in
-                report.members.iter().filter(|(id, at)| Some(**id) != own.id && is_here(at))
-            {
+            let here = report.members.iter().filter(|(_, at)| **at == own.address);
+            for (id, _) in here.filter(|(id, _)| Some(**id) != own.id) {
                 if peers.clone().any(|(_, it)| it.profile.id == Some(*id)) {
                     survey.alive.insert(*id);
                 } else if report.learners.contains(id) && report.profile.has_leader() {
@@ -123,8 +116,7 @@ impl Joining<'_> {
             return add;
         }
         let is_predecessor = |id: &NodeId| {
-            let is_here =
-                addresses[id] == settings.address || survey.aliases.contains(&addresses[id]);
+            let is_here = addresses[id] == settings.address;
             may_replace && is_here && *id != server && !survey.alive.contains(id)
         };
         let predecessors: Vec<NodeId> = addresses.keys().copied().filter(is_predecessor).collect();

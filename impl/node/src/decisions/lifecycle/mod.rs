@@ -4,9 +4,10 @@
 //! establishes both, and keeps them true while operators wipe, move and copy disks. It has no I/O, clock or randomness:
 //! production executes its decisions, and `raftgate model lifecycle` explores them.
 //!
-//! Servers learn about each other in rounds of [inquiries](crate::messages::inquiry). Any answer may be lost or out of date.
+//! Servers learn about each other in rounds of [inquiries](crate::messages::inquiry). Any answer may be lost or out of date,
+//! or come from another deployment that has taken over the IP address.
 //!
-//! - With discovery, a server without data is a [`Newcomer`]. It draws a new id, and joins the cluster of a server that has
+//! - With discovery, a server without data is a [`Newcomer`]. It draws a new id, and joins the cluster of its seeds if that has
 //!   a leader. The first seed bootstraps a cluster only if all seeds were empty at one moment, and no server with data is
 //!   known. With fixed ids, the configuration names the id, and the addresses of the initial members are the seeds.
 //! - A server with an id and a log is a [`Member`]. At every start it asks its seeds and the other members before it votes.
@@ -23,8 +24,9 @@
 //!    of its cluster is fenced, and so is an empty initial member whose id is already in use or was removed.
 //! 2. **One directory speaks for an id.** A directory remembers its address. At any other address it may be a copy, so it
 //!    looks for its original first. A copy that has seen its original is fenced for good.
-//! 3. **A stranger stops nobody.** A member of an established cluster is fenced only by answers from addresses in its own
-//!    configuration or log. Whatever else it hears can only raise an alarm.
+//! 3. **A stranger changes nothing.** A [handshake] needs both servers to be in one cluster, and an answer from another
+//!    deployment counts as silence (`identity.rs`). A member of an established cluster is fenced only by answers from
+//!    addresses in its own configuration or log. Whatever else it hears can only raise an alarm.
 //! 4. **Only a lost disk is replaced.** A server removes another only before its own promotion, only if it began empty at
 //!    the other's address, and only if the other answers nowhere.
 //!
@@ -32,6 +34,7 @@
 //! [`Alarm::SplitBrain`](crate::Alarm::SplitBrain) when they meet.
 
 pub mod handshake;
+mod identity;
 mod joining;
 mod member;
 mod newcomer;

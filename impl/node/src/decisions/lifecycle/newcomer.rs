@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use raft_core::NodeId;
 
+use super::identity::Deployment;
 use super::record::Seat;
 use super::round::{Answers, Round, contacts, reports};
 use super::settings::{Guard, Mode, Settings};
-use crate::messages::inquiry::{Answer, EmptyServer, Report, Status};
+use crate::messages::inquiry::{Answer, EmptyServer, NAMED_SEEDS, Report, Status};
 use crate::types::{Addresses, MAX_VOTERS};
 
 /// A server without a log.
@@ -42,6 +43,12 @@ pub enum Obstacle {
         "{0:?} has data but no leader. Start a majority of its cluster; if that is lost, recover or restore"
     )]
     NoLeader(String),
+    /// The address of a server that has contacted this one.
+    #[error(
+        "{0:?} has data and counts this address as part of its cluster, but has other seeds. To join \
+         that cluster, add its address to this server's seeds. Otherwise remove this address there"
+    )]
+    NotSeed(String),
     /// An address in each.
     #[error("{0:?} and {1:?} belong to different clusters with this name. Stop the wrong one")]
     TwoClusters(String, String),
@@ -90,11 +97,21 @@ impl Newcomer {
         })
     }
 
-    /// Handles a handshake or an inquiry of the server with data at an address.
+    /// Returns its configuration.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Handles an inquiry of the server with data at an address.
     pub fn contacted_by(&mut self, address: &str) {
         if self.callers.len() < MAX_VOTERS && !self.settings.seeds.contains(address) {
             self.callers.insert(address.to_owned());
         }
+    }
+
+    /// Forgets the callers that have stopped calling, as a restart would. One of another deployment may never answer.
+    pub fn retain_callers(&mut self, still_calls: impl Fn(&str) -> bool) {
+        self.callers.retain(|it| still_calls(it));
     }
 
     /// Handles an operator's request to bootstrap a cluster of these initial members.
@@ -127,7 +144,10 @@ impl Newcomer {
 
     /// Handles the answer from an address.
     pub fn receive(&mut self, address: &str, answer: Answer) {
-        self.round.receive(&self.settings.address, address, answer);
+        if Deployment::of_seeds(&self.settings).includes(&answer) {
+            self.round.ask_also(&self.settings.address, answer.callers());
+        }
+        self.round.receive(address, answer);
     }
 
     /// Ends the round, and returns the seat to store. The server `has_listened` if it has been reachable for long enough
@@ -137,7 +157,9 @@ impl Newcomer {
     ///
     /// It needs another round.
     pub fn end_round(&mut self, has_listened: bool) -> Result<Seat, Obstacle> {
-        let (mut answers, earlier) = (self.round.end(), std::mem::take(&mut self.candidates));
+        let (answers, earlier) = (self.round.end(), std::mem::take(&mut self.candidates));
+        let has_asked_callers = self.callers.iter().all(|it| answers.contains_key(it));
+        let mut answers = Deployment::of_seeds(&self.settings).filter(answers);
         if std::mem::take(&mut self.has_confirmed) {
             return Err(Obstacle::Unconfirmed);
         }
@@ -161,7 +183,7 @@ impl Newcomer {
         // Within one round, a server can answer and then get data, while another loses its disk and then answers. Two
         // equal rounds show that all were empty at one moment.
         let is_confirmed = earlier == founders || !self.settings.has(Guard::TwoRounds);
-        if is_confirmed && has_listened && self.callers.iter().all(|it| answers.contains_key(it)) {
+        if is_confirmed && has_listened && has_asked_callers {
             return Ok(self.seat(founders, Addresses::new()));
         }
         self.candidates = founders;
@@ -173,17 +195,21 @@ impl Newcomer {
         if let Some((_, it)) = reports.clone().find(|(_, it)| it.founders.contains_key(&self.id)) {
             return Ok(self.seat(it.founders.clone(), Addresses::new()));
         }
-        // Any stranger can contact an empty server. While a seed has data, only the clusters of seeds count.
-        let of_seeds = reports.clone().filter(|(at, _)| self.settings.seeds.contains(*at));
-        let counts = |it: &Report| {
-            of_seeds.clone().next().is_none()
-                || of_seeds.clone().any(|(_, seed)| seed.profile.shares_cluster(&it.profile))
+        // Any server can contact an empty one. It counts only with the same configuration.
+        let Settings { seeds, .. } = &*self.settings;
+        let is_configured = |(at, it): &(&String, &Report)| {
+            seeds.contains(*at)
+                || it.seeds().into_iter().eq(seeds.iter().take(NAMED_SEEDS))
+                || !self.settings.has(Guard::Identity)
         };
         // What is left of a cluster that was restored elsewhere has no leader.
-        let working = reports.filter(|(_, it)| it.profile.has_leader() && counts(it));
+        let working =
+            reports.clone().filter(is_configured).filter(|(_, it)| it.profile.has_leader());
         let Some((one, first)) = working.clone().next() else {
-            let leaderless = of_seeds.clone().next().map_or(with_data, |(at, _)| at);
-            return Err(Obstacle::NoLeader(leaderless.to_owned()));
+            return Err(match (reports.clone().find(is_configured), reports.clone().next()) {
+                (None, Some((at, _))) => Obstacle::NotSeed(at.clone()),
+                (found, _) => Obstacle::NoLeader(found.map_or(with_data, |(at, _)| at).to_owned()),
+            });
         };
         let mut others =
             working.clone().filter(|(_, it)| !it.profile.shares_cluster(&first.profile));

@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 
 use raft_core::{Index, Membership, NodeId};
 
+use super::identity::Deployment;
 use super::member::{Member, NodeView};
 use super::newcomer::{Obstacle, initial_members};
 use super::record::{Fence, Record};
 use super::round::{Answers, has_answering_majority, reports, with_quorum};
 use super::settings::{Guard, Mode, Settings};
-use crate::messages::inquiry::{Answer, Status};
+use crate::messages::inquiry::{Answer, Profile, Status};
 use crate::types::AddressBook;
 
 /// How often a server heals before an operator has to look at its disk.
@@ -91,9 +92,10 @@ pub fn bootstrap(
     settings: &Settings,
     mut ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<BTreeSet<NodeId>, Refusal> {
-    let mut answers = ask(settings.seeds.clone());
+    let deployment = Deployment::of_seeds(settings);
+    let mut answers = deployment.filter(ask(settings.seeds.clone()));
     let callers = answers.values().flat_map(Answer::callers).cloned().collect();
-    answers.extend(ask(callers));
+    answers.extend(deployment.filter(ask(callers)));
     if let Some((address, report)) = reports(&answers).next() {
         return Err(Refusal::HasData(address.clone(), report.profile.founders.clone()));
     }
@@ -109,7 +111,7 @@ pub fn restore(
     settings: &Settings,
     ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<(), Refusal> {
-    permit_new_cluster(settings, &BTreeSet::new(), ask)
+    permit_new_cluster(settings, None, &BTreeSet::new(), ask)
 }
 
 /// Decides whether a stopped server may be recovered. Returns the record to store after its log has the
@@ -135,7 +137,7 @@ pub fn recover(
         1 => &peers | &member.record().former_members,
         _ => peers,
     };
-    permit_new_cluster(settings, &former_members, ask)?;
+    permit_new_cluster(settings, Some(&member.profile(node)), &former_members, ask)?;
     let (address, cluster) = (settings.address.clone(), member.record().cluster.clone());
     Ok(Record { address, former_members, cluster, ..Record::default() })
 }
@@ -199,7 +201,7 @@ pub fn heal(
     if attempts >= MAX_HEALINGS {
         return Err(Refusal::HealedTooOften);
     }
-    let answers = ask_with_members(settings, settings.seeds.clone(), ask);
+    let answers = ask_with_members(settings, None, &BTreeSet::new(), ask);
     // A server believes in its leader for a moment after the quorum is gone, so the voters have to answer too.
     let is_live = reports(&answers).any(|(_, it)| {
         it.profile.has_leader()
@@ -211,30 +213,33 @@ pub fn heal(
 
 fn permit_new_cluster(
     settings: &Settings,
+    own: Option<&Profile>,
     members: &BTreeSet<String>,
     ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<(), Refusal> {
-    let Settings { address, seeds, mode, .. } = settings;
-    if *mode == Mode::Automatic && !seeds.contains(address) && settings.has(Guard::SeedsOnly) {
-        return Err(Refusal::NotSeed(address.clone()));
+    if settings.mode == Mode::Automatic && !settings.is_seed() && settings.has(Guard::SeedsOnly) {
+        return Err(Refusal::NotSeed(settings.address.clone()));
     }
-    let answers = ask_with_members(settings, seeds | members, ask);
+    let answers = ask_with_members(settings, own, members, ask);
     match with_quorum(&answers).next() {
         Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),
         _ => Ok(()),
     }
 }
 
-/// Asks some addresses, and then the members that their answers name, because the former may be only a part of a quorum.
+/// Asks the seeds and some `members`, and then the members that their answers name, because the former may be only a part of a quorum.
 fn ask_with_members(
     settings: &Settings,
-    mut addresses: BTreeSet<String>,
+    own: Option<&Profile>,
+    members: &BTreeSet<String>,
     mut ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Answers {
+    let (deployment, mut addresses) =
+        (Deployment::new(settings, own, members.clone()), &settings.seeds | members);
     addresses.remove(&settings.address);
-    let mut answers = ask(addresses);
+    let mut answers = deployment.filter(ask(addresses));
     let members = reports(&answers).flat_map(|(_, it)| it.members.values());
     let others = members.filter(|it| **it != settings.address && !answers.contains_key(*it));
     answers.extend(ask(others.cloned().collect()));
-    answers
+    deployment.filter(answers)
 }

@@ -22,14 +22,13 @@ impl Round {
         Round { unanswered: addresses, answers: Answers::new() }
     }
 
-    /// Notes an answer at server `own`. An empty server refers to the servers with data that have contacted it, and the
-    /// round asks those too. That is how two servers meet that are not seeds.
-    pub(super) fn receive(&mut self, own: &str, address: &str, answer: Answer) {
-        self.ask_also(own, answer.callers());
+    pub(super) fn receive(&mut self, address: &str, answer: Answer) {
         self.unanswered.remove(address);
         self.answers.insert(address.to_owned(), answer);
     }
 
+    /// Follows the referrals in an answer to server `own`. An empty server refers to the servers with data that have
+    /// contacted it. That is how two servers meet that are not seeds.
     pub(super) fn ask_also<'a>(&mut self, own: &str, addresses: impl Iterator<Item = &'a String>) {
         let room = MAX_ASKED.saturating_sub(self.answers.len() + self.unanswered.len());
         let is_new = |it: &&String| *it != own && !self.answers.contains_key(*it);

@@ -73,6 +73,8 @@ pub enum Guard {
     RememberMembers,
     /// A joining server whose contacts have no leader turns to the members that it finds at its seeds.
     NewContacts,
+    /// A server checks who has answered or dialled, and believes nothing from another deployment.
+    Identity,
 }
 
 impl Settings {
@@ -85,6 +87,16 @@ impl Settings {
 
     pub(super) fn has(&self, guard: Guard) -> bool {
         !self.without.contains(&guard)
+    }
+
+    pub(super) fn is_seed(&self) -> bool {
+        self.seeds.contains(&self.address)
+    }
+
+    /// Returns whether an inquiry that was sent `to` an address is meant for this server, as far as that tells.
+    pub fn is_addressee(&self, to: Option<&str>) -> bool {
+        to.is_none_or(|it| it == self.address || self.seeds.contains(it))
+            || !self.has(Guard::Identity)
     }
 
     /// Returns whether an operator has written the server's id beside its address. That confirms a move, and each

@@ -9,8 +9,6 @@ use raft_core::NodeId;
 pub struct Links {
     /// The members, and the other servers that it dials.
     pub peers: BTreeMap<NodeId, Link>,
-    /// Whether a peer has rejected this server as a removed one.
-    pub is_removed: bool,
 }
 
 /// The state of the connections to and from one server.

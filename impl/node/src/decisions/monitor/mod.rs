@@ -192,8 +192,7 @@ impl Monitor {
             && replica.stepper().node().peers().all(is_upgraded);
         self.own.reached = links.reached().map(|(id, at)| (id, at.clone())).collect();
         self.addresses.advance(now, replica, &members, &self.own, &self.peers, links);
-        self.removed =
-            (links.is_removed || replica.fence().is_some_and(Fence::is_removal)).then_some(id);
+        self.removed = replica.fence().is_some_and(Fence::is_removal).then_some(id);
         self.summary = replica.summary(now);
         let health = replica.health(now);
         alarms::log_slowness(&self.own.health.replace(health).unwrap_or_default(), &health);

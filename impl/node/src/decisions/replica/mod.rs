@@ -220,6 +220,12 @@ impl Replica {
         self.input(now, timer.input());
     }
 
+    /// Names the backup with which the log began. Messages about earlier entries come from the former cluster.
+    #[doc(hidden)]
+    pub fn set_backup(&mut self, backup: Option<crate::types::SnapshotName>) {
+        self.restrictions.backup = backup;
+    }
+
     /// Enforces the decisions of the lifecycle.
     #[doc(hidden)]
     pub fn set_participation(&mut self, participation: Participation, fence: Option<Fence>) {
@@ -265,7 +271,7 @@ impl Replica {
 
     /// Handles a message from another server.
     pub fn receive(&mut self, now: Duration, from: NodeId, message: PeerMessage) {
-        if !self.restrictions.admits(&message) {
+        if !self.restrictions.admits(from, &message, &self.cx.node().log) {
             return;
         }
         self.followers.note_message(now, from);

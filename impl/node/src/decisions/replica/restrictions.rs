@@ -6,13 +6,17 @@
 //! # Invariants
 //!
 //! - A fenced server takes no part in Raft.
+//! - No message from the other side of an index gap reaches the node.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raft_core::Message;
+use raft_core::{Log, Message, NodeId};
 
 use crate::decisions::lifecycle::{Fence, Participation};
+use crate::messages::index_gap;
 use crate::messages::peer_message::PeerMessage;
+use crate::types::SnapshotName;
 
 /// The result of the consistency checks for this server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +36,10 @@ pub(super) struct Restrictions {
     draining: bool,
     /// The time at which the server stops at the latest, if it was asked to stop.
     stop_deadline: Option<Duration>,
+    /// The backup with which the log began, if it did.
+    pub(super) backup: Option<SnapshotName>,
+    /// The servers that were reported to belong to the cluster before a restore.
+    of_former_cluster: BTreeSet<NodeId>,
 }
 
 impl Restrictions {
@@ -41,6 +49,8 @@ impl Restrictions {
         verdict: Verdict::Agrees,
         draining: false,
         stop_deadline: None,
+        backup: None,
+        of_former_cluster: BTreeSet::new(),
     };
 
     pub(super) fn set_participation(&mut self, participation: Participation, fence: Option<Fence>) {
@@ -79,11 +89,22 @@ impl Restrictions {
         self.stop_deadline
     }
 
-    /// Returns whether a message may reach the node.
-    pub(super) fn admits(&self, message: &PeerMessage) -> bool {
+    /// Returns whether a message may reach the node, which has this log.
+    pub(super) fn admits(&mut self, from: NodeId, message: &PeerMessage, log: &Log) -> bool {
         use Message::{PreVote, RequestVote, TimeoutNow};
         match (self.participation, message) {
             (Participation::None, _) => false,
+            // A handshake does not always tell the two apart: a server may have had no log then, or run an earlier release.
+            (_, PeerMessage::Message(it)) if index_gap::is_foreign(it, log, self.backup) => {
+                if self.of_former_cluster.insert(from) {
+                    tracing::warn!(
+                        %from,
+                        "ignoring a server that belongs to the cluster from before the restore; stop \
+                         that server"
+                    );
+                }
+                false
+            }
             (Participation::Following, PeerMessage::Message(message)) => {
                 !matches!(message, PreVote(_) | RequestVote(_) | TimeoutNow(_))
             }

@@ -14,8 +14,8 @@ use super::restore::{self, Stored};
 use crate::interface::handle::NodeHandle;
 use crate::interface::options::Options;
 use crate::messages::digest::Digest;
-use crate::messages::wire::Purpose;
-use crate::net::{Connector, DialContext, Naming};
+use crate::messages::wire::{Hello, Purpose};
+use crate::net::{Connector, Naming, greet_unidentified};
 use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{self, RunningNode};
 use crate::runtime::startup;
@@ -208,17 +208,13 @@ impl Founder<'_> {
                     continue;
                 };
                 let identity = Identity { backup: Some(name), ..self.identity.clone() };
-                let dial_context = DialContext {
-                    identity,
-                    address: address.clone(),
-                    connector: Connector::Tcp(security.clone(), Naming::Id),
-                    refusals: Arc::default(),
-                };
-                match dial_context.dialler(from, theirs, Purpose::Snapshot).greets().await {
-                    Ok(()) => return name.last_included.index,
+                let hello = Hello::new(&identity, address, from, Purpose::Snapshot);
+                let connector = Connector::Tcp(security.clone(), Naming::Id);
+                match greet_unidentified(theirs, &hello, &connector).await {
+                    Ok(_) => return name.last_included.index,
                     Err(why) => {
                         tracing::warn!(
-                            %from, why,
+                            %from, %why,
                             "cannot join the restored peer: the handshake failed; retrying when \
                              that peer next connects"
                         );

@@ -277,7 +277,7 @@ impl Client<'_> {
         sender: Sender,
         expected: impl Fn(&str) -> Option<NodeId>,
     ) -> Answers {
-        let inquiry = Inquiry { cluster: self.cluster.to_owned(), sender };
+        let inquiry = Inquiry::new(self.cluster, sender);
         self.runtime.block_on(async {
             let (mut inquirer, mut answers) =
                 (Inquirer::new(&self.connector, inquiry), Answers::new());

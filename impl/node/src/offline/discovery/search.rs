@@ -1,5 +1,6 @@
 //! The rounds of inquiries of a server with an empty disk, and its answers to the inquiries of others.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use super::error::LifecycleError;
 use super::seat_file::{self, Stored};
 use crate::decisions::lifecycle::{Newcomer, Obstacle, Seat};
 use crate::interface::options::{Network, Options};
-use crate::messages::inquiry::{Inquiry, Sender, is_address};
+use crate::messages::inquiry::{Inquiry, Sender};
 use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening};
 use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{check, directory};
@@ -21,6 +22,9 @@ pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
 /// The time before each warning. While servers start and elect a leader, obstacles are normal.
 const WARNING: Duration = Duration::from_secs(5);
+
+/// The time after which a server that has stopped calling no longer prevents a bootstrap. A member calls twice a second.
+const CALLER_LIFETIME: Duration = Duration::from_secs(30);
 
 /// Returns the stored seat of a server. With an empty disk, it blocks until it has found one, or `gives_up`. The id and
 /// the founders in `options` do not count. Must not be called on an asynchronous runtime.
@@ -42,6 +46,7 @@ pub fn find_seat(
     };
     let search = Arc::new(Search {
         newcomer: Mutex::new(Newcomer::new(Arc::new(network.settings(options)), id)),
+        calls: Mutex::default(),
         cluster: options.cluster.clone(),
         connector: network.connector(options),
     });
@@ -66,6 +71,8 @@ pub(super) fn runtime() -> Result<Runtime, NodeError> {
 
 struct Search {
     newcomer: Mutex<Newcomer>,
+    /// The latest call from each of the newcomer's callers.
+    calls: Mutex<BTreeMap<String, Instant>>,
     cluster: String,
     connector: Connector,
 }
@@ -94,8 +101,9 @@ impl Search {
     async fn round(&self, has_listened: bool) -> Result<Seat, Obstacle> {
         let confirms = self.newcomer.locked().seeks_confirmation();
         let sender = if confirms { Sender::Confirming } else { Sender::Anonymous };
-        let mut inquirer =
-            Inquirer::new(&self.connector, Inquiry { cluster: self.cluster.clone(), sender });
+        let mut inquirer = Inquirer::new(&self.connector, Inquiry::new(&self.cluster, sender));
+        self.calls.locked().retain(|_, time| time.elapsed() < CALLER_LIFETIME);
+        self.newcomer.locked().retain_callers(|it| self.calls.locked().contains_key(it));
         self.newcomer.locked().begin_round();
         loop {
             inquirer.ask(self.newcomer.locked().unanswered(), |_| None);
@@ -107,20 +115,25 @@ impl Search {
     }
 
     async fn answer(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
-        if let Opening::Hello(hello) = &incoming.opening {
-            if hello.cluster == self.cluster && is_address(&hello.address) {
-                self.newcomer.locked().contacted_by(&hello.address);
-            }
-            // It gets no answer: for a member, this server is still down.
+        // It gets no answer: for a member, this server is still down.
+        if matches!(incoming.opening, Opening::Hello(_)) {
             return Ok(());
         }
-        match incoming.sender(&self.cluster) {
-            Sender::Member(member) => self.newcomer.locked().contacted_by(&member.address),
-            Sender::Bootstrap(founders) => self.newcomer.locked().request_bootstrap(founders),
-            Sender::Confirming => self.newcomer.locked().confirm(),
-            Sender::Anonymous => {}
-        }
-        let answer = self.newcomer.locked().answer();
+        let answer = {
+            let mut newcomer = self.newcomer.locked();
+            match incoming.sender(&self.cluster) {
+                _ if !newcomer.settings().is_addressee(incoming.dialled()) => {}
+                Sender::Member(member) => {
+                    newcomer.contacted_by(&member.address);
+                    let is_caller = newcomer.answer().callers().any(|it| *it == member.address);
+                    self.calls.locked().extend(is_caller.then(|| (member.address, Instant::now())));
+                }
+                Sender::Bootstrap(founders) => newcomer.request_bootstrap(founders),
+                Sender::Confirming => newcomer.confirm(),
+                Sender::Anonymous | Sender::Peer(_) => {}
+            }
+            newcomer.answer()
+        };
         incoming.answer(&self.cluster, &answer).await
     }
 }

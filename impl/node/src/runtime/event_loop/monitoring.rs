@@ -2,8 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use raft_core::NodeId;
-
 use super::EventLoop;
 use crate::decisions::monitor::MonitorEffect;
 use crate::decisions::replica::consensus::Consensus as _;
@@ -50,6 +48,7 @@ impl EventLoop {
     /// Does the work that follows each health report.
     fn tick(&mut self, now: Duration) {
         self.workers.snapshots.set_needed_rate(self.replica.needed_snapshot_rate(now));
+        self.peers.forget_removed();
         self.peers.offer_fallbacks();
         self.ticks.send_replace(self.refusal());
         if cfg!(feature = "metrics") && now >= self.next_alarms {
@@ -82,11 +81,12 @@ impl EventLoop {
 
     /// Returns why another server refuses this one, unless some server accepts it.
     fn refusal(&self) -> Option<Refusal> {
-        let reason = |id: &NodeId| self.peers.dial.refusals.lately(*id, By::Them, Instant::now());
-        let reasons: Vec<String> = self.peers.all.keys().filter_map(reason).collect();
+        let (refusals, now) = (&self.peers.dial.refusals, Instant::now());
+        let mut peers = self.peers.all.keys();
         let refusal = Refusal {
-            reason: reasons.first()?.clone(),
-            is_final: reasons.len() == self.peers.all.len() && !self.lifecycle.may_be_outdated(),
+            reason: peers.clone().find_map(|id| refusals.at_address_of(*id, now))?,
+            // An address may lead to the right server in a moment.
+            is_final: peers.all(|id| refusals.lately(*id, By::Them, now).is_some()),
         };
         self.peers.all.values().all(|peer| peer.link.fails()).then_some(refusal)
     }

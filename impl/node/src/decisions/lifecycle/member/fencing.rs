@@ -1,6 +1,7 @@
 //! When a member is fenced, and when its fence is lifted.
 
 use super::{Member, NodeView, Phase};
+use crate::decisions::lifecycle::identity::Origin;
 use crate::decisions::lifecycle::record::Fence;
 use crate::decisions::lifecycle::round::{Answers, is_wiped, rival};
 use crate::decisions::lifecycle::settings::Guard;
@@ -24,7 +25,7 @@ impl Member {
     pub(super) fn fence(&self, node: &NodeView, address: &str, report: &Report) -> Option<Fence> {
         let (own, other) = (self.profile(node), &report.profile);
         // A fenced server has still met the earlier disk, and may have the last copy of the data.
-        if self.may_reuse_id(node) && self.has_reused_id(&own, address, report) {
+        if self.may_reuse_id(node) && self.has_reused_id(&own, report) {
             let (witness, was_removed) = (address.to_owned(), report.has_removed_asker);
             return Some(Fence::ReusedId { witness, was_removed });
         }
@@ -44,7 +45,10 @@ impl Member {
         if !other.is_admitted() || !self.believes(node, address, other) {
             return None;
         }
-        if other.is_recovered_from(&own) && self.settings.has(Guard::Superseded) {
+        // A staging cluster that was recovered from a copy has the same origin, but other addresses.
+        let is_here =
+            || self.settings.assigns_address() || self.deployment(node, &own).knows(report);
+        if other.is_recovered_from(&own) && is_here() && self.settings.has(Guard::Superseded) {
             return Some(Fence::Superseded(address.to_owned()));
         }
         // A recovery can bring a removed server back, so both have to know that they are in the same history.
@@ -54,16 +58,15 @@ impl Member {
     }
 
     /// Returns whether an answer shows that this empty initial member is not the first server with its id.
-    fn has_reused_id(&self, own: &Profile, address: &str, report: &Report) -> bool {
+    fn has_reused_id(&self, own: &Profile, report: &Report) -> bool {
         let other = &report.profile;
-        // Another deployment can have the same ids. Unless an address is wrong, neither configuration names the other.
-        let is_expected = own.founders == other.founders
-            && other.id.and_then(|id| self.seat.founders.get(&id)).is_some_and(|it| it == address);
-        let expects_this = [&report.founders, &report.members]
-            .iter()
-            .any(|it| it.get(&self.seat.id) == Some(&own.address));
+        // A cluster that never had this member must not stop a bootstrap.
+        let expects_this = own.founders == other.founders
+            || [&report.founders, &report.members]
+                .iter()
+                .any(|it| it.get(&self.seat.id) == Some(&own.address));
         own.id != other.id
-            && (is_expected || expects_this)
+            && expects_this
             && (report.has_removed_asker || other.knows_other_disk_of(own))
     }
 
@@ -72,9 +75,8 @@ impl Member {
     pub(super) fn believes(&self, node: &NodeView, address: &str, other: &Profile) -> bool {
         let own = self.profile(node);
         (self.settings.seeds.contains(address) || self.peers(node).contains(address))
-            && own.founders == other.founders
             && !other.knows_other_disk_of(&own)
-            && (self.has_drawn_founders() || own.shares_founder_disks(other) || node.has_met(other))
+            && node.origin(&own, other) == Origin::Same
     }
 
     /// Returns whether this directory is a copy of the one that has answered at an address.

@@ -1,17 +1,19 @@
 //! A server with data: whether it may take part in Raft, and which other servers are cause for an alarm.
 
 mod fencing;
+mod peers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, NodeId};
 
+use super::identity::Origin;
 use super::joining::{self, JoinStep, Joining, Survey};
 use super::record::{Fence, Record, Seat, is_drawn};
 use super::round::{Answers, Round, reports};
 use super::settings::{Guard, Settings};
-use crate::messages::inquiry::{Answer, Disks, Profile, Report, Status};
+use crate::messages::inquiry::{Answer, Disks, NAMED_SEEDS, Profile, Report, Status};
 use crate::types::{Addresses, Alarm, Identity, MAX_VOTERS, Members};
 
 /// What the lifecycle needs to know of the server's Raft node and its log.
@@ -48,6 +50,15 @@ impl NodeView {
     /// Returns whether a server is a member whose handshake this node has accepted.
     fn has_met(&self, other: &Profile) -> bool {
         self.member_disk(other) == Some(other.disk)
+    }
+
+    /// Returns whether another server descends from the same bootstrap as this one, whose profile is `own`.
+    fn origin(&self, own: &Profile, other: &Profile) -> Origin {
+        let has_met = other.id.and_then(|id| self.known_disks.get(&id)) == Some(&other.disk);
+        match Origin::of(own, other) {
+            Origin::Unknown if has_met => Origin::Same,
+            origin => origin,
+        }
     }
 
     fn member_disk(&self, other: &Profile) -> Option<u64> {
@@ -94,6 +105,8 @@ pub struct Member {
     round: Round,
     /// The result of the latest round.
     survey: Option<Survey>,
+    /// The servers of unknown origin to which its configuration has led in that round.
+    found: Disks,
 }
 
 impl Member {
@@ -105,9 +118,8 @@ impl Member {
         node: &NodeView,
     ) -> Member {
         let record = record.unwrap_or_else(|| Record::at_first_address(&seat));
-        let (phase, round) = (Phase::Moving, Round::default());
-        let mut member =
-            Member { settings, seat, record, phase, callers: [].into(), round, survey: None };
+        let (phase, (callers, round, survey, found)) = (Phase::Moving, Default::default());
+        let mut member = Member { settings, seat, record, phase, callers, round, survey, found };
         if !member.has_new_address() || !member.settings.has(Guard::CopyCheck) {
             member.settle(node);
         }
@@ -163,17 +175,6 @@ impl Member {
         self.survey.as_ref()?.new_contacts.as_ref()
     }
 
-    /// Returns whether the members in the log may have been replaced or moved, judging by the servers that were `seen`.
-    pub(crate) fn may_be_outdated(&self, node: &NodeView, seen: &[Profile]) -> bool {
-        let (own, members) = (self.profile(node), self.members_or_contacts(node));
-        let is_unexpected = |it: &Profile| {
-            it.id != own.id
-                && own.shares_cluster(it)
-                && it.id.and_then(|id| members.get(&id)) != Some(&it.address)
-        };
-        self.survey.is_none() || seen.iter().any(is_unexpected)
-    }
-
     /// Returns how the server introduces itself.
     pub fn profile(&self, node: &NodeView) -> Profile {
         let (id, membership) = (self.seat.id, &node.members.membership);
@@ -201,14 +202,6 @@ impl Member {
         }
     }
 
-    /// Returns the disks of the initial members. What the server has seen itself counts more than what it was told.
-    fn founder_disks(&self, node: &NodeView) -> Disks {
-        let mut disks = self.record.cluster.founder_disks.clone().unwrap_or_default();
-        disks.extend(node.known_disks.iter().chain([(&self.seat.id, &node.disk)]));
-        disks.retain(|id, _| self.seat.founders.contains_key(id) && !is_drawn(*id));
-        disks
-    }
-
     /// Returns its answer to an inquiry, whose sender may have named its id.
     pub fn answer(&self, node: &NodeView, asker: Option<NodeId>) -> Answer {
         Answer::Member(Report {
@@ -218,6 +211,7 @@ impl Member {
             learners: node.members.membership.learners.clone(),
             basis: None,
             has_removed_asker: asker.is_some_and(|id| node.members.have_removed(id)),
+            seeds: Some(self.settings.seeds.iter().take(NAMED_SEEDS).cloned().collect()),
         })
     }
 
@@ -260,16 +254,18 @@ impl Member {
             && self.settings.has(Guard::Listening)
     }
 
-    /// Handles an inquiry of the server with data at an address.
-    pub fn contacted_by(&mut self, node: &NodeView, address: &str) {
+    /// Handles an inquiry that it [heeds](Self::heeds_inquiry).
+    pub fn contacted_by(&mut self, node: &NodeView, caller: &Profile) {
+        let is_unknown =
+            || self.needs_founder_disks() && peers::has_to_find(node, &self.profile(node), caller);
         // An initial member may wait for its majority long after it has listened.
         let is_waiting =
             self.phase != Phase::Claiming && self.record.fence.is_none() && self.may_reuse_id(node);
-        if (self.listens(node) || is_waiting)
-            && self.callers.len() < MAX_VOTERS
-            && !self.settings.seeds.contains(address)
+        if self.callers.len() < MAX_VOTERS
+            && !self.settings.seeds.contains(&caller.address)
+            && (self.listens(node) || is_waiting || is_unknown())
         {
-            self.callers.insert(address.to_owned());
+            self.callers.insert(caller.address.clone());
         }
     }
 
@@ -295,7 +291,14 @@ impl Member {
 
     /// Handles the answer from an address.
     pub fn receive(&mut self, node: &NodeView, address: &str, answer: Answer) {
-        if let Answer::Member(report) = &answer {
+        let (own, is_heeded) = (&self.settings.address, self.heeds_answer(node, &answer));
+        if is_heeded {
+            self.round.ask_also(own, answer.callers());
+        } else if !self.round.answers.contains_key(own) {
+            // That tells a gateway from a stale name.
+            self.round.unanswered.insert(own.clone());
+        }
+        if let (Answer::Member(report), true) = (&answer, is_heeded) {
             // The seeds may have only a part of a rival's quorum. A server that a rival has fenced asks as many, or
             // else it would lift its fence in one round and set it again in the next.
             if self.phase == Phase::Claiming
@@ -309,35 +312,7 @@ impl Member {
                 self.learn_founder_disks(node, &report.profile);
             }
         }
-        self.round.receive(&self.settings.address, address, answer);
-    }
-
-    /// Adopts what another member knows. So the identity of a cluster outlives the members that have met its founders.
-    fn learn_founder_disks(&mut self, node: &NodeView, other: &Profile) {
-        if self.needs_founder_disks()
-            && node.has_met(other)
-            && other.has_leader()
-            && self.profile(node).shares_cluster(other)
-        {
-            // The first member that it has asked may have known none, for example under release 0.3.0.
-            let known = self.record.cluster.founder_disks.get_or_insert_default();
-            for (id, disk) in &other.founder_disks {
-                known.entry(*id).or_insert(*disk);
-            }
-            // A salvage of a lost log needs it, and the other member may not have met this one yet.
-            if self.seat.founders.contains_key(&self.seat.id) {
-                known.insert(self.seat.id, node.disk);
-            }
-        }
-    }
-
-    fn needs_founder_disks(&self) -> bool {
-        !self.has_drawn_founders() && self.settings.has(Guard::FounderDisks)
-    }
-
-    /// Returns whether the ids of the initial members identify the cluster by themselves.
-    fn has_drawn_founders(&self) -> bool {
-        self.seat.founders.keys().all(|id| is_drawn(*id))
+        self.round.receive(address, answer);
     }
 
     /// Copies the latest configuration into the record. The end of a round does that too.
@@ -352,7 +327,10 @@ impl Member {
 
     /// Handles a round that is taking long. An unreachable server must not delay elections after an ordinary restart.
     pub fn stop_waiting(&mut self, node: &NodeView) {
-        if self.phase == Phase::Resuming && !self.awaits_recovery(node, &self.round.answers) {
+        let own = self.profile(node);
+        let answers = self.heeded(node, &own, self.round.answers.clone());
+        self.find_peers(node, &own, &answers);
+        if self.phase == Phase::Resuming && !self.awaits_recovery(node, &answers) {
             self.phase = Phase::Active;
         }
     }
@@ -372,6 +350,8 @@ impl Member {
     /// Ends the round.
     pub fn end_round(&mut self, node: &NodeView) {
         let (answers, own) = (self.round.end(), self.profile(node));
+        let answers = self.heeded(node, &own, answers);
+        self.find_peers(node, &own, &answers);
         let mut survey = Survey::of(&own, &self.members_or_contacts(node), &answers);
         let is_joining =
             !self.members(node).contains_key(&self.seat.id) && !node.contacts.is_empty();
@@ -433,15 +413,7 @@ impl Member {
         if is_idle {
             return BTreeSet::new();
         }
-        let mut addresses = &self.settings.seeds | &self.peers(node);
-        if self.votes_alone(node) {
-            // No other member would notice a second cluster at these addresses.
-            let Record { former_members, past_addresses, .. } = &self.record;
-            addresses.extend(former_members.iter().chain(past_addresses.last()).cloned());
-        }
-        if let Some(Fence::Rival(rival)) = &self.record.fence {
-            addresses.insert(rival.clone());
-        }
+        let mut addresses = self.known_addresses(node);
         // A new member also asks its own address, where the server that it would replace may still answer.
         if node.members.membership.is_voter(self.seat.id) {
             addresses.remove(&self.settings.address);

@@ -1,0 +1,152 @@
+//! The dialling side of a handshake.
+//!
+//! ```text
+//! dialler                                  receiver
+//!    | -- inquiry, with its profile ---------> |
+//!    | <-- answer, with its profile ---------- |   the dialler checks the identity
+//!    | -- Hello -----------------------------> |   the receiver checks the identity
+//!    | <-- Welcome or Refused ---------------- |
+//! ```
+//!
+//! Releases up to 0.4.0 end the connection after the answer, so their `Hello` takes a second one.
+
+use std::time::Instant;
+
+use super::refusals::Origin;
+use super::resolver::OnLookupError;
+use super::{
+    By, Connection, Connector, GREETING, MAX_GREETING, NetError, Refusals, SharedLifecycle,
+};
+use crate::decisions::lifecycle::handshake::Mismatch;
+use crate::messages::inquiry::{Answer, Inquiry, Report, Sender};
+use crate::messages::wire::{Frame, Hello};
+
+/// The number of unanswered inquiries after which a peer that accepts handshakes counts as a release before 0.2.0.
+const INQUIRIES: usize = 3;
+
+/// One attempt to connect to a server at an address.
+pub(super) struct Handshake<'h> {
+    pub(super) address: &'h str,
+    pub(super) hello: &'h Hello,
+    pub(super) connector: &'h Connector,
+    pub(super) lifecycle: &'h SharedLifecycle,
+    pub(super) refusals: &'h Refusals,
+}
+
+impl Handshake<'_> {
+    /// Returns a connection on which both ends know that the other is the intended server of their own cluster.
+    pub(super) async fn run(&self) -> Result<Connection, NetError> {
+        self.connector.first_lookup(self.address).await?;
+        let (mut connection, report) = match self.introduce().await {
+            Ok(introduced) => introduced,
+            Err(error) if error.is_closed() || matches!(error, NetError::Refused(_)) => {
+                return self.run_without_answer().await;
+            }
+            Err(error) => return Err(error),
+        };
+        let mismatch = match self.recognize(&report) {
+            Ok(()) if report.takes_handshake() => {
+                greet(&mut connection, self.hello).await?;
+                connection.answers_pings = true;
+                return self.compare_initial_states(&report).map(|()| connection);
+            }
+            Ok(()) => {
+                let connection =
+                    greet_unidentified(self.address, self.hello, self.connector).await?;
+                return self.compare_initial_states(&report).map(|()| connection);
+            }
+            Err(mismatch) => mismatch,
+        };
+        // The other end is sure to find these too. It gets the hello, so that it can tell its own operator.
+        let is_mutual =
+            matches!(mismatch, Mismatch::WrongAddress { .. } | Mismatch::OtherIdentity { .. });
+        if is_mutual
+            && report.takes_handshake()
+            && let Err(NetError::Refused(why)) = greet(&mut connection, self.hello).await
+        {
+            // The server with the right id may know more, such as that the two were restored from different backups.
+            let has_id = report.profile.id == Some(self.hello.to);
+            return Err(NetError::Stranger(if has_id { why } else { mismatch.to_string() }));
+        }
+        Err(mismatch.into())
+    }
+
+    /// Greets a server that has not said who it is. It has another cluster name, runs a release before 0.2.0, or has just
+    /// restarted.
+    async fn run_without_answer(&self) -> Result<Connection, NetError> {
+        let connection = match greet_unidentified(self.address, self.hello, self.connector).await {
+            Err(NetError::Refused(why)) => return Err(NetError::Stranger(why)),
+            greeted => greeted?,
+        };
+        for _ in 0..INQUIRIES {
+            match self.introduce().await {
+                Err(error) if error.is_closed() => {}
+                introduced => {
+                    let (_, report) = introduced?;
+                    self.recognize(&report)?;
+                    return self.compare_initial_states(&report).map(|()| connection);
+                }
+            }
+        }
+        Ok(connection)
+    }
+
+    async fn introduce(&self) -> Result<(Connection, Report), NetError> {
+        let node = self.lifecycle.node();
+        let own = self.lifecycle.member.borrow().profile(&node);
+        let inquiry = Inquiry::new(&self.hello.cluster, Sender::Peer(own));
+        let (address, to) = (self.address, Some(self.hello.to));
+        match self.connector.inquire_with(address, to, &inquiry, OnLookupError::UseKnown).await? {
+            (connection, Answer::Member(report)) => Ok((connection, report)),
+            _ => Err(NetError::Empty),
+        }
+    }
+
+    fn recognize(&self, Report { profile, .. }: &Report) -> Result<(), Mismatch> {
+        match (self.lifecycle.recognize(profile), profile.id, self.hello.to) {
+            (Err(mismatch @ Mismatch::OtherIdentity { .. }), ..) => Err(mismatch),
+            (_, Some(here), wanted) if here != wanted => {
+                Err(Mismatch::WrongAddress { here, wanted })
+            }
+            (recognized, ..) => recognized,
+        }
+    }
+
+    fn compare_initial_states(&self, report: &Report) -> Result<(), NetError> {
+        let (Hello { from, to, .. }, both) = (self.hello, self.refusals.basis().zip(report.basis));
+        let Some(why) = both.and_then(|(own, other)| own.objection(*from, *to, other)) else {
+            return Ok(());
+        };
+        // The peer comes to the same verdict, so each side refuses the other.
+        let origin =
+            Origin { address: self.address.to_owned(), ip: None, disk: report.profile.disk };
+        self.refusals.note(*to, By::Us, Instant::now(), &why);
+        self.refusals.note_origin(*to, origin);
+        Err(NetError::Refused(why))
+    }
+}
+
+/// Opens a connection that begins with the hello, as releases up to 0.4.0 do. A later receiver asks back who has dialled.
+pub(crate) async fn greet_unidentified(
+    address: &str,
+    hello: &Hello,
+    connector: &Connector,
+) -> Result<Connection, NetError> {
+    connector.first_lookup(address).await?;
+    let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown);
+    let stream = tokio::time::timeout(GREETING, stream).await.map_err(|_| NetError::Slow)?;
+    let mut connection = Connection::new(stream?);
+    greet(&mut connection, hello).await.map(|()| connection)
+}
+
+async fn greet(connection: &mut Connection, hello: &Hello) -> Result<(), NetError> {
+    let greeting = async {
+        connection.send(&Frame::Hello(hello.clone())).await?;
+        match connection.receive(MAX_GREETING).await? {
+            Frame::Welcome => Ok(()),
+            Frame::Refused(why) => Err(NetError::Refused(why)),
+            _ => Err(NetError::OutOfTurn),
+        }
+    };
+    tokio::time::timeout(GREETING, greeting).await.unwrap_or(Err(NetError::Slow))
+}
