@@ -180,7 +180,8 @@ fn create_cluster(
         create(directory, startup, seat, staged, first_index(last))?;
         Ok(last)
     });
-    let cleared = clear().map_err(NodeError::from);
+    // Nothing else would remove a copy that a power loss brings back.
+    let cleared = clear().map_err(NodeError::from).and_then(|()| directory.sync().map_err(io));
     let restored = restored.and_then(|last| Ok(cleared.map(|()| last)?));
     let is_disk_failure = |error: &BackupError| matches!(error, BackupError::Node(it) if !matches!(it, NodeError::DataExists { .. }));
     if !is_retry && restored.as_ref().is_err_and(|error| !is_disk_failure(error)) {
