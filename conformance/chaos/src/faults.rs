@@ -62,6 +62,12 @@ impl Fault {
             Feature::Pause => {
                 fault.has_struck = server.process.as_mut().map(Process::pause).is_some();
             }
+            Feature::Partition if random.random_ratio(1, 4) => {
+                let (further, bytes) = (random.random_range(0..2), random.random_range(0..400));
+                server.note(format_args!("silent after {bytes} bytes: {:?}", fault.cut_links));
+                let links = fault.cut_links.iter().map(|(from, to)| network.link(*from, *to));
+                links.for_each(|it| it.silence(further, bytes));
+            }
             Feature::Partition => {
                 let modes = [
                     Mode::Stalled,
@@ -126,11 +132,8 @@ impl Fault {
             Feature::FailingDisk => Register::FailedFsyncs,
             Feature::NoDescriptors => Register::FailedOpens,
             _ => {
-                return Ok(self
-                    .cut_links
-                    .iter()
-                    .map(|(from, to)| network.link(*from, *to).resets())
-                    .sum());
+                let links = self.cut_links.iter().map(|(from, to)| network.link(*from, *to));
+                return Ok(links.map(|it| it.resets() + it.silenced()).sum());
             }
         };
         server.disk.get(register).map(u64::from)

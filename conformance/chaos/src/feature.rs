@@ -108,7 +108,7 @@ features! {
         KillAll: "all servers were killed at once",
         CrashAtFsync: "a server or an offline procedure was killed at an fsync",
         Pause: "a server was paused",
-        Partition: "connections were stalled or reset",
+        Partition: "connections were stalled, reset, silenced or misdirected",
         SlowDisk: "fsyncs were delayed",
         FailingDisk: "an fsync failed",
         FullDisk: "a server reported its disk as nearly full",

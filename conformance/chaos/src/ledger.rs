@@ -145,7 +145,7 @@ impl Ledger {
                 );
             }
         }
-        for Feed { after, events, compacted } in feeds {
+        for Feed { after, events, due, compacted } in feeds {
             let mut position = *after;
             for (index, event) in events {
                 require!(
@@ -169,6 +169,12 @@ impl Ledger {
                 }
                 position = *index;
             }
+            let withheld = log.range(position + 1..).next().filter(|it| it.0 <= due);
+            require!(
+                CompleteFeeds,
+                withheld.is_none(),
+                "a feed stopped at index {position}, although its server had applied {withheld:?}"
+            );
         }
         Ok(())
     }
@@ -233,7 +239,13 @@ mod tests {
             _ => Event::Append { key: "k".into(), token: token.into() },
         };
         let events = events.iter().map(|(index, token)| (*index, event(token))).collect();
-        ledger().check_feeds(&[Feed { after, events, compacted: 5 }]).is_ok()
+        ledger().check_feeds(&[Feed { after, events, due: 0, compacted: 5 }]).is_ok()
+    }
+
+    #[test]
+    fn a_feed_has_to_deliver_what_its_server_had_applied() {
+        let feed = |due| Feed { after: 5, events: Vec::new(), due, compacted: 0 };
+        assert_eq!([6, 7].map(|due| ledger().check_feeds(&[feed(due)]).is_ok()), [true, false]);
     }
 
     #[test]

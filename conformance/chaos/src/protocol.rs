@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use raft_kv::api::AlarmKind;
 use raft_linearizability::{Answer, Operation};
+use rand::RngExt as _;
+use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 
 use crate::feature::{Feature, Features, Target};
@@ -82,6 +84,34 @@ pub(crate) struct Settings {
     /// How long self-healing waits for a quorum, if it is on.
     pub(crate) healing_timeout: Option<Duration>,
     pub(crate) log_limit: Option<u64>,
+    pub(crate) limits: Limits,
+}
+
+/// The internal limits of a `Service` in one run. Each is tiny in half of the runs, so that a light load reaches it.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Limits {
+    pub(crate) batch: Option<usize>,
+    pub(crate) window: Option<usize>,
+    pub(crate) reads: Option<usize>,
+    pub(crate) unanswered: Option<usize>,
+    pub(crate) apply_backlog: Option<u64>,
+    /// The limits of the queues and of the feed's buffer follow from this one.
+    pub(crate) log_bytes: Option<u64>,
+}
+
+impl Limits {
+    pub(crate) fn draw(random: &mut SmallRng) -> Limits {
+        let mut tiny =
+            |least: u16, most| random.random::<bool>().then(|| random.random_range(least..=most));
+        Limits {
+            batch: tiny(1, 4).map(usize::from),
+            window: tiny(4, 16).map(usize::from),
+            reads: tiny(1, 2).map(usize::from),
+            unanswered: tiny(4, 8).map(usize::from),
+            apply_backlog: tiny(8, 32).map(u64::from),
+            log_bytes: tiny(2, 3).map(|mib| u64::from(mib) << 20),
+        }
+    }
 }
 
 impl Settings {
@@ -199,6 +229,8 @@ pub(crate) type Response = Result<Reply, Error>;
 pub(crate) struct Feed {
     pub(crate) after: u64,
     pub(crate) events: Vec<(u64, Event)>,
+    /// The subscriber has waited for the events up to this index, which the server had applied before.
+    pub(crate) due: u64,
     /// The last index that the server had compacted when the subscription ended.
     pub(crate) compacted: u64,
 }

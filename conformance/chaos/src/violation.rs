@@ -16,7 +16,7 @@ pub enum Property {
     CompleteFeeds,
     /// A backup has every write that was acknowledged before it.
     CompleteBackups,
-    /// Only one cluster takes writes.
+    /// Only one cluster takes writes, and it neither changes a neighbour nor is changed by one.
     OneCluster,
     /// Only what a procedure announces is lost, and no procedure overwrites data.
     NothingLost,

@@ -29,6 +29,8 @@ const WRITERS: usize = 6;
 const WRITES_PER_KEY: u64 = 60;
 /// The pause after a failed request. Pauses limit the load, and no check depends on them.
 const RETRY_MS: u64 = 100;
+/// A client that starts late, or takes a break, misses up to this many writes.
+const LONGEST_ABSENCE: u64 = 400;
 
 /// What the operator and the clients share for a whole run.
 pub(crate) struct Shared {
@@ -145,6 +147,9 @@ impl Workload {
                 last_index: first_index,
             };
             thread::spawn(move || {
+                if number >= WRITERS as u64 && worker.random.random() {
+                    worker.stay_away();
+                }
                 while !worker.record.is_over.load(Relaxed) {
                     if let Err(stop) = step(&mut worker) {
                         return worker.shared.journal.stop(stop);
@@ -193,6 +198,14 @@ impl Worker {
             thread::park_timeout(Duration::from_millis(
                 self.random.random_range(0..=2 * average_ms),
             ));
+        }
+    }
+
+    /// Waits while the other clients write.
+    fn stay_away(&mut self) {
+        let goal = self.shared.writes.load(Relaxed) + self.random.random_range(0..LONGEST_ABSENCE);
+        while self.shared.writes.load(Relaxed) < goal && !self.record.is_over.load(Relaxed) {
+            self.pause(RETRY_MS);
         }
     }
 
@@ -359,16 +372,20 @@ impl Worker {
     #[expect(clippy::unnecessary_wraps, reason = "it is a `Step`")]
     fn subscribe(&mut self) -> Checked {
         self.pause(100);
+        // A server treats the time before its first subscriber differently.
+        if self.random.random_ratio(1, 8) {
+            self.stay_away();
+        }
         self.host = None;
         // A server that has restarted must take earlier commands from its log.
         let rewind =
             if self.random.random_ratio(1, 3) { self.random.random_range(0..100) } else { 0 };
         let after = self.last_index.saturating_sub(rewind).max(self.record.first_index);
-        if let Ok(Reply::Feed(feed)) = self.send(&Request::Subscribe { after })
-            && let Some((index, _)) = feed.events.last()
-        {
-            self.last_index = *index;
-            self.shared.journal.count(Feature::Subscriptions);
+        if let Ok(Reply::Feed(feed)) = self.send(&Request::Subscribe { after }) {
+            if let Some((index, _)) = feed.events.last() {
+                self.last_index = *index;
+                self.shared.journal.count(Feature::Subscriptions);
+            }
             self.record.feeds.locked().push(feed);
         }
         Ok(())

@@ -30,7 +30,7 @@ use crate::faults::Fault;
 use crate::feature::{Feature, Features, Target};
 use crate::journal::Journal;
 use crate::plan::Plan;
-use crate::protocol::{Backup, Host, Reply, Request, Settings, Status, Task};
+use crate::protocol::{Backup, Host, Limits, Reply, Request, Settings, Status, Task};
 use crate::server::{HANG_TIMEOUT, Position, Role, Server};
 use crate::violation::{Checked, Property, Stop};
 use crate::workload::{Shared, Workload};
@@ -67,6 +67,7 @@ pub(crate) struct Cluster<'r> {
     latest_leader: (u64, u64),
     servers_created: u64,
     fsync_ms: u32,
+    limits: Limits,
     programs: Arc<Programs>,
     is_cancelled: &'r dyn Fn() -> bool,
 }
@@ -94,6 +95,7 @@ impl<'r> Cluster<'r> {
             target: plan.target,
             shared: Arc::new(shared),
             fsync_ms: random.random_range(1..8),
+            limits: Limits::draw(&mut random),
             random,
             servers: Vec::new(),
             outsiders: Vec::new(),
@@ -115,6 +117,9 @@ impl<'r> Cluster<'r> {
             programs,
             is_cancelled,
         };
+        if plan.target.is_service() {
+            cluster.shared.journal.note(format_args!("{:?}", cluster.limits));
+        }
         cluster.add_authority()?;
         Ok(cluster)
     }
@@ -149,6 +154,7 @@ impl<'r> Cluster<'r> {
             has_data: false,
             healing_timeout: None,
             log_limit: None,
+            limits: self.limits,
         };
         let name = format!("server-{}", self.servers_created);
         let (random, shared) = (SmallRng::from_rng(&mut self.random), self.shared.clone());
@@ -248,11 +254,20 @@ impl<'r> Cluster<'r> {
         self.wait_for("a server to answer", |it| Ok(it.servers[at].status()))
     }
 
-    /// Repeats a request at a server until it succeeds.
+    /// Repeats a request at a server until it succeeds. All servers may lose power just after a membership change has.
     pub(crate) fn insist(&mut self, at: usize, request: &Request) -> Checked<Reply> {
-        self.wait_for(&format!("{:.100}", format!("{request:?}")), |it| {
+        let reply = self.wait_for(&format!("{:.100}", format!("{request:?}")), |it| {
             Ok(it.servers[at].ask(request).ok())
-        })
+        })?;
+        let changes_members = matches!(
+            request,
+            Request::AddLearner { .. } | Request::Promote { .. } | Request::Remove { .. }
+        );
+        if changes_members && self.has(Feature::KillAll) && self.random.random() {
+            self.suspects.insert(Feature::KillAll);
+            self.servers.iter_mut().for_each(|it| _ = it.kill());
+        }
+        Ok(reply)
     }
 
     /// Returns the leader with the highest term, if any server leads.

@@ -1,9 +1,9 @@
-//! A network that can be cut: every connection goes through a proxy.
+//! A network that can be cut, silenced and misdirected: every connection goes through a proxy.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,7 +30,19 @@ pub struct Link {
     /// The port at which it accepts connections.
     pub port: u16,
     mode: watch::Sender<Mode>,
-    resets: Arc<AtomicU64>,
+    target: watch::Sender<SocketAddr>,
+    counters: Arc<Counters>,
+}
+
+#[derive(Debug, Default)]
+struct Counters {
+    /// The connections so far. Each has this count as its number.
+    connections: AtomicU64,
+    resets: AtomicU64,
+    silenced: AtomicU64,
+    /// The connections with a lower number go silent, each after that many further bytes.
+    silent_below: AtomicU64,
+    silent_after: AtomicU64,
 }
 
 impl Link {
@@ -42,15 +54,28 @@ impl Link {
     pub fn new(runtime: &Handle, address: SocketAddr, target: SocketAddr) -> io::Result<Link> {
         let listener = runtime.block_on(TcpListener::bind(address))?;
         let port = listener.local_addr()?.port();
-        let (mode, modes) = watch::channel(Mode::Open);
-        let resets = Arc::new(AtomicU64::new(0));
-        runtime.spawn(accept(listener, target, modes, resets.clone()));
-        Ok(Link { port, mode, resets })
+        let ((mode, modes), (target, targets)) =
+            (watch::channel(Mode::Open), watch::channel(target));
+        let counters = Arc::<Counters>::default();
+        runtime.spawn(accept(listener, targets, modes, counters.clone()));
+        Ok(Link { port, mode, target, counters })
     }
 
     /// Sets the mode from now on.
     pub fn set(&self, mode: Mode) {
         self.mode.send_replace(mode);
+    }
+
+    /// Resets the open connections, and leads new ones to another target.
+    pub(crate) fn redirect(&self, target: SocketAddr) {
+        self.target.send_replace(target);
+    }
+
+    /// Makes the open connections, and some `further` ones, go silent for good after this many more bytes. They swallow
+    /// what is sent and never end, as behind a proxy whose other side has lost power. Later connections work.
+    pub(crate) fn silence(&self, further: u64, bytes: u64) {
+        self.counters.silent_after.store(bytes, Relaxed);
+        self.counters.silent_below.store(self.connections() + further, Relaxed);
     }
 
     /// Returns whether a connection is held up at this moment.
@@ -61,32 +86,43 @@ impl Link {
 
     /// Returns the number of connections that were reset while they were open.
     pub fn resets(&self) -> u64 {
-        self.resets.load(Ordering::Relaxed)
+        self.counters.resets.load(Relaxed)
+    }
+
+    /// Returns the number of connections that have gone silent.
+    pub(crate) fn silenced(&self) -> u64 {
+        self.counters.silenced.load(Relaxed)
+    }
+
+    /// Returns the number of connections that have reached a target.
+    pub(crate) fn connections(&self) -> u64 {
+        self.counters.connections.load(Relaxed)
     }
 }
 
 async fn accept(
     listener: TcpListener,
-    target: SocketAddr,
+    targets: watch::Receiver<SocketAddr>,
     modes: watch::Receiver<Mode>,
-    resets: Arc<AtomicU64>,
+    counters: Arc<Counters>,
 ) {
     loop {
         // A connection that is closed before it is accepted is ignored.
         if let Ok((near, _)) = listener.accept().await {
-            tokio::spawn(relay(near, target, modes.clone(), resets.clone()));
+            tokio::spawn(relay(near, targets.clone(), modes.clone(), counters.clone()));
         }
     }
 }
 
-/// Relays one connection, until either side closes it or the link resets it.
+/// Relays one connection, until either side closes it or the link ends it.
 async fn relay(
     mut near: TcpStream,
-    target: SocketAddr,
+    mut targets: watch::Receiver<SocketAddr>,
     mut modes: watch::Receiver<Mode>,
-    resets: Arc<AtomicU64>,
+    counters: Arc<Counters>,
 ) {
     let mode = passable(&mut modes).await;
+    let target = *targets.borrow_and_update();
     let far = match mode {
         Some(Mode::Reset) | None => Err(io::ErrorKind::ConnectionReset.into()),
         Some(_) => TcpStream::connect(target).await,
@@ -94,36 +130,56 @@ async fn relay(
     let Ok(mut far) = far else { return reset(&near) };
     // The same as on a connection without a proxy.
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
+    let (number, doomed_bytes) = (counters.connections.fetch_add(1, Relaxed), AtomicU64::new(0));
+    let passes = |bytes: usize| {
+        if number >= counters.silent_below.load(Relaxed) {
+            return bytes;
+        }
+        let carried = doomed_bytes.fetch_add(bytes as u64, Relaxed);
+        let left = counters.silent_after.load(Relaxed).saturating_sub(carried);
+        bytes.min(left.try_into().unwrap_or(bytes))
+    };
     let ended = {
         let (mut near_in, mut near_out) = near.split();
         let (mut far_in, mut far_out) = far.split();
         tokio::select! {
-            ended = pump(&mut near_in, &mut far_out, modes.clone(), true) => ended,
-            ended = pump(&mut far_in, &mut near_out, modes.clone(), false) => ended,
+            ended = pump(&mut near_in, &mut far_out, modes.clone(), true, passes) => ended,
+            ended = pump(&mut far_in, &mut near_out, modes.clone(), false, passes) => ended,
             _ = modes.wait_for(|mode| *mode == Mode::Reset) => Ended::Reset,
+            _ = targets.changed() => Ended::Reset,
         }
     };
-    if ended == Ended::Reset {
-        resets.fetch_add(1, Ordering::Relaxed);
-        reset(&near);
-        reset(&far);
+    match ended {
+        Ended::HungUp => {}
+        Ended::Reset => {
+            counters.resets.fetch_add(1, Relaxed);
+            reset(&near);
+            reset(&far);
+        }
+        Ended::Silent => {
+            counters.silenced.fetch_add(1, Relaxed);
+            let swallow = async |mut it| tokio::io::copy(&mut it, &mut tokio::io::sink()).await;
+            let _ = tokio::join!(swallow(near), swallow(far));
+        }
     }
 }
 
-/// The reason why a connection has ended.
+/// The reason why a connection carries nothing more.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Ended {
     HungUp,
     Reset,
+    Silent,
 }
 
 /// Copies bytes in one direction. Only the bytes of the side that opened the connection count
-/// towards [`Mode::ResetAfter`].
+/// towards [`Mode::ResetAfter`]. `passes` says how many of some bytes arrive before the connection goes silent.
 async fn pump(
     from: &mut (impl AsyncRead + Unpin),
     to: &mut (impl AsyncWrite + Unpin),
     mut modes: watch::Receiver<Mode>,
     dialled: bool,
+    passes: impl Fn(usize) -> usize,
 ) -> Ended {
     let mut buffer = vec![0; 16 << 10];
     let mut carried = 0;
@@ -135,8 +191,12 @@ async fn pump(
         if dialled && matches!(mode, Some(Mode::ResetAfter(limit)) if carried > limit) {
             return Ended::Reset;
         }
-        if mode.is_none() || to.write_all(&buffer[..read]).await.is_err() {
+        let passing = passes(read);
+        if mode.is_none() || to.write_all(&buffer[..passing]).await.is_err() {
             return Ended::HungUp;
+        }
+        if passing < read {
+            return Ended::Silent;
         }
     }
 }

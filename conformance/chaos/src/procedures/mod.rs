@@ -5,6 +5,7 @@ mod disasters;
 mod divergence;
 mod maintenance;
 mod membership;
+mod neighbours;
 mod operator_errors;
 
 use crate::cluster::Cluster;
@@ -17,9 +18,11 @@ pub(crate) use maintenance::finish_upgrade;
 pub(crate) fn play(cluster: &mut Cluster, feature: Feature) -> Checked {
     if feature.kind() == Kind::Fault {
         cluster.tolerate(feature)?;
-        if feature == Feature::FullDisk {
-            cluster.settle()?;
-            maintenance::fill_all_disks(cluster)?;
+        cluster.settle()?;
+        match feature {
+            Feature::FullDisk => maintenance::fill_all_disks(cluster)?,
+            Feature::Partition => neighbours::reuse_addresses(cluster)?,
+            _ => return Ok(()),
         }
         return cluster.settle();
     }

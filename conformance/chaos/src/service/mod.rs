@@ -161,10 +161,16 @@ fn config(settings: &Settings) -> Result<Config, Box<dyn Error>> {
         (it.timing.election_min, it.timing.election_max) = (ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT);
         it.timing.heartbeat = HEARTBEAT;
         it.bounds.request_timeout = REQUEST_TIMEOUT;
-        it.bounds.log_bytes = settings.log_limit.unwrap_or(it.bounds.log_bytes);
         if settings.has(Feature::Snapshots) {
             (it.bounds.snapshot_log_bytes, it.bounds.compaction_patience) = (16 << 10, 32 << 10);
             it.limits.batch = 16;
         }
+        let (tiny, limits, bounds) = (settings.limits, &mut it.limits, &mut it.bounds);
+        limits.batch = tiny.batch.unwrap_or(limits.batch);
+        limits.window = tiny.window.unwrap_or(limits.window);
+        limits.reads = tiny.reads.unwrap_or(limits.reads);
+        bounds.unanswered = tiny.unanswered.unwrap_or(bounds.unanswered);
+        bounds.apply_backlog = tiny.apply_backlog.unwrap_or(bounds.apply_backlog);
+        bounds.log_bytes = settings.log_limit.or(tiny.log_bytes).unwrap_or(bounds.log_bytes);
     }))
 }

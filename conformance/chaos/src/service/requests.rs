@@ -13,7 +13,7 @@ use checked_raft::{Alarm, CallError, Index, Name, NodeId, Service};
 use raft_kv::api::AlarmKind;
 use raft_linearizability::Operation;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::command::{Command, Context, Receipt, Store, Version, found};
 use crate::protocol::{
@@ -23,6 +23,9 @@ use crate::protocol::{
 
 /// How long a subscription lasts before its client resumes it.
 const SUBSCRIPTION: Duration = Duration::from_millis(200);
+
+/// A subscriber that is behind gives up when its server has answered this many requests, and has delivered nothing.
+const IDLE_TURNS: u32 = 40;
 
 pub(super) fn serve<V: Version, S: Store<V>>(
     listener: TcpListener,
@@ -187,8 +190,25 @@ async fn submit_additions<V: Version, S: Store<V>>(service: &Service<S>) -> Resp
 
 async fn subscribe<V: Version, S: Store<V>>(service: &Service<S>, after: u64) -> Response {
     let (mut subscription, mut events) = (service.subscribe_after(Index(after)), Vec::new());
-    let end = Instant::now() + SUBSCRIPTION;
-    while let Ok(Some(event)) = timeout_at(end, subscription.next()).await {
+    let (end, mut due) = (Instant::now() + SUBSCRIPTION, service.watch().now().applied.0);
+    loop {
+        let is_behind = subscription.position().0 < due;
+        let over = async {
+            // Turns of the node are counted instead of time, so that a paused server does not look stuck.
+            for _ in (0..IDLE_TURNS).filter(|_| is_behind) {
+                tokio::join!(service.node().status(), sleep(SUBSCRIPTION / IDLE_TURNS));
+            }
+            sleep_until(end).await;
+        };
+        let next = tokio::select! {
+            biased;
+            next = subscription.next() => next,
+            () = over => break,
+        };
+        let Some(event) = next else {
+            due = after;
+            break;
+        };
         events.push(match event {
             checked_raft::Event::Gap { through } => (through.0, Event::Gap),
             checked_raft::Event::Applied { index, command, answer } => {
@@ -203,7 +223,7 @@ async fn subscribe<V: Version, S: Store<V>>(service: &Service<S>, after: u64) ->
             }
         });
     }
-    Ok(Reply::Feed(Feed { after, events, compacted: status(service).await?.compacted }))
+    Ok(Reply::Feed(Feed { after, events, due, compacted: status(service).await?.compacted }))
 }
 
 async fn status<V, S: Store<V>>(service: &Service<S>) -> Result<Status, Error> {

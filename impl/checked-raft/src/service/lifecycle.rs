@@ -141,7 +141,7 @@ impl<S: Replicated> Service<S> {
         let (node, reader) =
             RunningNode::open_with_sessions(options.clone(), network, storage, initial, || {
                 let (machine, reader) = opened.map_or_else(open_state, Ok)?;
-                Ok(SharedReader::tie(machine, reader, options.bounds.client_bytes()))
+                Ok(SharedReader::tie(machine, reader, options.bounds.queue_bytes()))
             })?;
         if let Some(damage) = damage {
             node.handle.report_disk_damage(damage);

@@ -53,7 +53,9 @@ impl Bounds {
         self.log_bytes = bytes / 2;
     }
 
-    fn queue_bytes(&self) -> usize {
+    /// Returns the limit of a queue that drops what does not fit.
+    #[doc(hidden)]
+    pub fn queue_bytes(&self) -> usize {
         usize::try_from(self.log_bytes / 8).unwrap_or(usize::MAX).min(LONGEST_QUEUE)
     }
 
