@@ -292,6 +292,10 @@ impl Pod {
                 it.begin_round(&node, |id| ids.contains(&id));
             }
             (Process::Member(it), Input::Receive(at, answer)) => {
+                // The host remembers who has answered as it remembers who has called. So rounds come to rest.
+                if self.assigned.is_some() && !it.listens(&node) && it.heeds_answer(&node, answer) {
+                    answer.profile().inspect(|other| it.contacted_by(&node, other));
+                }
                 it.receive(&node, at, Answer::clone(answer));
             }
             (Process::Member(it), Input::ContactedBy(sender, to)) => {
