@@ -93,7 +93,8 @@ pub enum Fence {
     #[error(
         "this data directory is empty, but the cluster at {witness:?} {}. This server could vote \
          twice, or form a second cluster. Give it a new id and an empty directory, and add it as a \
-         new member. To create a new cluster instead, stop and wipe all servers first",
+         new member. To create a new cluster instead, stop and wipe all servers first, or use \
+         another cluster name",
         if *was_removed { "has removed its id" } else { "knows its id with a different data directory" }
     )]
     ReusedId {
