@@ -119,6 +119,30 @@ async fn servers_that_know_each_other_only_by_gateways_bootstrap_by_majority_and
 }
 
 #[tokio::test]
+async fn two_sites_that_know_each_other_only_by_gateways_form_one_cluster() {
+    let (pipes, names) = (Pipes::new(), ["a", "b", "c", "x", "y"]);
+    let config = |id: u64| {
+        let own = names[usize::try_from(id).unwrap() - 1];
+        let addresses = names.map(|it| {
+            let is_near = ABC.contains(&it) == ABC.contains(&own);
+            let address = if is_near { it.to_owned() } else { format!("gateway-to-{it}") };
+            pipes.lead(&address, &pipes.transport(it));
+            address
+        });
+        Config::new("test", id, pipes.folder(own), (1..).zip(addresses))
+            .transport(&pipes.transport(own))
+    };
+    let mut servers = open([1, 2, 4].map(config)).await;
+    let_them_try(&servers[0]).await;
+    servers.extend(open([5].map(config)).await);
+    servers[0].join(PATIENCE).await.unwrap();
+    servers.push(joined(config(3)).await);
+    for server in &servers {
+        server.join(PATIENCE).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn empty_seeds_bootstrap_their_own_cluster_although_another_dials_them_and_answers_one() {
     let pipes = Pipes::new();
     let production = pipes.start_all().await;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::record::is_drawn;
-use super::round::Answers;
+use super::round::{Answers, reports};
 use super::settings::{Guard, Settings};
 use crate::messages::inquiry::{Answer, Profile, Report};
 
@@ -82,7 +82,7 @@ impl<'d> Deployment<'d> {
         match answer {
             Answer::Silent(_) => true,
             Answer::Empty(it) => self.has_any(it.seeds.iter().chain([&it.address])),
-            Answer::Member(it) => self.origin(answer) == Origin::Same || self.knows(it),
+            Answer::Member(it) => self.origin(it) == Origin::Same || self.knows(it),
         }
     }
 
@@ -109,28 +109,29 @@ impl<'d> Deployment<'d> {
         answers.into_iter().filter_map(judge).collect()
     }
 
-    /// Returns whether the seeds are names that their servers do not know, as those of gateways or of a load balancer
-    /// are. One such answer may come from a reused IP address. So it takes a majority, and no sign of the contrary.
+    /// Returns whether seeds are names that their servers do not know, as those of gateways or of a load balancer are.
+    /// One such answer may come from a reused IP address, so an empty server wants a majority of them.
     fn is_behind_gateways(&self, answers: &Answers) -> bool {
         let Settings { address, seeds, .. } = self.settings;
-        let of_others = seeds.iter().filter(|it| *it != address).filter_map(|it| answers.get(it));
-        let with_data: Vec<_> = of_others.filter(|it| it.profile().is_some()).collect();
-        let count = with_data.len() + usize::from(self.own.is_some_and(Profile::is_founder));
+        let at_seeds = reports(answers).filter(|(at, _)| seeds.contains(*at) && *at != address);
+        let (known, unknown): (Vec<_>, Vec<_>) =
+            at_seeds.map(|(_, it)| it).partition(|it| self.knows(it));
+        let count = unknown.len() + usize::from(self.own.is_some_and(Profile::is_founder));
+        let is_enough = self.own.is_some_and(|it| !it.has_empty_log())
+            || 2 * count > seeds.len() && (known.is_empty() || unknown.len() > 1);
+        let all = known.iter().chain(&unknown).map(|it| &it.profile).chain(self.own);
         // Names are stale if not even the server's own one leads to it.
         let at_own = answers.get(address).and_then(Answer::profile);
-        2 * count > seeds.len()
-            && with_data.iter().all(|it| !self.includes(it) && self.origin(it) == Origin::Unknown)
-            && !with_data.is_empty()
+        is_enough
+            && unknown.iter().any(|it| self.origin(it) == Origin::Unknown)
+            && all.clone().all(|one| all.clone().all(|it| Origin::of(one, it) != Origin::Other))
             && at_own.is_none_or(|it| it.address == *address)
             // With discovery, a seed knows the other seeds by the addresses that they advertise.
             && (self.settings.assigns_address() || !self.settings.is_seed())
     }
 
-    fn origin(&self, answer: &Answer) -> Origin {
-        match (self.own, answer) {
-            (Some(own), Answer::Member(report)) => Origin::of(own, &report.profile),
-            _ => Origin::Unknown,
-        }
+    fn origin(&self, report: &Report) -> Origin {
+        self.own.map_or(Origin::Unknown, |own| Origin::of(own, &report.profile))
     }
 
     fn mismatch(&self, answer: &Answer) -> String {
