@@ -1,6 +1,6 @@
 //! The question by which a server learns who runs at an address, and the answer.
 //!
-//! Every connection begins with an inquiry. It ends after the answer, unless the sender is a [peer](Sender::Peer) whose
+//! Every connection begins with an inquiry. It ends after the answer, unless the sender is a peer whose
 //! handshake follows. Releases before 0.2.0 end it at once. Both frames begin with what 0.2.0 sends, each later release
 //! appends its fields, and each ignores the rest.
 
