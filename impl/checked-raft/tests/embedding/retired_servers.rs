@@ -147,8 +147,22 @@ async fn replaced_members_that_return_on_old_volumes_stop_without_an_alarm() {
 async fn a_salvage_that_has_lost_the_members_is_refused_beside_their_quorum() {
     let mut cluster = Cluster::new().await;
     cluster.retire(&[2, 3]).await;
+    assert_refuses_salvage(cluster, 6).await;
+}
+
+#[tokio::test]
+async fn a_salvage_of_the_only_initial_member_is_refused_beside_those_that_have_joined() {
+    let (site, mut servers) = (Site::of(1), Vec::new());
+    for id in [1, 2, 3] {
+        servers.push(joined(site.config(id)).await);
+    }
+    assert_refuses_salvage(Cluster { site, servers }, 3).await;
+}
+
+/// Has server 1 lose its log once it has recorded the `newest` member.
+async fn assert_refuses_salvage(mut cluster: Cluster, newest: u64) {
     let lifecycle = cluster.folder(1).join("raft/lifecycle");
-    let address = cluster.site.address(6);
+    let address = cluster.site.address(newest);
     let remembers = |file: Vec<u8>| file.windows(address.len()).any(|it| it == address.as_bytes());
     raft_testing::wait_for("the record", || {
         std::fs::read(&lifecycle).ok().filter(|it| remembers(it.clone()))
