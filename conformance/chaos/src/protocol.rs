@@ -108,7 +108,9 @@ impl Limits {
             window: tiny(4, 16).map(usize::from),
             reads: tiny(1, 2).map(usize::from),
             unanswered: tiny(4, 8).map(usize::from),
-            apply_backlog: tiny(8, 32).map(u64::from),
+            // A server that catches up may take only this many in each round of heartbeats. With fewer, it would not gain on
+            // the clients of a busy machine.
+            apply_backlog: tiny(48, 96).map(u64::from),
             log_bytes: tiny(2, 3).map(|mib| u64::from(mib) << 20),
         }
     }
