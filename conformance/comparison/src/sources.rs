@@ -25,6 +25,9 @@ const SHARDS: u64 = 8;
 /// The far states of a part.
 const FAR_STATES: u64 = 250;
 
+/// The states with a log of production size.
+const LONG_LOGS: u64 = 12;
+
 /// A source of cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -56,6 +59,8 @@ enum Work {
     ShardOfSlice(Size, Shard),
     Far { first_seed: u64 },
     Megabytes { first_seed: u64, length: usize },
+    LongLog { seed: u64 },
+    FullLog { first_seed: u64 },
     Cluster { seed: u64 },
 }
 
@@ -106,11 +111,19 @@ impl Source {
             (Source::Simulated, Amount::Sample) => clusters(4),
             (Source::Simulated, Amount::All) => clusters(100),
         };
-        work.into_iter().map(Part).collect()
+        let is_whole = (self, amount) == (Source::Far, Amount::All);
+        work.into_iter().map(Part).chain(Part::of_production_size().filter(|_| is_whole)).collect()
     }
 }
 
 impl Part {
+    /// Returns the far states with 500,000 entries, and those with 64 MiB of commands. [`Amount::All`] includes them.
+    #[doc(hidden)]
+    pub fn of_production_size() -> impl Iterator<Item = Part> {
+        let long = (0..LONG_LOGS).map(|seed| Work::LongLog { seed });
+        long.chain([Work::FullLog { first_seed: 0 }]).map(Part)
+    }
+
     /// Returns the part with other random states and clusters; 0 changes nothing. Slices stay as they are.
     #[doc(hidden)]
     pub fn with_seed(self, added: u32) -> Part {
@@ -118,6 +131,8 @@ impl Part {
         Part(match self.0 {
             Work::Far { first_seed } => Work::Far { first_seed: first_seed + added },
             Work::Cluster { seed } => Work::Cluster { seed: seed + added },
+            Work::LongLog { seed } => Work::LongLog { seed: seed + added },
+            Work::FullLog { first_seed } => Work::FullLog { first_seed: first_seed + added },
             Work::Megabytes { first_seed, length } => {
                 Work::Megabytes { first_seed: first_seed + added, length }
             }
@@ -140,6 +155,8 @@ impl Part {
                 (first_seed..first_seed + FAR_STATES).all(|seed| far::walk(seed, visit));
             }
             Work::Megabytes { first_seed, length } => megabytes::walk(first_seed, length, visit),
+            Work::LongLog { seed } => drop(far::walk_long_log(seed, visit)),
+            Work::FullLog { first_seed } => megabytes::walk_full_logs(first_seed, visit),
             Work::Cluster { seed } => {
                 let logs = simulate::node_logs(seed, 3 + 2 * (seed % 4), Length::default());
                 logs.into_values().all(|log| replay(log, visit));

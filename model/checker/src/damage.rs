@@ -1,5 +1,5 @@
 //! From cause to damage: a run of a whole cluster in which code that breaks an obligation breaks a property of
-//! Figure 3, or serves a stale read.
+//! Figure 3, serves a stale read, or stops making progress.
 //!
 //! The other searches end at the first broken property, which is mostly an invariant that comes long before the
 //! damage. This one goes on behind those.
@@ -8,7 +8,7 @@ use raft_core::{Input, Message, Paper, Role};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
 use raft_explore::bounded_network::path;
 use raft_explore::control::Control;
-use raft_steps::{Failure, Fault, Stimulus};
+use raft_steps::{Case, Failure, Fault, ProgressObligation, Stimulus};
 use raft_trace::ClusterTrace;
 use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::configurations;
@@ -19,7 +19,7 @@ use crate::bounded_cluster::{actions, bounded_model};
 use crate::check::trace;
 use crate::config::BoundedConfig;
 use crate::mutants::Mutant;
-use crate::runs::replay::{Replay, ReplayError};
+use crate::runs::replay::{Replay, ReplayError, ReplayedStep};
 
 /// The properties that users rely on. A committed entry that no majority has is lost with one disk.
 const DAMAGE: [Property; 7] = [
@@ -32,8 +32,48 @@ const DAMAGE: [Property; 7] = [
     Property::Reads,
 ];
 
+/// The properties whose violation leaves a client waiting.
+const STALLS: [Property; 5] = [
+    Property::CanRecover,
+    Property::RecoversOnAnyGraph,
+    Property::TransferEnds,
+    Property::NoCaptiveLeader,
+    Property::Reads,
+];
+
+/// The clusters that begin with one voter. Each is explored in a moment.
+const SOLE_VOTER: [&str; 3] = ["sole-voter-1", "sole-voter-learner-2", "sole-voter-grows-2"];
+
 /// Returns the configurations in which a wrong step is most likely to do damage, the likeliest first.
 pub fn configurations_for(failure: &Failure) -> Vec<&'static str> {
+    let mut names = match failure.fault {
+        Fault::Stalls(obligation, _) => for_stall(failure, obligation),
+        _ => for_unsafe_step(failure),
+    };
+    let is_alone = failure.case.server.node.membership.voters.len() == 1;
+    let place = if is_alone { 0 } else { names.len() };
+    names.splice(place..place, SOLE_VOTER);
+    names
+}
+
+fn for_stall(failure: &Failure, obligation: ProgressObligation) -> Vec<&'static str> {
+    let server = &failure.case.server;
+    let stability = server.node.config.stability;
+    let mut names = Vec::new();
+    if configurations(&server.log).next().is_some() {
+        names.extend(["recover-removal-2", "recover-members-3"]);
+    }
+    if stability.pre_vote || stability.check_quorum {
+        names.extend(["stable-leader-3", "transfer-2", "any-graph-3"]);
+    }
+    names.extend(["recover-2-snapshot", "recover-3", "recover-3-snapshot"]);
+    if obligation == ProgressObligation::RequestGetsReply {
+        names.extend(["reads-3", "transfer-2"]);
+    }
+    itertools::Itertools::unique(names.into_iter()).collect()
+}
+
+fn for_unsafe_step(failure: &Failure) -> Vec<&'static str> {
     let (server, stimulus) = (&failure.case.server, &failure.case.stimulus);
     let (input, offered) = match stimulus {
         Stimulus::Input(input, offered) => (Some(input), &offered[..]),
@@ -97,7 +137,28 @@ pub fn search(
     threads: usize,
     control: &Control,
 ) -> Option<ClusterTrace> {
-    let goal = Goal::Breaks(DAMAGE.iter().fold(0, |bits, property| bits | property.bit()));
+    search_for(&DAMAGE, config, mutant, threads, control)
+}
+
+/// Does what [`search`] does, for a run after which the cluster makes no progress.
+#[doc(hidden)]
+pub fn search_stall(
+    config: &BoundedConfig,
+    mutant: Option<&Mutant>,
+    threads: usize,
+    control: &Control,
+) -> Option<ClusterTrace> {
+    search_for(&STALLS, config, mutant, threads, control)
+}
+
+fn search_for(
+    harm: &[Property],
+    config: &BoundedConfig,
+    mutant: Option<&Mutant>,
+    threads: usize,
+    control: &Control,
+) -> Option<ClusterTrace> {
+    let goal = Goal::Breaks(harm.iter().fold(0, |bits, property| bits | property.bit()));
     let model = || match mutant {
         Some(mutant) => bounded_model(config, true, mutant.clone()),
         None => bounded_model(config, true, Paper),
@@ -127,16 +188,20 @@ pub fn replay(
         Some(mutant) => Replay::run_of_mutant(mutant, settings, actions)?,
         None => Replay::run(settings, actions)?,
     };
-    let others = PropertySet::all().without(DAMAGE.into_iter().collect());
+    let has_damage = |step: &ReplayedStep| DAMAGE.iter().any(|it| step.broken.contains(*it));
+    let harm = if replay.steps.iter().any(has_damage) { &DAMAGE[..] } else { &STALLS };
+    let others = PropertySet::all().without(harm.iter().copied().collect());
     for step in &mut replay.steps {
         step.broken = step.broken.without(others);
     }
     let protocol = protocol(mutant);
-    let clusters =
-        std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after));
-    let cause = clusters.zip(actions).enumerate().find_map(|(place, (cluster, action))| {
-        let cases = cluster.server(action.server()?)?.cases(settings, protocol, action);
-        cases.iter().find_map(|case| case.judge(protocol).err()).map(|fault| (place, fault))
-    });
+    let first = |fault: &dyn Fn(&Case) -> Option<Fault>| {
+        actions.iter().enumerate().find_map(|(place, action)| {
+            let server = replay.before(place).server(action.server()?)?;
+            Some((place, server.cases(settings, protocol, action).iter().find_map(fault)?))
+        })
+    };
+    let cause = first(&|case| case.judge(protocol).err())
+        .or_else(|| first(&|case| case.judge_progress(protocol).err()));
     Ok((replay, cause))
 }

@@ -182,6 +182,10 @@ fn check_step(before: &Server, after: &Server, action: &Action, checked: &mut Ch
     broken.insert_if(P::CommitNotStalled, commit_not_stalled::broken(is, &after.disk));
     broken.insert_if(P::NoCaptiveLeader, no_captive_leader::broken(was, is, action));
     broken.insert_if(P::TransferEnds, transfer_ends::broken(was, is, action));
+    broken.insert_if(
+        P::TransferEnds,
+        transfer_ends::broken_by_leaving(was, is, action, &reaction.sent),
+    );
     broken.insert_if(P::OneChangeAtATime, one_change_at_a_time::broken(was, is));
     witnessed.insert_if(W::SeveralCommittedAtOnce, commit_not_stalled::witnessed(was, is));
     witnessed.insert_if(W::SnapshotInstalled, snapshot_prefix::witnessed(was, is, action));

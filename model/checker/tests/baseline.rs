@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use raft_checker::baseline::behaviour::{Class, Example};
+use raft_checker::baseline::behaviour::{Behaviour, Class, Example, first_difference};
 use raft_checker::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
+use raft_checker::check::{Options, Strategy, check_and_look};
 use raft_checker::config::{Catalog, Tier};
+use raft_checker::control::Control;
 use raft_checker::decisive_answers::RuleAnswers;
 use raft_view::verdict::Network;
 
@@ -123,4 +125,51 @@ fn the_baseline_of_the_repository_has_every_configuration_of_the_smoke_tier() {
     }
     let text = std::fs::read_to_string(path).expect("it is there");
     assert_eq!(baseline.to_toml(), text, "raftcheck bless has written it");
+}
+
+fn with_signals() -> Entry {
+    let (plain, signal) =
+        (class(1, 5, step("F1", "F2; resets its election timer")), class(1, 9, step("F1", "F1")));
+    let mut entry = entry(&[("a", plain), ("signals of a: resets its election timer", signal)]);
+    entry.counts.insert("signals".to_owned(), 1);
+    entry
+}
+
+#[test]
+fn an_entry_of_an_earlier_release_is_compared_on_what_it_records() {
+    assert!(
+        between(&entry(&[("a", class(1, 5, step("F1", "F2")))]), &with_signals(), &[]).is_none()
+    );
+    let (old, new) = (step("F1", "F3"), step("F1", "F2"));
+    let listed = [step("F1", "F2; resets its election timer")];
+    let shown = example(&entry(&[("a", class(1, 6, old.clone()))]), &with_signals(), &listed);
+    assert_eq!(shown, Some(ChangedStep { before: Some(old), now: Some(new) }));
+}
+
+/// Returns the transition that shows how a mutant differs from raft-core in the smallest cluster with an election.
+fn first_difference_of(id: &str) -> (String, String, String) {
+    let config = Catalog::embedded().unwrap().find("election-2").unwrap();
+    let mutant = raft_checker::mutants::all().into_iter().find(|it| it.id == id).unwrap();
+    let options = Options { strategy: Strategy::Level, threads: 1, symmetry: true, network: None };
+    let mut all = Vec::new();
+    check_and_look(&config, options, &Control::default(), &mut |it| {
+        all.extend(it.map(|(a, b)| (a.clone(), b)));
+    });
+    let behaviour = Behaviour::of(&config, all.iter().map(|(a, b)| (a, b.clone())), 1, &|_| false);
+    let classes: Vec<&str> = behaviour.classes.keys().map(String::as_str).collect();
+    let (before, now) = first_difference(&config, &all, &classes, &mutant, &|| true).expect(id);
+    (now.input.clone(), before.effect(), now.effect())
+}
+
+#[test]
+fn a_transition_that_differs_only_in_its_timer_is_shown() {
+    let (_, mutant, paper) = first_difference_of("LV-01");
+    assert_eq!(mutant.replace("; resets its election timer", ""), paper);
+}
+
+#[test]
+fn a_reply_to_a_request_that_the_search_leaves_out_is_shown() {
+    let (input, mutant, paper) = first_difference_of("LV-12");
+    assert!(input.contains("hands over") && mutant == "no change", "{input}: {mutant}");
+    assert!(paper.starts_with("no change; refuses a transfer"), "{paper}");
 }

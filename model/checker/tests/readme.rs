@@ -3,7 +3,8 @@
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::mutants;
-use raft_steps::Scale;
+use raft_checker::node_properties::FAIRNESS;
+use raft_steps::{ProgressObligation, Scale};
 use raft_view::bounds::ANY;
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
@@ -41,6 +42,7 @@ fn the_numbers_of_clusters_and_properties_are_right() {
 #[test]
 fn the_obligations_and_the_size_of_the_steps_are_right() {
     assert_says(RESULTS, &format!("checks [{} obligations]", Obligation::ALL.len()));
+    assert_says(RESULTS, &format!("[{} for progress]", ProgressObligation::ALL.len()));
     assert_eq!(Scale::DEFAULT, Scale::new(5, 4, 4));
     assert_says(RESULTS, "up to five servers, four entries and four terms");
 }
@@ -48,13 +50,18 @@ fn the_obligations_and_the_size_of_the_steps_are_right() {
 #[test]
 fn the_sizes_of_the_clusters_are_right() {
     let servers = smoke_tier().iter().map(|it| it.settings.servers).minmax().into_option();
-    assert_eq!(servers, Some((2, 5)));
+    assert_eq!(servers, Some((1, 5)));
     let (scripted, plain): (Vec<_>, Vec<_>) =
         smoke_tier().into_iter().partition(|it| !it.script.is_empty());
     assert_eq!(plain.iter().map(|it| it.bounds.max_term).minmax().into_option(), Some((1, 3)));
-    assert_says(RESULTS, "two to five servers, and one to three terms");
+    assert_says(RESULTS, "one to five servers, and one to three terms");
     assert_eq!(count(|it| it.bounds.max_term > 3), 1);
     assert_says(RESULTS, &format!("{} configurations start from a scripted state", scripted.len()));
+}
+
+#[test]
+fn the_manual_states_the_fairness_that_a_counterexample_prints() {
+    assert_says((RESULTS.0, RESULTS.1.replace("\n> ", " ").leak()), FAIRNESS);
 }
 
 #[test]
@@ -71,7 +78,7 @@ fn the_faults_of_the_clusters_are_right() {
     assert_says(RESULTS, &format!("In {}, the network", count(has_all)));
     assert_says(RESULTS, &format!("The other {} have fewer faults", count(|it| !has_all(it))));
     let recovering = count(|it| it.recover || it.recover_on_any_graph);
-    assert_says(RESULTS, &format!("Recovery is checked only in {recovering} of those"));
+    assert_says(RESULTS, &format!("Recovery is checked in {recovering},"));
 }
 
 #[test]

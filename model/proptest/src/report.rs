@@ -4,12 +4,13 @@ use std::path::{self, Path};
 use std::sync::Mutex;
 
 use raft_checker::runs::corpus::EXTENSION;
-use raft_checker::runs::explanation::explain_violation;
+use raft_checker::runs::explanation::explain_clauses;
 use raft_checker::runs::lenient::{LenientRun, Violation};
 use raft_checker::runs::replay::Replay;
 use raft_checker::runs::trace_file;
 use raft_cli::file::write_numbered;
 use raft_cli::options::shell_word;
+use raft_core::Paper;
 use raft_support::printable::printable;
 use raft_support::text_width::WIDTH;
 use raft_trace::Subject;
@@ -27,7 +28,7 @@ pub fn describe(run: &LenientRun<'_>) -> String {
     let (name, verdict, command) = match &run.violation {
         Some(Violation::Property(property)) => {
             let keep = "To keep it as a regression test:\n    cargo verify keep";
-            (property.name(), explain_violation(&replay, WIDTH), keep)
+            (property.name(), explain_clauses(&replay, &run.settings, &Paper, WIDTH), keep)
         }
         Some(Violation::Condition(reason)) => {
             shown.violation = steps.checked_sub(1).map(|last| (last, PropertySet::default()));

@@ -8,8 +8,9 @@ use raft_view::snapshot_data::decode;
 
 use crate::choices::{Choices, Example};
 use crate::inputs::stimulus;
-use crate::judge::{Fault, Judge};
+use crate::judge::{Fault, Judge, run};
 use crate::lone_server::{LoneServer, Stimulus};
+use crate::progress;
 use crate::size::Size;
 use crate::states::{beginning, server};
 
@@ -80,7 +81,7 @@ impl Case {
         Case::choose(&mut Choices::Like(&example), size).as_ref() == Some(self)
     }
 
-    /// Takes the step. Returns the server after it.
+    /// Takes the step, and judges its safety. Returns the server after it.
     ///
     /// # Errors
     ///
@@ -101,6 +102,16 @@ impl Case {
     ) -> Result<LoneServer, Fault> {
         let (node, _) = Judge::new(protocol, &self.server).take(&self.stimulus, look)?;
         Ok(LoneServer::of(node))
+    }
+
+    /// Takes the step, and judges it by the [progress obligations](crate::ProgressObligation).
+    ///
+    /// # Errors
+    ///
+    /// [`Fault::Stalls`], or [`Fault::IllFormed`] if the step has no result.
+    pub fn judge_progress(&self, protocol: &dyn Protocol) -> Result<(), Fault> {
+        let taken = run(protocol, &self.server.node, &self.stimulus).map_err(Fault::IllFormed)?;
+        progress::judge(protocol, &self.server, &self.stimulus, &taken)
     }
 }
 

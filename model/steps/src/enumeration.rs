@@ -1,7 +1,8 @@
 //! Tries all cases of a size, or random ones, on several threads.
 //!
 //! The work is a list of numbered tasks. Of the failures that say most, that of the lowest number is reported, so the
-//! result does not depend on the threads. A broken obligation says most, so only that ends the work.
+//! result does not depend on the threads. A broken obligation says most, so only that ends the work. A step
+//! that only stalls is kept apart, and the search for an unsafe one goes on.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
@@ -17,6 +18,7 @@ use crate::judge::{Fault, Judge};
 use crate::lone_server::Stimulus;
 use crate::moved::difference;
 use crate::offsets::Offsets;
+use crate::progress;
 use crate::size::Size;
 use crate::states::{Beginning, beginning, server};
 
@@ -58,8 +60,10 @@ pub struct Outcome {
     pub states: u64,
     /// The number of steps, likewise.
     pub steps: u64,
-    /// The first wrong step.
+    /// The first step that the safety proof does not cover.
     pub failure: Option<Failure>,
+    /// The first step that breaks a progress obligation. After a `failure` it depends on the threads.
+    pub stall: Option<Failure>,
     /// Whether it was stopped before its end.
     pub stopped: bool,
     /// How many of the steps were also taken with their numbers moved far up.
@@ -190,6 +194,12 @@ impl Task<'_> {
     fn take(&mut self, stimulus: &Stimulus, judge: &Judge<'_>) -> Result<(), Fault> {
         self.outcome.steps += 1;
         let small = judge.take(stimulus, &mut |_| {})?;
+        if self.outcome.stall.is_none()
+            && let Err(fault) = progress::judge(judge.protocol, judge.server, stimulus, &small)
+        {
+            let case = Case::new(judge.server.clone(), stimulus.clone());
+            self.outcome.stall = Some(Failure { case, fault });
+        }
         if self.random.u32(..STEPS_FOR_A_MOVED_ONE) > 0 {
             return Ok(());
         }
@@ -212,6 +222,7 @@ fn rank(fault: Fault) -> u8 {
         Fault::Broken(..) => 0,
         Fault::IllFormed(_) => 1,
         Fault::Moved(_) => 2,
+        Fault::Stalls(..) => 3,
     }
 }
 
@@ -222,14 +233,15 @@ fn share(
     watch: &Watch,
     next: &(dyn Fn() -> Option<(u64, Outcome)> + Sync),
 ) -> Outcome {
-    let total = Mutex::new(((u8::MAX, u64::MAX), Outcome::default()));
+    let total = Mutex::new(((u8::MAX, u64::MAX), u64::MAX, Outcome::default()));
     let work = || {
         while !watch.stop.load(Relaxed)
             && let Some((number, outcome)) = next()
         {
             watch.done.fetch_add(1, Relaxed);
             watch.steps.fetch_add(outcome.steps, Relaxed);
-            let (failed, total) = &mut *total.lock().unwrap_or_else(PoisonError::into_inner);
+            let (failed, stalled, total) =
+                &mut *total.lock().unwrap_or_else(PoisonError::into_inner);
             total.states += outcome.states;
             total.steps += outcome.steps;
             total.moved += outcome.moved;
@@ -237,6 +249,9 @@ fn share(
                 && (rank(failure.fault), number) < *failed
             {
                 (*failed, total.failure) = ((rank(failure.fault), number), Some(failure));
+            }
+            if outcome.stall.is_some() && number < *stalled {
+                (*stalled, total.stall) = (number, outcome.stall);
             }
             if total.is_final() {
                 return;
@@ -249,6 +264,6 @@ fn share(
         }
         work();
     });
-    let (_, total) = total.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let (.., total) = total.into_inner().unwrap_or_else(PoisonError::into_inner);
     Outcome { stopped: watch.stop.load(Relaxed), ..total }
 }

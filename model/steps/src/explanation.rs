@@ -3,10 +3,14 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_core::{Effect, Entry, Input, LogWrite, Mark, Message, Node, Pace, Role, Write};
+use raft_core::{
+    Effect, Entry, Input, LeaderStability, LogWrite, Mark, Message, Node, Pace, Role, Write,
+};
 use raft_trace::Action;
 use raft_view::View;
-use raft_view::notation::{describe_action, describe_entry, describe_message, describe_server};
+use raft_view::notation::{
+    describe_action, describe_entry, describe_message, describe_server, describe_signal,
+};
 use raft_view::obligations::whole_log::up_to;
 use raft_view::protocol::Protocol;
 
@@ -20,7 +24,7 @@ impl Case {
     pub fn describe(&self, protocol: &dyn Protocol) -> Vec<(&'static str, Vec<String>)> {
         let mut parts = vec![("before", state(&self.server)), ("input", self.stimulus_lines())];
         if let Ok((node, effects)) = run(protocol, &self.server.node, &self.stimulus) {
-            let effects: Vec<_> = effects.iter().filter_map(effect).collect();
+            let effects: Vec<_> = effects.iter().filter_map(effect).unique().collect();
             parts.extend((!effects.is_empty()).then_some(("effects", effects)));
             parts.push(("after", state(&LoneServer::of(node))));
         }
@@ -91,6 +95,9 @@ fn state(LoneServer { node, log }: &LoneServer) -> Vec<String> {
     for (name, servers) in sets.into_iter().filter(|(_, servers)| !servers.is_empty()) {
         let _ = write!(first, ", {name} {}", servers.iter().join(" "));
     }
+    let LeaderStability { pre_vote, check_quorum } = node.config.stability;
+    first += if pre_vote { ", pre-vote on" } else { "" };
+    first += if check_quorum { ", check quorum on" } else { "" };
     let mut lines = vec![first];
     let replaced = up_to(log, node.log.snapshot().last_included_index);
     lines.extend((!replaced.is_empty()).then(|| format!("its snapshot has {}", entries(replaced))));
@@ -135,7 +142,10 @@ fn role(node: &Node) -> Vec<String> {
     });
     let round = (round > 0).then(|| format!("read round {round} has started"));
     let transfer = leadership.transfer.map(|to| format!("transferring leadership to {to}"));
-    followers.chain(round).chain(reads).chain(transfer).collect()
+    let answered = (!leadership.answered.is_empty()).then(|| {
+        format!("since the last check, {} answered", leadership.answered.iter().join(" "))
+    });
+    followers.chain(round).chain(reads).chain(answered).chain(transfer).collect()
 }
 
 fn effect(effect: &Effect) -> Option<String> {
@@ -154,10 +164,7 @@ fn effect(effect: &Effect) -> Option<String> {
                 snapshot.last_included_index, after.0
             )
         }
-        Effect::ReadReady { id, .. } => format!("serves read {}", id.0),
-        Effect::Rejected(why) => format!("rejects the message: {why:?}"),
-        Effect::Halt(why) => format!("halts: {why:?}"),
-        _ => return None,
+        signal => describe_signal(signal)?.text,
     })
 }
 

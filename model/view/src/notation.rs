@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_core::{
-    AppendEntries, AppendOutcome, Entry, InstallOutcome, LogPosition, Membership, Message, NodeId,
-    Payload,
+    AppendEntries, AppendOutcome, Effect, Entry, InstallOutcome, LogPosition, Membership, Message,
+    NodeId, Payload,
 };
 use raft_trace::{Action, Envelope};
 
@@ -221,4 +221,49 @@ pub fn describe_action(action: &Action) -> String {
         Action::StartSnapshot { server } => format!("{server} takes a snapshot"),
         Action::FinishSnapshot { server } => format!("{server} has stored the snapshot"),
     }
+}
+
+/// A *signal* in words: an effect that leaves no trace in the server or on the network, such as a timer reset or a reply
+/// to a client.
+#[doc(hidden)]
+pub struct Signal {
+    /// What it has in common with all signals of its kind.
+    pub kind: &'static str,
+    /// The kind, with the values of the effect.
+    pub text: String,
+}
+
+/// Describes an effect, if it is a signal. The baseline records every signal, so a new kind of effect has to be listed
+/// here before the code compiles.
+#[doc(hidden)]
+#[deny(clippy::wildcard_enum_match_arm)]
+pub fn describe_signal(effect: &Effect) -> Option<Signal> {
+    let (kind, values) = match effect {
+        Effect::Persist { .. }
+        | Effect::Send { .. }
+        | Effect::Apply { .. }
+        | Effect::Restore { .. } => {
+            return None;
+        }
+        Effect::ResetElectionTimer => ("resets its election timer", String::new()),
+        Effect::Proposed { first, term } => ("accepts a command", format!(" at {first}@{term}")),
+        Effect::ProposalRefused { leader } => {
+            ("refuses a command", leader.map(|id| format!(", naming {id}")).unwrap_or_default())
+        }
+        Effect::ReadReady { id, read_index } => {
+            ("serves a read", format!(" (read {}, index {read_index})", id.0))
+        }
+        Effect::ReadRefused { id, reason } => {
+            ("refuses a read", format!(" (read {}): {reason:?}", id.0))
+        }
+        Effect::TransferRefused { to, reason } => {
+            ("refuses a transfer", format!(" to {to}: {reason:?}"))
+        }
+        Effect::MembershipRefused { reason } => {
+            ("refuses a membership change", format!(": {reason:?}"))
+        }
+        Effect::Rejected(reason) => ("rejects the message", format!(": {reason:?}")),
+        Effect::Halt(reason) => ("halts", format!(": {reason:?}")),
+    };
+    Some(Signal { kind, text: format!("{kind}{values}") })
 }

@@ -246,7 +246,9 @@ fn report(out: &mut Output, mutant: &Mutant, tried: &trial::Trial) {
 fn show(out: &mut Output, mutant: &Mutant, trace: &ClusterTrace) {
     writeln!(out, "{}\n", wrap(&trace.about, "    "));
     match Replay::run_of_mutant(mutant, &trace.settings, &trace.actions) {
-        Ok(replay) => counterexample::show(out, &replay, terminal_width()),
+        Ok(replay) => {
+            counterexample::show(out, &replay, (&trace.settings, mutant), terminal_width());
+        }
         Err(error) => {
             writeln!(out, "Cannot replay the counterexample: {error}. Please report this bug.");
         }

@@ -35,12 +35,14 @@ pub(crate) fn run(args: &MutantArgs) -> Result<Exit, Failure> {
         let found = trial
             .found
             .map(|(slice, fault)| format!("violates {}, in slice {slice}", fault.name()));
-        let found = found.unwrap_or_else(|| "satisfies the obligations".to_owned());
+        let stalls = trial.stalls.map(|fault| format!("is safe, and violates {}", fault.name()));
+        let found = found.or(stalls).unwrap_or_else(|| "satisfies the obligations".to_owned());
         let unexplained = if trial.is_explained() { "" } else { ": UNEXPLAINED" };
         writeln!(out, "{:28} {found}{unexplained}", mutant.id);
         trials.push((mutant, trial));
     }
-    let found = trials.iter().filter(|(_, trial)| trial.found.is_some()).count();
+    let found =
+        trials.iter().filter(|(_, trial)| trial.found.is_some() || trial.stalls.is_some()).count();
     writeln!(out, "\n{found} of {} mutants are killed by `raftcheck steps` alone.", trials.len());
     let mut is_fine = trials.iter().all(|(_, trial)| trial.is_explained());
     let (section, former) = (by_steps::section(&trials), former.unwrap_or_default());

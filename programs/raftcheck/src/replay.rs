@@ -70,12 +70,12 @@ fn on_raft_core(
     let mutant = subject.mutant.map(|id| mutants::find(&registry, &id)).transpose()?;
     let mut replay = queries::replay(&trace, mutant)
         .map_err(|source| Failure::NotReplayed { path: path(), source })?;
+    let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
     if let Some(text) = subject.invariant {
         let invariant =
             Query::parse(query::Kind::Invariant, &text, trace.settings.servers).map_err(
                 |mistake| Failure::Query { source_name: "the trace's invariant", text, mistake },
             )?;
-        let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
         if let Some(evidence) = invariant.first_evidence(&trace, protocol) {
             replay.steps.truncate(evidence.step);
             let headline = wrap(&format!("The invariant `{}` is VIOLATED.", invariant.text), "");
@@ -90,8 +90,8 @@ fn on_raft_core(
     }
     Drawing::of_replay(&replay, &trace.about).write(files)?;
     writeln!(out, "{}\n", printable(&trace.about));
-    show(out, &replay, args.table.width());
-    if replay.violation().is_some() {
+    show(out, &replay, (&trace.settings, protocol), args.table.width());
+    if replay.violation().is_some() || !replay.broken_in_last_state().is_empty() {
         return Ok(Exit::Violated);
     }
     if let Some(divergence) = divergence {

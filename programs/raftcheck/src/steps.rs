@@ -78,7 +78,7 @@ fn to_table(steps: &Steps) -> String {
 
 /// Returns a case for each slice.
 fn suite(steps: &Steps, args: &StepsArgs, mutant: Option<&Mutant>) -> Result<Suite, Failure> {
-    let case = |row: &Row| match &row.outcome.failure {
+    let case = |row: &Row| match row.failure() {
         Some(it) => Case::new(row.name, Exit::Violated, it.fault.name(), harm::explain(it, mutant)),
         None if row.outcome.stopped || steps.slices().next().is_none() => {
             Case::new(row.name, Exit::Incomplete, &steps.sentence(), String::new())
@@ -136,7 +136,7 @@ fn to_json(steps: &Steps) -> serde_json::Value {
 
 fn verdict(row: &Row, shard: Shard) -> &'static str {
     match &row.outcome {
-        Outcome { failure: Some(_), .. } => Verdict::Violated.name(),
+        _ if row.failure().is_some() => Verdict::Violated.name(),
         Outcome { stopped: true, .. } => Verdict::Incomplete.name(),
         _ if row.name == RANDOM => "tried",
         _ if shard.count() > 1 => "part",

@@ -39,7 +39,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
             }
             Drawing::of_replay(&replay, &trace.about).write(&files)?;
             writeln!(out, "{}, in {} steps\n", trace.about, trace.actions.len());
-            counterexample::show(&mut out, &replay, args.table.width());
+            counterexample::show(
+                &mut out,
+                &replay,
+                (&trace.settings, &raft_core::Paper),
+                args.table.width(),
+            );
             Exit::Fine
         }
         Ok(None) => {

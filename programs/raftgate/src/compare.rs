@@ -18,13 +18,14 @@ use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_cli::quantity::count;
 use raft_comparison::{
-    Amount, Case, Counts, Difference, Model, ModelError, Source, compare, shrink,
+    Amount, Case, Counts, Difference, Model, ModelError, Part, Source, compare, shrink,
 };
 use raft_core::Paper;
 use raft_support::columns::table;
 use raft_support::process::ProcessGroup;
 use raft_support::text_width::wrap;
 use raft_verify::proof_record::{Check, RECORD, Sources};
+use raft_verify::thresholds::{DECLARATIONS, Thresholds};
 use raft_view::exit_code::Exit;
 use raft_view::protocol::SharedProtocol;
 use serde_json::json;
@@ -93,6 +94,8 @@ struct Sum {
 struct Comparison<'a> {
     args: &'a Args,
     proof: PathBuf,
+    /// Whether the sample has to include the states of production size, to cross a declared threshold.
+    is_of_production_size: bool,
     interrupt: Interrupt,
     progress: Progress,
 }
@@ -105,8 +108,21 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     };
     let (mut out, json) = args.json.open()?;
     let recorded = args.record.then(|| sources_of_this_program(&root)).transpose()?;
-    let (proof, interrupt) = (root.join(PROOF), Interrupt::listen());
-    let mut comparison = Comparison { args, proof, interrupt, progress: Progress::new() };
+    let thresholds = Sources::read(&root).and_then(|sources| Thresholds::read(&root, &sources));
+    let thresholds = match thresholds {
+        Ok(found) if args.record && !found.problems.is_empty() => return Err(undeclared(&found)),
+        Err(source) if args.record => {
+            return Err(Failure::Read { path: root.join(DECLARATIONS), source });
+        }
+        found => found.unwrap_or_default(),
+    };
+    let mut comparison = Comparison {
+        args,
+        proof: root.join(PROOF),
+        is_of_production_size: thresholds.needs_production_size && !args.all,
+        interrupt: Interrupt::listen(),
+        progress: Progress::new(),
+    };
     comparison.build()?;
     let (exit, mut results) = if args.mutants {
         comparison.of_mutants(&mut out, all)?
@@ -121,6 +137,15 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     json.write(&results)?;
     out.finish()?;
     Ok(exit)
+}
+
+fn undeclared(thresholds: &Thresholds) -> Failure {
+    Output::stderr().print(&thresholds.list());
+    Failure::input(
+        "raft-core has a threshold that is not declared, so no test case is known to cross it"
+            .to_owned(),
+        &format!("declare it in {DECLARATIONS}, or remove it; nothing was compared"),
+    )
 }
 
 /// Reads the sources in the repository, if they are those of the raft-core in this program.
@@ -199,7 +224,11 @@ impl Comparison<'_> {
         let chosen =
             Source::ALL.into_iter().filter(|it| sources.is_empty() || sources.contains(it));
         let parts = |source: Source| {
-            source.parts(amount).into_iter().map(move |it| (source, it.with_seed(*seed)))
+            let mut parts = source.parts(amount);
+            if source == Source::Far && self.is_of_production_size {
+                parts.extend(Part::of_production_size());
+            }
+            parts.into_iter().map(move |it| (source, it.with_seed(*seed)))
         };
         let parts: Vec<_> = chosen.flat_map(parts).collect();
         let (all, proof, protocol) = (parts.len() as u64, self.proof.clone(), protocol.clone());

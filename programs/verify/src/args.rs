@@ -33,9 +33,9 @@ pub enum Command {
     /// Explore one small cluster under stateright, for the five properties of the paper's Figure 3
     #[command(name = "figure-3")]
     Figure3(Figure3Args),
-    /// Accept the current behaviour of raft-core as the baseline
+    /// Accept the current behaviour of raft-core: update the baseline, golden files, pinned counts and generated pages
     Bless {
-        /// Configuration names [default: all that the baseline has, and the default ones]
+        /// Update only the baseline of these configurations
         #[arg(value_name = "CONFIG")]
         names: Vec<String>,
     },

@@ -12,9 +12,12 @@ use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 
-use crate::args::{Args, WRONG_SLICE};
+use crate::args::{self, Args, WRONG_SLICE};
 use crate::steps::{Options, Steps};
 use crate::wrong_step;
+
+/// The last words of `bless` if a check fails.
+pub const NOT_BLESSED: &str = "\nNothing was accepted: `bless` needs every check to hold.\n";
 
 pub fn main() -> ExitCode {
     let args = Args::parse();
@@ -33,13 +36,15 @@ pub fn main() -> ExitCode {
 /// Returns the exit code.
 fn run(args: &Args) -> io::Result<u8> {
     let mut wrong_slice = "";
-    if args.command.is_none() {
+    let is_bless = matches!(args.command, Some(args::Command::Bless { .. }));
+    if args.command.is_none() || is_bless {
         let steps =
             Steps::check(&Options::all(args.threads.number()), &Paper, &Interrupt::listen());
-        let is_last =
-            steps.verdict() == Verdict::Incomplete || (args.quick && steps.failure().is_some());
+        let is_last = steps.verdict() == Verdict::Incomplete
+            || ((args.quick || is_bless) && steps.failure().is_some());
         Output::stdout().print(&verdict(&steps, is_last));
         if is_last {
+            Output::stdout().print(if is_bless { NOT_BLESSED } else { "" });
             return Ok(steps.exit().code());
         }
         wrong_slice = steps.wrong_slice().unwrap_or_default();

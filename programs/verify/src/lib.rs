@@ -17,4 +17,7 @@ pub mod proof_record;
 #[doc(hidden)]
 pub mod steps;
 #[doc(hidden)]
+pub mod thresholds;
+mod tokens;
+#[doc(hidden)]
 pub mod wrong_step;

@@ -89,6 +89,14 @@ impl Sources {
         Ok(Sources(files))
     }
 
+    /// Returns the path and the text of each file of raft-core.
+    pub fn of_core(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0
+            .iter()
+            .filter(|(path, _)| path.starts_with(CORE))
+            .map(|(path, text)| (&**path, &**text))
+    }
+
     /// Returns the checks that are not on record for these sources.
     pub fn missing(&self) -> Vec<Check> {
         let record = self.0.get(RECORD).map_or("", String::as_str);

@@ -6,7 +6,10 @@ use std::time::{Duration, Instant};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::count;
-use raft_steps::{Fault, Outcome, Scale, Size, Watch, enumerate_shard, sample_shard, slices};
+use raft_steps::{
+    Failure, Fault, Outcome, ProgressObligation, Scale, Size, Watch, enumerate_shard, sample_shard,
+    slices,
+};
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
 use raft_view::exit_code::Exit;
@@ -33,7 +36,7 @@ pub struct Options {
     pub shard: Shard,
 }
 
-/// The results of the slices, up to the first wrong step.
+/// The results of the slices, up to the first unsafe step.
 pub struct Steps {
     pub rows: Vec<Row>,
     /// Whether all slices were asked for.
@@ -47,6 +50,12 @@ pub struct Row {
     pub size: Size,
     pub outcome: Outcome,
     pub seconds: f64,
+}
+
+impl Row {
+    pub fn failure(&self) -> Option<&Failure> {
+        self.outcome.failure.as_ref().or(self.outcome.stall.as_ref())
+    }
 }
 
 impl Options {
@@ -99,13 +108,19 @@ impl Steps {
         Steps { rows, is_whole: names.is_empty(), shard }
     }
 
-    pub fn failure(&self) -> Option<&raft_steps::Failure> {
-        self.rows.last()?.outcome.failure.as_ref()
+    /// Returns the row with an unsafe step, or else the first one with a step that stalls.
+    fn wrong_row(&self) -> Option<&Row> {
+        let is_unsafe = self.rows.last().filter(|row| row.outcome.failure.is_some());
+        is_unsafe.or_else(|| self.rows.iter().find(|row| row.failure().is_some()))
+    }
+
+    pub fn failure(&self) -> Option<&Failure> {
+        self.wrong_row()?.failure()
     }
 
     /// Returns the name of the slice with the wrong step.
     pub fn wrong_slice(&self) -> Option<&'static str> {
-        self.failure().and(self.rows.last()).map(|row| row.name)
+        self.wrong_row().map(|row| row.name)
     }
 
     pub fn slices(&self) -> impl Iterator<Item = &Row> {
@@ -148,9 +163,10 @@ impl Steps {
     pub fn claim(&self, steps: &str) -> String {
         let most = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
         format!(
-            "raft-core satisfies the {} obligations in all {steps} of one server in {}, with up to {} servers, {} \
-             entries and {} terms (not all at once)",
+            "raft-core satisfies the {} obligations for safety and the {} for progress in all {steps} of one server in \
+             {}, with up to {} servers, {} entries and {} terms (not all at once)",
             Obligation::ALL.len(),
+            ProgressObligation::ALL.len(),
             if self.is_whole { "the slices of `raftcheck steps`" } else { "these slices" },
             most(|size| size.servers),
             most(|size| size.entries),
@@ -161,11 +177,15 @@ impl Steps {
     /// Returns the verdict, as the last words of the output.
     pub fn sentence(&self) -> String {
         match (self.failure(), self.verdict()) {
-            (Some(raft_steps::Failure { fault: Fault::Moved(_), .. }), _) => {
+            (Some(Failure { fault: Fault::Moved(_), .. }), _) => {
                 "VIOLATED: a step behaves differently with large numbers, so the results for small states do not \
                  apply to a long-running server."
                     .to_owned()
             }
+            (Some(Failure { fault: Fault::Stalls(obligation, _), .. }), _) => format!(
+                "VIOLATED: a step violates {}, so a cluster may stop making progress.",
+                obligation.name()
+            ),
             (Some(failure), _) => format!(
                 "VIOLATED: a step violates {}, so the safety proof does not cover this code.",
                 failure.fault.name()
@@ -175,7 +195,7 @@ impl Steps {
                 self.shard
             ),
             (None, Verdict::Holds) => format!(
-                "HOLDS: {}. Figure 3 follows from the obligations: `raftcheck prove`.",
+                "HOLDS: {}. Figure 3 follows from the safety obligations: `raftcheck prove`.",
                 self.enumerated()
             ),
             _ if self.slices().next().is_none() => {

@@ -17,6 +17,10 @@ pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Pr
             format!("A step violates the obligation {}", obligation.name()),
             format!("{} ({})", obligation.sentence(), obligation.source()),
         ),
+        Fault::Stalls(obligation, _) => (
+            format!("A step violates the progress obligation {}", obligation.name()),
+            format!("{} ({})", obligation.sentence(), obligation.source()),
+        ),
         Fault::Moved(_) => (
             "A step fails with large numbers".to_owned(),
             "The step below is correct, and must behave identically when its numbers are shifted up. Look for a \

@@ -41,10 +41,11 @@ pub(super) struct Dice {
 }
 
 impl Dice {
-    pub(super) fn new(seed: u64) -> Dice {
+    /// Without a `scale`, the seed chooses one.
+    pub(super) fn new(seed: u64, scale: Option<u64>) -> Dice {
         let random = fastrand::Rng::with_seed(seed);
         let mut dice = Dice { random, scale: 0, servers: Vec::new(), belongs: 0, bytes: 0 };
-        dice.scale = dice.weighted(&SCALES);
+        dice.scale = scale.unwrap_or_else(|| dice.weighted(&SCALES));
         // Every step carries the bytes of the state.
         dice.bytes = dice.weighted(&BYTES[..4]);
         dice.belongs = dice.weighted(&[(100, 45), (75, 40), (20, 15)]);

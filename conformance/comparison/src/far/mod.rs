@@ -19,10 +19,40 @@ use self::dice::Dice;
 /// The steps from one state.
 const STEPS: usize = 16;
 
+/// The entries that the log of a production server may have before it is compacted.
+const PRODUCTION_ENTRIES: u64 = 500_000;
+
 /// Shows the cases of a seed. Returns whether the visitor wants more.
 pub(crate) fn walk(seed: u64, visit: &mut (dyn FnMut(&Case) -> bool + Send)) -> bool {
-    let dice = &mut Dice::new(seed);
-    let mut node = states::node(dice);
+    let dice = &mut Dice::new(seed, None);
+    walk_from(states::node(dice), dice, visit)
+}
+
+/// Does what [`walk`] does, from a log of production size. In real logs the latest configuration is mostly far back, so
+/// the last half of this one has none.
+pub(crate) fn walk_long_log(seed: u64, visit: &mut (dyn FnMut(&Case) -> bool + Send)) -> bool {
+    for attempt in 0.. {
+        let dice = &mut Dice::new(
+            seed << 32 | attempt,
+            Some(PRODUCTION_ENTRIES + PRODUCTION_ENTRIES / 10),
+        );
+        let node = states::node(dice);
+        let entries = node.log.entries();
+        let last_change = entries.iter().rposition(|entry| entry.membership().is_some());
+        if entries.len() as u64 >= PRODUCTION_ENTRIES
+            && last_change.is_some_and(|it| 2 * it < entries.len())
+        {
+            return walk_from(node, dice, visit);
+        }
+    }
+    true
+}
+
+fn walk_from(
+    mut node: Node,
+    dice: &mut Dice,
+    visit: &mut (dyn FnMut(&Case) -> bool + Send),
+) -> bool {
     if !visit(&disks::restart(dice, &node))
         || (dice.percent(50) && !visit(&disks::write(dice, &node)))
     {

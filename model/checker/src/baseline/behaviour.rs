@@ -4,6 +4,9 @@
 //! Transitions of one class have the same kind of input in the same role, and effects of the same kinds.
 //! Each class has an example and a hash of all its transitions, so a behaviour that changed is seen
 //! even where every count stayed the same.
+//!
+//! A transition that resets a timer or replies to a client is in a second class too, for these *signals*. Baselines up to
+//! release 0.4.0 have no such classes.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,15 +14,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools as _;
 use raft_core::{AppendOutcome, InstallOutcome, Message, Paper};
 use raft_trace::{Action, Envelope};
-use raft_view::notation::{action_kind, describe_action, describe_envelope, role_name};
+use raft_view::notation::{Signal, action_kind, describe_action, describe_envelope, role_name};
+use raft_view::protocol::Protocol;
 use serde::{Deserialize, Serialize};
 
+use crate::baseline::signals::{self, Probes};
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::{Reaction, Server};
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
 use crate::decisive_answers::{self, RuleAnswers};
 use crate::fingerprint::fingerprint;
+
+/// The beginning of the name of a class of signals.
+const SIGNALS: &str = "signals of ";
+
+/// The separator before each signal in [`Example::after`].
+const THEN: &str = "; ";
 
 /// The behaviour of the servers in an exploration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,23 +63,47 @@ pub struct Example {
     pub server: String,
     /// The input.
     pub input: String,
-    /// The server after it.
+    /// The server after it, and then its timer resets and replies to clients, each after a semicolon.
     pub after: String,
     /// The messages that leave the server.
     pub sends: Vec<String>,
 }
 
 impl Example {
-    fn of((server, input): (String, String), after: &Server, reaction: &Reaction) -> Example {
-        let sends = reaction.sent.iter().map(describe_envelope).collect();
-        Example { server, input, after: describe_server_in_detail(after), sends }
+    fn of(
+        (server, input): (String, String),
+        after: &Server,
+        sent: &[Envelope],
+        signals: &[Signal],
+    ) -> Example {
+        let after = describe_server_in_detail(after);
+        let after = std::iter::once(&after).chain(signals.iter().map(|it| &it.text)).join(THEN);
+        Example { server, input, after, sends: sent.iter().map(describe_envelope).collect() }
     }
 
-    /// Describes the server after the step and the messages that it sends, in one line.
+    /// Does a transition.
+    fn by(protocol: &dyn Protocol, config: &BoundedConfig, transition: &Canonical) -> Example {
+        let mut after = transition.server.clone();
+        let (reaction, signals) =
+            signals::run(&mut after, &config.settings, protocol, &transition.action);
+        Example::of(transition.texts.clone(), &after, &reaction.unwrap_or_default().sent, &signals)
+    }
+
+    pub(super) fn without_signals(&self) -> Example {
+        let after = self.after.split(THEN).next().unwrap_or_default().to_owned();
+        Example { after, ..self.clone() }
+    }
+
+    /// Describes the server after the step, its signals and the messages that it sends, in one line.
     pub fn effect(&self) -> String {
-        let after = if self.after == self.server { "no change" } else { &self.after };
-        let sends = self.sends.iter().map(|message| format!("sends {message}"));
-        std::iter::once(after.to_owned()).chain(sends).join("; ")
+        let mut parts = self.after.split(THEN).map(str::to_owned).collect_vec();
+        if parts[0] == self.server {
+            "no change".clone_into(&mut parts[0]);
+        }
+        parts
+            .into_iter()
+            .chain(self.sends.iter().map(|message| format!("sends {message}")))
+            .join(THEN)
     }
 
     /// Returns whether another step has the same server and the same input.
@@ -87,10 +122,14 @@ impl Behaviour {
         list: &(dyn Fn(&Example) -> bool + Sync),
     ) -> Behaviour {
         let transitions: Vec<_> = transitions.collect();
-        let share = transitions.len().div_ceil(threads.max(1)).max(1);
+        let probes = &Probes::of(config, &transitions, message_kind);
+        let share = |all: usize| all.div_ceil(threads.max(1)).max(1);
         std::thread::scope(|scope| {
             let behave = |share| scope.spawn(move || Behaviour::of_share(config, share, list));
-            let shares: Vec<_> = transitions.chunks(share).map(behave).collect();
+            let probe =
+                |share| scope.spawn(move || Behaviour::of_probes(config, probes, share, list));
+            let mut shares = transitions.chunks(share(transitions.len())).map(behave).collect_vec();
+            shares.extend(probes.servers.chunks(share(probes.servers.len())).map(probe));
             let mut behaviour = Behaviour::default();
             for share in shares {
                 let share = share.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
@@ -116,7 +155,9 @@ impl Behaviour {
             });
             // Only possible transitions are listed by an exploration.
             let Some((after, reaction)) = result else { continue };
-            let step = Example::of(texts, &after, &reaction);
+            let (_, signals) = signals::run(&mut server.clone(), &config.settings, &Paper, &action);
+            let step = Example::of(texts, &after, &reaction.sent, &signals);
+            behaviour.add_signals(&server, &action, &signals, &step);
             if list(&step) {
                 behaviour.listed.insert(step.clone());
             }
@@ -128,6 +169,47 @@ impl Behaviour {
             behaviour.add_class(class, Class { count: 1, hash, example: step });
         }
         behaviour
+    }
+
+    fn of_probes(
+        config: &BoundedConfig,
+        probes: &Probes<'_>,
+        servers: &[Server],
+        list: &dyn Fn(&Example) -> bool,
+    ) -> Behaviour {
+        let mut behaviour = Behaviour::default();
+        for server in servers {
+            let text = describe_server_in_detail(server);
+            for action in probes.actions(server) {
+                let mut after = server.clone();
+                let (reaction, signals) =
+                    signals::run(&mut after, &config.settings, &Paper, &action);
+                if signals.is_empty() {
+                    continue;
+                }
+                let texts = (text.clone(), describe_action(&action));
+                let step = Example::of(texts, &after, &reaction.unwrap_or_default().sent, &signals);
+                behaviour.add_signals(server, &action, &signals, &step);
+                behaviour.listed.extend(list(&step).then_some(step));
+            }
+        }
+        behaviour
+    }
+
+    fn add_signals(
+        &mut self,
+        server: &Server,
+        action: &Action,
+        signals: &[Signal],
+        step: &Example,
+    ) {
+        if !signals.is_empty() {
+            let kinds = signals.iter().map(|it| it.kind).dedup().join(", ");
+            let name = format!("{SIGNALS}{}: {kinds}", input_name(server, action));
+            let hash =
+                fingerprint((server, action, signals.iter().map(|it| &it.text).collect_vec()));
+            self.add_class(name, Class { count: 1, hash, example: step.clone() });
+        }
     }
 
     /// Adds the behaviour in other transitions of the same configuration.
@@ -152,27 +234,39 @@ impl Behaviour {
 }
 
 /// Returns the simplest local transition that another version of raft-core does differently: as that version does
-/// it, and as this one does. Only the classes that are `wanted` are tried. `other` does an action of a server, or
-/// returns none if it cannot.
+/// it, and as this one does. Only the inputs of the `changed` classes are tried. After each, `has_answered` says whether
+/// the other version has understood it.
 #[doc(hidden)]
 pub fn first_difference(
     config: &BoundedConfig,
     transitions: &[(Server, Action)],
-    wanted: &dyn Fn(&str) -> bool,
-    other: &dyn Fn(&mut Server, &Action) -> Option<Reaction>,
+    changed: &[&str],
+    other: &dyn Protocol,
+    has_answered: &dyn Fn() -> bool,
 ) -> Option<(Example, Example)> {
+    let inputs = changed
+        .iter()
+        .filter_map(|it| it.trim_start_matches(SIGNALS).split(':').next())
+        .collect_vec();
+    let mut all = transitions.iter().map(|(server, action)| (server, action.clone())).collect_vec();
+    let probes = Probes::of(config, &all, message_kind);
+    if changed.iter().any(|class| is_of_signals(class)) {
+        let of = |server| probes.actions(server).into_iter().map(move |action| (server, action));
+        all.extend(probes.servers.iter().flat_map(of));
+    }
+    all.retain(|(server, action)| inputs.contains(&input_name(server, action).as_str()));
     let renamings = config.renamings();
-    let mut all = transitions.iter().map(|it| canonical(&renamings, &it.0, &it.1)).collect_vec();
+    let mut all = all.iter().map(|it| canonical(&renamings, it.0, &it.1)).collect_vec();
     all.sort_by(|a, b| (a.texts.0.len(), &a.texts).cmp(&(b.texts.0.len(), &b.texts)));
-    all.into_iter().find_map(|Canonical { texts, server, action }| {
-        let (mut after, mut after_other) = (server.clone(), server.clone());
-        let reaction = after.run(&config.settings, &Paper, &action).ok()?;
-        wanted(&class_name(&server, &action, &after, &reaction)).then_some(())?;
-        let other_reaction = other(&mut after_other, &action)?;
-        let before = Example::of(texts.clone(), &after_other, &other_reaction);
-        let now = Example::of(texts, &after, &reaction);
-        (before != now).then_some((before, now))
+    all.iter().find_map(|transition| {
+        let [before, now] =
+            [other, &Paper].map(|protocol| Example::by(protocol, config, transition));
+        (has_answered() && before != now).then_some((before, now))
     })
+}
+
+pub(super) fn is_of_signals(class: &str) -> bool {
+    class.starts_with(SIGNALS)
 }
 
 impl Class {
@@ -223,14 +317,19 @@ pub(crate) fn has_cause(class: &str, role: &str, action: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
 }
 
+/// Returns the role of a server and the kind of its input.
+fn input_name(server: &Server, action: &Action) -> String {
+    let name = cause(role_name(server), action_kind(action));
+    match action {
+        Action::Deliver(envelope) => format!("{name} {}", message_kind(&envelope.message)),
+        _ => name,
+    }
+}
+
 /// Returns the name of the class of a transition: role, input, and the kinds of effects.
 fn class_name(before: &Server, action: &Action, after: &Server, reaction: &Reaction) -> String {
     let (role, role_after) = (role_name(before), role_name(after));
-    let mut name = cause(role, action_kind(action));
-    if let Action::Deliver(envelope) = action {
-        name += " ";
-        name += message_kind(&envelope.message);
-    }
+    let mut name = input_name(before, action);
     let mut effects = Vec::new();
     if role != role_after {
         effects.push(format!("becomes {role_after}"));

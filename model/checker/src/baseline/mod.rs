@@ -9,6 +9,7 @@
 // programs, which are not optimised, and not in this crate.
 
 pub mod behaviour;
+mod signals;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -20,7 +21,7 @@ use raft_cli::text;
 use raft_view::verdict::{Network, Report};
 use serde::{Deserialize, Serialize};
 
-use self::behaviour::{Behaviour, Class, Example};
+use self::behaviour::{Behaviour, Class, Example, is_of_signals};
 use crate::decisive_answers::RuleAnswers;
 
 /// The most bytes of a baseline: room for some thousand configurations.
@@ -28,6 +29,9 @@ const MOST_BYTES: u64 = 8 << 20;
 
 /// The version of the file's form.
 pub const SCHEMA: u64 = 2;
+
+/// The name of the count of transitions with signals. An entry that lacks it is of a release that recorded none.
+const SIGNALS: &str = "signals";
 
 const HEAD: &str = "\
 # What the explorations have found, as it was accepted last. Written by `raftcheck bless`; do not edit.
@@ -220,6 +224,8 @@ impl Entry {
             ("transitions".to_owned(), report.transitions),
             ("local-transitions".to_owned(), report.local_transitions),
         ]);
+        let with_signals = behaviour.classes.iter().filter(|(name, _)| is_of_signals(name));
+        counts.insert(SIGNALS.to_owned(), with_signals.map(|(_, class)| class.count).sum());
         match report.network {
             Network::Any => counts.extend(report.server_tuples.map(|n| ("tuples".to_owned(), n))),
             Network::Bounded => {
@@ -239,6 +245,23 @@ impl Entry {
     /// Returns whether one of the examples has the same server and the same input as a step.
     pub fn has_example_like(&self, step: &Example) -> bool {
         self.classes.values().any(|class| class.example.has_cause_of(step))
+    }
+
+    /// Returns what a release up to 0.4.0 would have recorded.
+    fn without_signals(&self) -> Entry {
+        let mut entry = self.clone();
+        entry.counts.remove(SIGNALS);
+        entry.classes.retain(|name, _| !is_of_signals(name));
+        for class in entry.classes.values_mut() {
+            class.example = class.example.without_signals();
+        }
+        entry
+    }
+
+    /// Returns whether it records timer resets and replies to clients. Releases up to 0.4.0 did not.
+    #[doc(hidden)]
+    pub fn has_signals(&self) -> bool {
+        self.counts.contains_key(SIGNALS)
     }
 
     fn write(&self, out: &mut String) {
@@ -319,12 +342,16 @@ pub struct ChangedStep {
 
 impl Changes {
     /// Compares a new result with the accepted one. `listed` are the new transitions for which
-    /// [`Entry::has_example_like`] returns true. Returns none if nothing differs.
+    /// [`Entry::has_example_like`] returns true. Returns none if nothing differs that the accepted one records.
     pub fn between(
         before: Option<&Entry>,
         now: &Entry,
         listed: &BTreeSet<Example>,
     ) -> Option<Changes> {
+        if before.is_some_and(|it| !it.has_signals()) && now.has_signals() {
+            let listed = listed.iter().map(Example::without_signals).collect();
+            return Changes::between(before, &now.without_signals(), &listed);
+        }
         let mut changes = Changes {
             name: now.name.clone(),
             network: now.network,

@@ -39,6 +39,13 @@ const KEEP: &[(&[&str], &str)] = &[
         &["P-11", "P-12", "P-13", "P-13b", "timeout-now-of-this-term"],
         "a transfer fails or comes at the wrong time; its election is as safe as any",
     ),
+    (
+        &[
+            "LV-01", "LV-02", "LV-03", "LV-04", "LV-05", "LV-06", "LV-07", "LV-08", "LV-09", "LV-10",
+            "LV-11", "LV-12", "LV-13", "LV-14",
+        ],
+        "something waits for ever, and nothing is lost",
+    ),
     (&["RE-07"], "a lower match index is still true, and the commit index does not fall with it"),
     (&["R-01"], "raft-core changes voters through a joint configuration, which needs no such commit"),
     (&["R-22"], "a voter that lags only slows commits down"),
@@ -73,6 +80,8 @@ pub struct StepsTrial {
     pub found: Option<(&'static str, Fault)>,
     /// The reason why it has to keep the obligations, if it has to.
     pub keeps_because: Option<&'static str>,
+    /// The first progress obligation that it breaks before that fault.
+    pub stalls: Option<Fault>,
 }
 
 impl StepsTrial {
@@ -81,14 +90,18 @@ impl StepsTrial {
         let listed = KEEP.iter().find(|(ids, _)| ids.contains(&mutant.id.as_str()));
         let keeps_because = listed.map(|(_, reason)| *reason);
         let scale = if listed.is_some() { Scale::new(3, 1, 2) } else { Scale::DEFAULT };
-        let in_slices = slices(scale).into_iter().find_map(|slice| {
-            Some((slice.name, enumerate(&slice.size, mutant, threads, watch).failure?.fault))
+        let in_slices = slices(scale)
+            .into_iter()
+            .map(|it| (it.name, enumerate(&it.size, mutant, threads, watch)));
+        let by_chance =
+            || ("random", sample(&Scale::DEFAULT.of_sample(), (10_000, 0), mutant, threads, watch));
+        let mut stalls = None;
+        let found = in_slices.chain(std::iter::once_with(by_chance)).find_map(|(name, outcome)| {
+            stalls =
+                stalls.or(outcome.stall.filter(|_| outcome.failure.is_none()).map(|it| it.fault));
+            Some((name, outcome.failure?.fault))
         });
-        let by_chance = || {
-            let outcome = sample(&Scale::DEFAULT.of_sample(), (10_000, 0), mutant, threads, watch);
-            Some(("random", outcome.failure?.fault))
-        };
-        StepsTrial { found: in_slices.or_else(by_chance), keeps_because }
+        StepsTrial { found, keeps_because, stalls }
     }
 
     /// Returns whether the mutant is found, or is known to endanger nothing.
@@ -104,7 +117,11 @@ pub fn section(trials: &[(&Mutant, StepsTrial)]) -> String {
     for (mutant, trial) in trials {
         let id = &mutant.id;
         let Some((slice, fault)) = trial.found else {
-            let _ = writeln!(others, "| {id} | {} |", trial.keeps_because.unwrap_or("UNEXPLAINED"));
+            let (reason, stalls) = (
+                trial.keeps_because.unwrap_or("UNEXPLAINED"),
+                trial.stalls.map_or("", Fault::name),
+            );
+            let _ = writeln!(others, "| {id} | {reason} | {stalls} |");
             continue;
         };
         let is_harmless = mutant.survives.is_some() || mutant.origin == Origin::Control;
@@ -117,6 +134,7 @@ pub fn section(trials: &[(&Mutant, StepsTrial)]) -> String {
         "{HEADING}\n\n{ABOUT}\n### Found\n\n\
          | mutant | broken | how | slice | although no cluster above is hurt |\n\
          | --- | --- | --- | --- | --- |\n{found}\n\
-         ### Not found\n\n| mutant | why it does not endanger safety |\n| --- | --- |\n{others}"
+         ### Safe\n\n| mutant | why it does not endanger safety | [progress obligation](progress.md) that it breaks |\n\
+         | --- | --- | --- |\n{others}"
     )
 }

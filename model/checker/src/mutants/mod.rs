@@ -4,7 +4,7 @@
 //! of a step, or its results. So no mutant needs a change of raft-core, and a build without the
 //! checker contains none.
 //!
-//! [`removal`] removes each rule in turn. [`bugs`], [`stable_leader_bugs`] and [`membership_bugs`] are mistakes that
+//! [`removal`] removes each rule in turn. [`bugs`], [`stable_leader_bugs`], [`membership_bugs`] and `liveness_bugs` are mistakes that
 //! real systems have shipped, and [`lab_bugs`] are those of students. [`attacks`] were found by looking for ways to
 //! break raft-core. [`negative_controls`] look wrong but are correct: a suite that reports them is wrong itself.
 //!
@@ -14,6 +14,7 @@ pub mod attacks;
 pub mod bugs;
 pub mod by_steps;
 pub mod lab_bugs;
+mod liveness_bugs;
 pub mod matrix;
 pub mod membership_bugs;
 pub mod negative_controls;
@@ -161,6 +162,7 @@ pub fn all() -> Vec<Mutant> {
     let mut all = bugs::all();
     all.extend(stable_leader_bugs::all());
     all.extend(membership_bugs::all());
+    all.extend(liveness_bugs::all());
     all.extend(lab_bugs::all());
     all.extend(attacks::all());
     // A bug or an attack that only removes a rule replaces the removal of that rule.

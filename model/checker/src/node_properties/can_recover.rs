@@ -5,14 +5,20 @@
 //! bounds, and do the following for *every* majority, with the other servers down.
 //!
 //! 1. Restart the majority's servers.
-//! 2. In each round, finish their writes, deliver every message, end leadership transfers and let leaders send
-//!    heartbeats. If no live leader made progress, followers lose contact and one election timeout fires; the servers
-//!    take turns.
-//! 3. When everything in their logs is committed, which needs no client, propose a new command.
+//! 2. In each round, end leadership transfers, let leaders send heartbeats, finish all writes, deliver every message,
+//!    and let leaders check their quorum.
+//! 3. If no live leader made progress, one election timer runs out. The servers take turns: first the voters, from the
+//!    least up-to-date log on. A server misses its turn if its timer was reset since the turns began.
+//! 4. When nothing else waits, begin a new read, and after that propose a new command.
 //!
-//! Within [`rounds`] such rounds that command is committed, and all live members have the same log, and have committed
-//! and applied all of it. The leader is one of them, and no configuration is joint any more. A live leader of the
-//! newest term among the live servers makes progress in every round, without another election.
+//! Within [`rounds`] such rounds and one for the read, nothing waits any more:
+//!
+//! - one of the live members leads, and has no transfer or membership change under way;
+//! - all live members, learners too, have the same log, and have committed and applied all of it;
+//! - every read that they had accepted is served or refused;
+//! - the new read is served, and the new command is applied.
+//!
+//! A live leader of the newest term among the live servers makes progress in every round, without another election.
 //!
 //! If the members of the cluster change, a majority is a set of servers with a majority of each configuration that
 //! may be in force: the latest committed one, and all later ones in some log or in a message that may still reach one.
@@ -20,23 +26,29 @@
 //! Witness: a majority recovered from a state in which none of its servers led.
 
 use std::collections::HashSet;
+use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use itertools::Itertools;
-use raft_core::{Bytes, Entry, Index, Membership, Node, NodeId, Payload, Term};
+use raft_core::{Bytes, Entry, Index, Membership, Node, NodeId, Payload, ReadId};
 use raft_trace::{Action, Settings};
 use raft_view::history::History;
+use raft_view::notation::describe_entry;
 pub use raft_view::properties::liveness::rounds_to_recover as rounds;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
-use crate::cluster::server::Server;
+use crate::cluster::server::{Server, leadership};
 use crate::fingerprint::fingerprint;
 use crate::node_properties::fair_schedule::FairSchedule;
+use crate::node_properties::stall::{MORE_ROUNDS, Stall};
 use crate::node_properties::unfolded_server::UnfoldedServer;
 
 /// The command that shows that the cluster commits again.
 const COMMAND: &str = "recovered";
+
+/// The read that shows that it serves reads again. Those of a search begin at 1.
+const READ: ReadId = ReadId(0);
 
 /// A majority that does not recover.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,15 +107,32 @@ pub fn check_unknown(
             if !in_force.iter().all(decides) {
                 continue;
             }
-            let mut recovery = Recovery::begin(settings, protocol, cluster, &majority);
+            let mut recovery = Recovery::begin(settings, protocol, cluster, &majority, &in_force);
             elected |= recovery.leader().is_none();
-            recovery.attempts = in_force.len().min(2);
             if !recovery.succeeds(known) {
                 return Err(Stuck { majority });
             }
         }
     }
     Ok(elected)
+}
+
+/// Runs the recovery of a majority again, and goes on after it has failed.
+pub(crate) fn stall(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+    Stuck { majority }: &Stuck,
+) -> Stall {
+    let mut recovery =
+        Recovery::begin(settings, protocol, cluster, majority, &may_be_in_force(cluster));
+    recovery.schedule.record();
+    let mut is_endless = !recovery.schedule.settle();
+    for _ in 0..MORE_ROUNDS {
+        is_endless = is_endless || recovery.round() == Round::Endless;
+    }
+    let waiting = if is_endless { Some(Waiting::Rest) } else { recovery.waiting() };
+    Stall { waiting: waiting.map(|it| it.to_string()), steps: recovery.schedule.into_recorded() }
 }
 
 /// Returns the latest committed configuration, and all later ones in the logs of servers and disks and in
@@ -127,14 +156,70 @@ fn may_be_in_force(cluster: &Cluster) -> Vec<Arc<Membership>> {
     all
 }
 
+/// The first thing that a recovery still waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Waiting {
+    Election,
+    Commit(Index, Entry),
+    MembershipChange(NodeId),
+    CatchUp(NodeId),
+    Apply(NodeId),
+    Transfer(NodeId),
+    Read(NodeId, ReadId),
+    NewCommand,
+    NewRead,
+    Rest,
+}
+
+impl fmt::Display for Waiting {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Waiting::Election => write!(out, "the election of a leader"),
+            Waiting::Commit(index, entry) => {
+                write!(out, "the commit of entry {index}, [{}]", describe_entry(entry))
+            }
+            Waiting::MembershipChange(leader) => {
+                write!(out, "the end of {leader}'s membership change")
+            }
+            Waiting::CatchUp(server) => {
+                write!(out, "{server}, which does not catch up with its leader")
+            }
+            Waiting::Apply(server) => {
+                write!(out, "{server}'s state machine, for committed entries")
+            }
+            Waiting::Transfer(to) => write!(out, "the end of the leadership transfer to {to}"),
+            Waiting::Read(server, READ) => {
+                write!(out, "a new read at {server}, which gets no reply")
+            }
+            Waiting::Read(server, read) => {
+                write!(out, "read {} at {server}, which gets no reply", read.0)
+            }
+            Waiting::NewCommand => write!(out, "a new command, which the leader does not accept"),
+            Waiting::NewRead => write!(out, "a new read, which the leader does not serve"),
+            Waiting::Rest => write!(out, "the end of the servers' messages to each other"),
+        }
+    }
+}
+
+/// How a round has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Round {
+    GoesOn,
+    /// The leader of the newest term has made no progress.
+    InVain,
+    /// The servers do not stop sending messages.
+    Endless,
+}
+
 struct Recovery<'a> {
     schedule: FairSchedule<'a>,
-    /// The term in which the command was proposed last, so that each leader proposes it once.
-    proposed_in: Term,
+    /// The servers that have not had their turn to time out, the next one last.
+    turns: Vec<NodeId>,
     /// The number of election timeouts that a server gets in its turn, unless it wins. While the members change, a
     /// candidate may not know that another server has become a voter, and so does not tell it the new term. The new
     /// voter then needs a second attempt to get beyond that term.
     attempts: usize,
+    needs_read: bool,
 }
 
 impl<'a> Recovery<'a> {
@@ -143,66 +228,99 @@ impl<'a> Recovery<'a> {
         protocol: &'a dyn Protocol,
         cluster: &Cluster,
         majority: &[NodeId],
+        in_force: &[Arc<Membership>],
     ) -> Recovery<'a> {
         let live = cluster.servers.iter().filter(|server| majority.contains(&server.id)).cloned();
         let mut schedule = FairSchedule::new(settings, protocol, live.collect());
         schedule.send(cluster.in_flight().cloned());
         schedule.all(|server| Action::Restart { server });
-        Recovery { schedule, proposed_in: Term::ZERO, attempts: 1 }
+        let (attempts, needs_read) = (in_force.len().min(2), settings.limits.reads > 0);
+        Recovery { schedule, turns: Vec::new(), attempts, needs_read }
     }
 
     fn succeeds(&mut self, known: &KnownRecoveries) -> bool {
         self.schedule.settle();
         // These decide how the recovery goes on.
-        let Recovery { schedule, proposed_in, attempts } = &*self;
-        let recovery = fingerprint((&schedule.servers, &schedule.network, proposed_in, attempts));
-        let succeeds = known.contains(recovery) || self.agrees_in_time();
+        let Recovery { schedule, attempts, .. } = &*self;
+        let recovery = fingerprint((&schedule.servers, &schedule.network, attempts));
+        let succeeds = known.contains(recovery) || self.ends_in_time();
         if succeeds {
             known.insert(recovery);
         }
         succeeds
     }
 
-    /// Returns whether the servers agree after some rounds.
-    fn agrees_in_time(&mut self) -> bool {
-        let mut next_to_campaign = (0..self.live().len()).cycle();
-        for _ in 0..rounds(self.live().len()) {
-            if self.agreed() {
-                return true;
-            }
-            let before = self.progress();
-            self.schedule.all(|server| Action::EndTransfer { server });
-            self.schedule.all(|server| Action::Heartbeat { server });
-            // The command is proposed only when everything else is committed: a leader needs no
-            // client for that (section 8).
-            if let Some((server, term)) = self.leader().map(|it| (it.id, it.current_term()))
-                && term > self.proposed_in
-                && self.all_committed()
-            {
-                self.proposed_in = term;
-                self.schedule.act(&Action::Propose { server, command: Bytes::from(COMMAND) });
-            }
-            if !self.schedule.settle() {
+    fn ends_in_time(&mut self) -> bool {
+        for _ in 0..=rounds(self.live().len()) {
+            if self.round() != Round::GoesOn {
                 return false;
             }
-            if self.progress() == before && !self.agreed() {
-                if self.leads_newest_term() {
-                    return false;
-                }
-                self.schedule.all(|server| Action::LeaderSilent { server });
-                let place = next_to_campaign.next().unwrap_or(0);
-                let server = self.live()[place].id;
-                for _ in 0..self.attempts {
-                    if self.leader().is_none() || !self.leads_newest_term() {
-                        self.schedule.act(&Action::ElectionTimeout { server });
-                    }
-                    if !self.schedule.settle() {
-                        return false;
-                    }
-                }
+            if self.waiting().is_none() {
+                return true;
             }
         }
-        self.agreed()
+        false
+    }
+
+    fn round(&mut self) -> Round {
+        let before = self.progress();
+        self.schedule.heard_leader.clear();
+        self.schedule.served = None;
+        self.schedule.all(|server| Action::EndTransfer { server });
+        // These come last, and the read first: a leader needs no command to commit or to serve reads (section 8).
+        match (self.waiting(), self.leader().map(|leader| leader.id)) {
+            (Some(Waiting::NewCommand), Some(server)) => {
+                self.schedule.act(&Action::Propose { server, command: Bytes::from(COMMAND) });
+            }
+            (Some(Waiting::NewRead), Some(server)) => {
+                self.schedule.act(&Action::Read { server, id: READ });
+            }
+            _ => {}
+        }
+        self.schedule.all(|server| Action::Heartbeat { server });
+        if !self.schedule.settle() {
+            return Round::Endless;
+        }
+        let serves_read = self.needs_read && self.schedule.served == Some(READ);
+        self.needs_read &= !serves_read;
+        self.schedule.all(|server| Action::CheckQuorum { server });
+        if serves_read || self.progress() != before || self.waiting().is_none() {
+            Round::GoesOn
+        } else if self.leads_newest_term() {
+            Round::InVain
+        } else {
+            self.time_out()
+        }
+    }
+
+    /// Lets the election timer of the next server run out.
+    fn time_out(&mut self) -> Round {
+        let heard = self.schedule.heard_leader.clone();
+        let mut silent = self.live().iter().filter(|it| !heard.contains(&it.id)).collect_vec();
+        // A voter that cannot win goes first, because it must not keep the others from their turn. One that does not vote
+        // goes last: it may win and step down again, and only the chance of real timers ends that.
+        let votes =
+            |server: &Server| server.node().is_some_and(|it| it.membership.is_voter(server.id));
+        silent.sort_by_key(|server| (!votes(server), server.log().last(), server.id));
+        let silent = silent.iter().rev().map(|server| server.id).collect_vec();
+        for &server in &silent {
+            self.schedule.act(&Action::LeaderSilent { server });
+        }
+        self.turns.retain(|server| !self.schedule.restarted.contains(server));
+        if self.turns.is_empty() {
+            self.schedule.start_timers();
+            self.turns = silent;
+        }
+        let Some(server) = self.turns.pop() else { return Round::GoesOn };
+        for _ in 0..self.attempts {
+            if !self.leads_newest_term() {
+                self.schedule.act(&Action::ElectionTimeout { server });
+            }
+            if !self.schedule.settle() {
+                return Round::Endless;
+            }
+        }
+        Round::GoesOn
     }
 
     fn live(&self) -> &[Server] {
@@ -218,46 +336,55 @@ impl<'a> Recovery<'a> {
     /// to succeed without another election.
     fn leads_newest_term(&self) -> bool {
         let terms = self.live().iter().filter_map(Server::node).map(|node| node.current_term);
-        self.leader().map(Server::current_term) >= terms.max()
+        self.leader().is_some_and(|leader| Some(leader.current_term()) >= terms.max())
     }
 
-    /// Returns the values that change when a leader makes progress: its term, and the commit index
-    /// and last index of every live server.
-    fn progress(&self) -> Option<(Term, Vec<(Index, Index)>)> {
-        let nodes = self.live().iter().filter_map(Server::node);
-        let reached = nodes.map(|node| (node.commit_index, node.log.last_index()));
-        Some((self.leader()?.current_term(), reached.collect()))
+    /// Returns the values that change when a leader makes progress: its term, and the commit index, the last index
+    /// and the number of waiting reads of every live server.
+    fn progress(&self) -> Option<impl PartialEq + use<'a>> {
+        let reached = self.live().iter().filter_map(|server| {
+            let node = server.node()?;
+            Some((node.commit_index, node.log.last_index(), server.pending_reads().count()))
+        });
+        Some((self.leader()?.current_term(), reached.collect_vec()))
     }
 
-    /// Returns the live servers that are members of the cluster in the configuration of the live leader of the
-    /// highest term.
-    fn members(&self) -> Vec<&Server> {
-        let Some(leader) = self.leader().and_then(Server::node) else { return Vec::new() };
-        let members = leader.membership.members();
-        self.live().iter().filter(|server| members.contains(&server.id)).collect()
-    }
-
-    /// Returns whether all live members have committed all entries in their logs.
-    fn all_committed(&self) -> bool {
-        let has_committed_all = |node: &Node| node.commit_index == node.log.last_index();
-        self.members().iter().all(|server| server.node().is_some_and(has_committed_all))
-    }
-
-    /// Returns whether all live members have the same log and have committed and applied all of it,
-    /// and whether it holds the command of the current leader. The configuration must not be joint.
-    fn agreed(&self) -> bool {
-        let members = self.members();
-        let (Some(leader), Some(first)) = (self.leader(), members.first()) else { return false };
-        let term = leader.current_term();
-        let recovered = Entry { term, payload: Payload::Command(Bytes::from(COMMAND)) };
-        let agrees = |server: &&Server| {
-            server.node().is_some_and(|node| !node.membership.is_joint())
-                && server.applied() == server.log().last_index()
-                && server.state_machine == first.state_machine
+    /// Returns what the live leader of the highest term, or a live member of its configuration, still waits for.
+    fn waiting(&self) -> Option<Waiting> {
+        let Some((leader, node)) = self.leader().and_then(|it| Some((it, it.node()?))) else {
+            return Some(Waiting::Election);
         };
-        members.iter().any(|server| server.is_leader() && server.current_term() == term)
-            && first.state_machine.contains(&recovered)
-            && self.all_committed()
-            && members.iter().all(agrees)
+        let uncommitted = node.commit_index.next();
+        if let Some(entry) = node.log.entries_from(uncommitted, 1).first() {
+            return Some(Waiting::Commit(uncommitted, entry.clone()));
+        }
+        let Membership { voters, learners, .. } = &*node.membership;
+        if node.membership.is_joint() || !voters.contains(&leader.id) {
+            return Some(Waiting::MembershipChange(leader.id));
+        }
+        let members =
+            || self.live().iter().filter(|it| voters.contains(&it.id) || learners.contains(&it.id));
+        let has_all =
+            |it: &Node| it.log.last() == node.log.last() && it.commit_index == node.commit_index;
+        if let Some(behind) = members().find(|it| !it.node().is_some_and(has_all)) {
+            return Some(Waiting::CatchUp(behind.id));
+        }
+        let has_applied = |it: &&Server| {
+            it.applied() == node.commit_index && it.state_machine == leader.state_machine
+        };
+        if let Some(behind) = std::iter::once(leader).chain(members()).find(|it| !has_applied(it)) {
+            return Some(Waiting::Apply(behind.id));
+        }
+        let is_new = |entry: &Entry| {
+            entry.term == node.current_term
+                && matches!(&entry.payload, Payload::Command(it) if it.as_slice() == COMMAND.as_bytes())
+        };
+        let transfer = leadership(node).and_then(|it| it.transfer).map(Waiting::Transfer);
+        transfer
+            .or_else(|| {
+                members().find_map(|it| Some(Waiting::Read(it.id, it.pending_reads().next()?)))
+            })
+            .or_else(|| self.needs_read.then_some(Waiting::NewRead))
+            .or_else(|| (!leader.state_machine.iter().any(is_new)).then_some(Waiting::NewCommand))
     }
 }

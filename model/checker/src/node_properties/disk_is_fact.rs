@@ -14,16 +14,22 @@ use crate::cluster::server::Server;
 
 /// Returns whether a server is mistaken about its disk.
 pub fn broken(server: &Server) -> bool {
-    let Some(process) = &server.process else {
-        return false;
-    };
+    failed_clause(server).is_some()
+}
+
+pub(crate) fn failed_clause(server: &Server) -> Option<&'static str> {
+    let process = server.process.as_ref()?;
     let node = &process.node;
     let mut image = server.disk.clone();
     process.writes.iter().for_each(|(_, write)| image.write(write));
     let written = image.current_term == node.current_term
         && image.voted_for == node.voted_for
         && image.log == node.log;
-    !written || !agree_up_to_durable(&node.log, &server.disk.log, node.durable_index().0)
+    if !written {
+        return Some("the term, the vote or the log is neither on the disk nor being written");
+    }
+    (!agree_up_to_durable(&node.log, &server.disk.log, node.durable_index().0))
+        .then_some("the server takes entries for durable that its disk lacks")
 }
 
 /// Returns whether two logs have the same terms up to an index. Entries that one of them has

@@ -1,14 +1,21 @@
-//! A fair schedule: writes finish, entries are applied, and every message that a link carries arrives. The properties
-//! of bounded liveness run it from each state.
+//! A schedule that is [fair](FAIRNESS). The properties of bounded liveness run it from each state.
 
 use std::collections::{BTreeSet, VecDeque};
 
-use raft_core::{Message, NodeId};
+use raft_core::{Message, NodeId, ReadId};
 use raft_trace::{Action, Envelope, Settings};
+use raft_view::history::Fact;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::server::{Event, Observer, Server};
 use crate::node_properties::connectivity::Connectivity;
+
+/// The fairness assumption of every liveness property.
+pub const FAIRNESS: &str = "Fairness: once the faults end, no server crashes, every write and apply finishes, every \
+    message on a working link arrives before the next timeout, and every timer that is not reset runs out.";
+
+/// The most steps that a schedule records. It keeps the latest.
+const MOST_RECORDED: usize = 4000;
 
 /// More deliveries than a cluster needs to come to rest. A cluster that reaches this limit is in a livelock.
 const DELIVERIES: usize = 10_000;
@@ -25,6 +32,18 @@ pub(crate) struct FairSchedule<'a> {
     pub(crate) restarted: BTreeSet<NodeId>,
     /// Those of them that have accepted a message from a leader.
     pub(crate) heard_leader: BTreeSet<NodeId>,
+    /// The latest read that was served.
+    pub(crate) served: Option<ReadId>,
+    /// The steps since [`FairSchedule::record`].
+    recorded: Option<VecDeque<Recorded>>,
+}
+
+/// A step of a schedule.
+pub(crate) struct Recorded {
+    pub(crate) action: Action,
+    pub(crate) resets_timer: bool,
+    /// All servers after it.
+    pub(crate) servers: Vec<Server>,
 }
 
 /// Notes whether a server restarts its election timer.
@@ -51,6 +70,8 @@ impl<'a> FairSchedule<'a> {
             links: None,
             restarted: BTreeSet::new(),
             heard_leader: BTreeSet::new(),
+            served: None,
+            recorded: None,
         }
     }
 
@@ -73,6 +94,16 @@ impl<'a> FairSchedule<'a> {
         self.heard_leader.clear();
     }
 
+    /// Begins to record the steps.
+    pub(crate) fn record(&mut self) {
+        self.recorded = Some(VecDeque::new());
+    }
+
+    /// Returns the recorded steps.
+    pub(crate) fn into_recorded(self) -> Vec<Recorded> {
+        self.recorded.unwrap_or_default().into()
+    }
+
     /// Returns a server.
     pub(crate) fn server(&self, id: NodeId) -> Option<&Server> {
         self.servers.iter().find(|server| server.id == id)
@@ -85,16 +116,28 @@ impl<'a> FairSchedule<'a> {
             return false;
         };
         let (id, mut restarts) = (server.id, TimerRestarts(false));
+        let before = self.recorded.is_some().then(|| server.clone());
         let reaction = server.run_observed(self.settings, self.protocol, action, &mut restarts);
+        let is_shown = before.is_some_and(|before| is_worth_showing(action, &before, server));
         if restarts.0 {
             self.restarted.insert(id);
             if is_from_leader(action) {
                 self.heard_leader.insert(id);
             }
         }
-        let done = reaction.is_ok();
-        self.send(reaction.map(|reaction| reaction.sent).unwrap_or_default());
-        done
+        let Ok(reaction) = reaction else { return false };
+        for fact in &reaction.facts {
+            if let Fact::ReadServed(read, _) = fact {
+                self.served = Some(*read);
+            }
+        }
+        self.send(reaction.sent);
+        if let Some(recorded) = self.recorded.as_mut().filter(|_| is_shown) {
+            recorded.drain(..recorded.len().saturating_sub(MOST_RECORDED - 1));
+            let (action, servers) = (action.clone(), self.servers.clone());
+            recorded.push_back(Recorded { action, resets_timer: restarts.0, servers });
+        }
+        true
     }
 
     /// Does an action of each server, if it is possible.
@@ -137,6 +180,18 @@ impl<'a> FairSchedule<'a> {
                 return;
             }
         }
+    }
+}
+
+/// Schedules give every timer to every server. Returns false for one that the server does not have.
+fn is_worth_showing(action: &Action, before: &Server, after: &Server) -> bool {
+    match action {
+        Action::Heartbeat { .. } => before.is_leader(),
+        Action::ElectionTimeout { .. } => !before.is_leader(),
+        Action::EndTransfer { .. } | Action::LeaderSilent { .. } | Action::CheckQuorum { .. } => {
+            before != after
+        }
+        _ => true,
     }
 }
 

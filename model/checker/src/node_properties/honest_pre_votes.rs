@@ -21,24 +21,39 @@ use crate::cluster::server::Server;
 
 /// Returns whether a step gives a dishonest answer, or counts an answer that says nothing about now.
 pub fn broken(before: &Server, after: &Server, action: &Action, sent: &[Envelope]) -> bool {
-    let (Some(process), Some(process_after)) = (&before.process, &after.process) else {
-        return false;
-    };
-    let (node, node_after) = (&process.node, &process_after.node);
+    failed_clause(before, after, action, sent).is_some()
+}
+
+pub(crate) fn failed_clause(
+    before: &Server,
+    after: &Server,
+    action: &Action,
+    sent: &[Envelope],
+) -> Option<&'static str> {
+    let (node, process_after) = (before.node()?, after.process.as_ref()?);
+    let node_after = &process_after.node;
     match action {
         Action::Deliver(Envelope { from, message: Message::PreVote(request), .. }) => {
             let waiting = process_after.outbox.iter().map(|(_, envelope)| envelope);
             let answers: Vec<bool> =
                 sent.iter().chain(waiting).filter_map(granted(*from)).collect();
-            node != node_after || dishonest(node, *from, request, &answers)
+            if node != node_after {
+                return Some("a PreVote changes the server that answers it");
+            }
+            dishonest(node, *from, request, &answers).then(|| match answers.first() {
+                None => "a PreVote gets no answer",
+                Some(true) => "the server grants a pre-vote, but would not vote for the sender",
+                Some(false) => "the server refuses a pre-vote, but would vote for the sender",
+            })
         }
         Action::Deliver(Envelope { message: Message::PreVoteReply(reply), .. }) => {
             let counts = pre_votes(node_after) > pre_votes(node)
                 || (matches!(node.role, Role::PreCandidate { .. })
                     && matches!(node_after.role, Role::Candidate { .. }));
-            counts && reply.request_term != node.current_term
+            (counts && reply.request_term != node.current_term)
+                .then_some("an answer to a PreVote of another term is counted")
         }
-        _ => false,
+        _ => None,
     }
 }
 

@@ -19,10 +19,13 @@ pub mod promise_is_durable;
 pub mod reads_end;
 pub mod recovers_on_any_graph;
 pub mod snapshot_prefix;
+pub(crate) mod stall;
 pub mod transfer_ends;
 pub mod undisturbed;
 mod unfolded_server;
 pub mod votes_are_facts;
 
+#[doc(hidden)]
+pub use fair_schedule::FAIRNESS;
 pub use unfolded_server::UnfoldedServer;
 pub(crate) use unfolded_server::unfolded;

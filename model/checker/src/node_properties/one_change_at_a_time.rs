@@ -13,18 +13,23 @@ use raft_view::View;
 
 /// Returns whether a leader appends a configuration that may not follow yet, or never.
 pub fn broken(before: &Node, after: &Node) -> bool {
+    failed_clause(before, after).is_some()
+}
+
+pub(crate) fn failed_clause(before: &Node, after: &Node) -> Option<&'static str> {
     if !View::of_node(after).still_leads(&View::of_node(before)) {
-        return false;
+        return None;
     }
     let first_new = before.log.last_index().next();
     let mut new = after.log.entries_from(first_new, usize::MAX).iter();
-    let Some(appended) = new.find_map(Entry::membership) else {
-        return false;
-    };
+    let appended = new.find_map(Entry::membership)?;
     let first_uncommitted = after.commit_index.next();
     let earlier = before.log.entries_from(first_uncommitted, usize::MAX);
-    earlier.iter().any(|entry| entry.membership().is_some())
-        || !may_follow(&before.membership, appended)
+    if earlier.iter().any(|entry| entry.membership().is_some()) {
+        return Some("the leader appends a configuration before it has committed the one before");
+    }
+    (!may_follow(&before.membership, appended))
+        .then_some("the voters change without a joint configuration of the old and the new ones")
 }
 
 fn may_follow(before: &Membership, after: &Membership) -> bool {

@@ -53,6 +53,7 @@ use crate::cluster::Cluster;
 use crate::cluster::server::Server;
 use crate::node_properties::connectivity::Connectivity;
 use crate::node_properties::fair_schedule::FairSchedule;
+use crate::node_properties::stall::{MORE_ROUNDS, Stall};
 
 /// The most servers for which every state is checked: five have 1,024 graphs and 120 orders.
 pub const MOST_SERVERS: u64 = 4;
@@ -149,6 +150,27 @@ pub fn check_graph(
         }
     }
     Ok(all)
+}
+
+/// Runs a schedule in which the cluster does not settle again, and goes on after that.
+pub(crate) fn stall(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+    Unsettled { graph, order, .. }: &Unsettled,
+) -> Stall {
+    let mut rounds = Rounds::begin(settings, protocol, cluster, *graph, order.clone());
+    rounds.schedule.record();
+    for _ in 0..MORE_ROUNDS {
+        if !rounds.endless {
+            rounds.round();
+        }
+    }
+    let stays =
+        |(leader, term)| 2 * rounds.stays >= MORE_ROUNDS && rounds.has_committed(leader, term);
+    let waiting = (!rounds.office.is_some_and(stays))
+        .then(|| "a leader that stays, and a command that all its followers apply".to_owned());
+    Stall { waiting, steps: rounds.schedule.into_recorded() }
 }
 
 /// Returns whether a server beyond the reach of a leader is linked to one that the leader reaches.

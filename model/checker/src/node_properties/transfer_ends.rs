@@ -6,7 +6,8 @@
 //! - While a leader hands over, its log does not grow. When the attempt ends, it is free to accept
 //!   proposals.
 //! - TimeoutNow leaves only for the target, and when the target's log is known to match the leader's:
-//!   otherwise it could lose the election that costs the leader its office.
+//!   otherwise it could lose the election that costs the leader its office. The leader may step down as it sends it.
+//!   One that steps down for another reason, such as its removal, may send it to anybody.
 //! - TimeoutNow of an older term than the receiver's starts no election.
 //! - From every state in which a leader of the newest term hands over to a server that is up: if all writes
 //!   finish, all messages since then are delivered, the leader sends heartbeats, and no timer runs out, the
@@ -14,7 +15,7 @@
 //!
 //! Witness: a target of a transfer became a candidate.
 
-use raft_core::{Message, Node, NodeId, Role};
+use raft_core::{AppendOutcome, Index, InstallOutcome, Message, Node, NodeId, Role};
 use raft_trace::{Action, Envelope, Settings};
 pub use raft_view::properties::liveness::ROUNDS_TO_TRANSFER as ROUNDS;
 use raft_view::protocol::Protocol;
@@ -22,6 +23,7 @@ use raft_view::protocol::Protocol;
 use crate::cluster::Cluster;
 use crate::cluster::server::{Process, Server, leadership};
 use crate::node_properties::fair_schedule::FairSchedule;
+use crate::node_properties::stall::{MORE_ROUNDS, Stall};
 
 /// Returns the server to which a node hands over.
 fn target(node: &Node) -> Option<NodeId> {
@@ -30,29 +32,75 @@ fn target(node: &Node) -> Option<NodeId> {
 
 /// Returns whether a step of a server breaks the property.
 pub fn broken(before: &Node, after: &Node, action: &Action) -> bool {
+    failed_clause(before, after, action).is_some()
+}
+
+pub(crate) fn failed_clause(before: &Node, after: &Node, action: &Action) -> Option<&'static str> {
     let grows = after.log.last_index() > before.log.last_index();
     let starts_election = after.current_term > before.current_term
         && matches!(after.role, Role::Candidate { .. } | Role::Leader(_));
     match action {
-        Action::EndTransfer { .. } => target(after).is_some(),
-        Action::Deliver(Envelope { message: Message::TimeoutNow(request), .. }) => {
-            starts_election && request.term < before.current_term
+        Action::EndTransfer { .. } => {
+            target(after).map(|_| "the transfer goes on after its time is up")
         }
-        _ => target(before).is_some() && target(after).is_some() && grows,
+        Action::Deliver(Envelope { message: Message::TimeoutNow(request), .. }) => (starts_election
+            && request.term < before.current_term)
+            .then_some("TimeoutNow of an earlier term starts an election"),
+        _ => (target(before).is_some() && target(after).is_some() && grows)
+            .then_some("the leader's log grows while it hands over"),
     }
 }
 
-/// Returns whether TimeoutNow leaves for a server that may lose its election.
+/// The clause of [`broken_by_message`] and [`broken_by_leaving`].
+pub(crate) const EARLY_TIMEOUT_NOW: &str = "TimeoutNow goes to a server that is not the target, or whose log is not known to match the leader's";
+
+/// Returns whether a leader sends TimeoutNow to a server that may lose its election.
 pub fn broken_by_message(envelope: &Envelope, process: &Process) -> bool {
-    let (Message::TimeoutNow(_), node) = (&envelope.message, &process.node) else {
+    let node = &process.node;
+    let (Message::TimeoutNow(_), Role::Leader(leadership)) = (&envelope.message, &node.role) else {
         return false;
-    };
-    let Role::Leader(leadership) = &node.role else {
-        return true;
     };
     let follower = leadership.followers.get(&envelope.to);
     leadership.transfer != Some(envelope.to)
         || follower.is_none_or(|follower| follower.match_index != node.log.last_index())
+}
+
+/// Returns the same for a server that does not lead after the action in which it has `sent` it. That server has
+/// forgotten what it knew of its followers.
+pub(crate) fn broken_by_leaving(
+    before: &Node,
+    after: &Node,
+    action: &Action,
+    sent: &[Envelope],
+) -> bool {
+    let is_early = |to: NodeId| {
+        let Some(led) = leadership(before) else { return true };
+        let asked =
+            if let Action::TransferLeadership { to, .. } = action { Some(*to) } else { None };
+        let known = led.followers.get(&to).map(|it| it.match_index).max(acknowledged(action, to));
+        asked
+            .or(led.transfer)
+            .is_some_and(|target| target != to || known != Some(before.log.last_index()))
+    };
+    let mut asks = sent.iter().filter(|it| matches!(it.message, Message::TimeoutNow(_)));
+    !after.is_leader() && asks.any(|envelope| is_early(envelope.to))
+}
+
+/// Returns the index that an action acknowledges in the name of a follower.
+fn acknowledged(action: &Action, follower: NodeId) -> Option<Index> {
+    let Action::Deliver(Envelope { from, message, .. }) = action else { return None };
+    let index = match message {
+        Message::AppendEntriesReply(reply) => match reply.outcome {
+            AppendOutcome::Matched { match_index } => match_index,
+            AppendOutcome::StaleTerm | AppendOutcome::Conflict { .. } => return None,
+        },
+        Message::InstallSnapshotReply(reply) => match reply.outcome {
+            InstallOutcome::Covered { last_included_index } => last_included_index,
+            InstallOutcome::StaleTerm => return None,
+        },
+        _ => return None,
+    };
+    (*from == follower).then_some(index)
 }
 
 /// Returns whether a server starts the election that its leader has asked for.
@@ -81,15 +129,39 @@ pub fn check(
         let is_up = |id| cluster.is_up(id);
         if is_up(to) && node.is_some_and(|node| node.membership.has_majority(is_up)) {
             let mut schedule = FairSchedule::new(settings, protocol, cluster.servers.clone());
-            let succeeds = (0..ROUNDS).any(|_| {
-                schedule.act(&Action::Heartbeat { server: leader.id });
-                schedule.settle();
-                schedule.server(to).is_some_and(Server::is_leader)
-            });
-            if !succeeds {
+            if !leads_within(ROUNDS, &mut schedule, leader.id, to) {
                 return Err(to);
             }
         }
     }
     Ok(())
+}
+
+fn leads_within(
+    rounds: usize,
+    schedule: &mut FairSchedule<'_>,
+    leader: NodeId,
+    to: NodeId,
+) -> bool {
+    (0..rounds).any(|_| {
+        schedule.act(&Action::Heartbeat { server: leader });
+        schedule.settle();
+        schedule.server(to).is_some_and(Server::is_leader)
+    })
+}
+
+/// Runs a transfer that does not succeed again, and goes on after that.
+pub(crate) fn stall(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+) -> Option<Stall> {
+    let to = check(settings, protocol, cluster).err()?;
+    let leader =
+        cluster.nodes().filter(|it| target(it) == Some(to)).max_by_key(|it| it.current_term)?;
+    let mut schedule = FairSchedule::new(settings, protocol, cluster.servers.clone());
+    schedule.record();
+    let waiting = (!leads_within(MORE_ROUNDS, &mut schedule, leader.id(), to))
+        .then(|| format!("the leadership transfer to {to}, if only the heartbeat timer runs out"));
+    Some(Stall { waiting, steps: schedule.into_recorded() })
 }

@@ -38,6 +38,15 @@ pub fn check(
     protocol: &dyn Protocol,
     cluster: &Cluster,
 ) -> Result<bool, NodeId> {
+    check_clauses(settings, protocol, cluster).map_err(|(leader, _)| leader)
+}
+
+/// Does what [`check`] does, and names the clause that fails.
+pub(crate) fn check_clauses(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+) -> Result<bool, (NodeId, &'static str)> {
     let stability = settings.stability;
     if !stability.pre_vote && !stability.check_quorum {
         return Ok(false);
@@ -54,9 +63,14 @@ pub fn check(
             LeaderInContact { settings, protocol, majority: &majority, leader: leader.id };
         let asked = !stability.check_quorum
             || outsiders.iter().all(|outsider| in_contact.withstands_request(cluster, outsider.id));
-        let tried = !stability.pre_vote || in_contact.withstands_attempts(cluster);
-        if !asked || !tried {
-            return Err(leader.id);
+        if !asked {
+            return Err((
+                leader.id,
+                "an outsider's RequestVote would change a server of the majority",
+            ));
+        }
+        if stability.pre_vote && !in_contact.withstands_attempts(cluster) {
+            return Err((leader.id, "an outsider's election timeouts would end the leader's term"));
         }
     }
     Ok(tested)

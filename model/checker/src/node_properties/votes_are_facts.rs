@@ -18,15 +18,24 @@ use super::unfolded_server::UnfoldedServer;
 
 /// Returns whether a candidate or a leader counts on a vote that was not given.
 pub fn broken(views: &[&UnfoldedServer]) -> bool {
-    views.iter().any(|view| {
+    failed_clause(views).is_some()
+}
+
+pub(crate) fn failed_clause(views: &[&UnfoldedServer]) -> Option<&'static str> {
+    views.iter().find_map(|view| {
         let counted = |voter: NodeId| {
             let voter = views.iter().find(|view| view.id == voter);
             voter.is_some_and(|voter| has_voted(voter, view.term, view.id))
         };
         let is_elected = |membership: &Membership| membership.has_majority(counted);
-        view.votes.iter().any(|voter| !counted(*voter))
-            || view.elected_in.as_ref().is_some_and(|membership| !is_elected(membership))
-            || votes_for_nobody(view, views)
+        if view.votes.iter().any(|voter| !counted(*voter)) {
+            Some("a candidate counts a vote that is not on the voter's disk")
+        } else if view.elected_in.as_ref().is_some_and(|membership| !is_elected(membership)) {
+            Some("the votes for a leader are not on the disks of a majority")
+        } else {
+            votes_for_nobody(view, views)
+                .then_some("a disk has a vote for a server that has not entered that term")
+        }
     })
 }
 

@@ -6,31 +6,58 @@ use std::fmt::Write as _;
 use itertools::Itertools as _;
 use raft_core::Rule;
 use raft_support::text_width::wrap_to;
+use raft_trace::Settings;
 pub use raft_view::asked_rules::list_rules;
 use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
+use raft_view::protocol::Protocol;
 
 use crate::node_properties::UnfoldedServer;
+use crate::runs::failed_clause::Rerun;
 use crate::runs::replay::{Replay, ReplayedStep};
 
 /// Describes the broken properties in words, and lists the rules that were asked. No line of prose
 /// is wider than `width`, nor than [`WIDTH`](raft_support::text_width::WIDTH).
 pub fn explain(replay: &Replay, width: usize) -> String {
+    explain_violation(replay, width) + &explain_asked_rules(replay, width)
+}
+
+/// Lists the rules that were asked in the step that breaks a property, and in the one that it contradicts.
+#[doc(hidden)]
+pub fn explain_asked_rules(replay: &Replay, width: usize) -> String {
     let steps = replay.violation().map(|(place, _)| place).into_iter().chain(replay.contradicted());
-    let rules = steps.map(|place| explain_rules(&replay.steps[place], place, width));
-    explain_violation(replay, width) + &rules.collect::<String>()
+    steps.map(|place| explain_rules(&replay.steps[place], place, width)).collect()
 }
 
 /// Describes the broken properties in words, and names the step that the violation contradicts.
 pub fn explain_violation(replay: &Replay, width: usize) -> String {
-    let Some((place, broken)) = replay.violation() else {
-        return String::new();
+    describe_violation(replay, None, width)
+}
+
+/// Does what [`explain_violation`] does, and names the clause that fails. For a liveness property, it says what waits
+/// for ever, and shows the steps that repeat. The settings and the protocol are those of the replay.
+#[doc(hidden)]
+pub fn explain_clauses(
+    replay: &Replay,
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    width: usize,
+) -> String {
+    describe_violation(replay, Some(&Rerun { replay, settings, protocol }), width)
+}
+
+fn describe_violation(replay: &Replay, rerun: Option<&Rerun<'_>>, width: usize) -> String {
+    let (place, broken) = match replay.violation() {
+        Some((place, broken)) => (Some(place), broken),
+        None => (None, replay.broken_in_last_state()),
     };
+    let when =
+        place.map_or_else(|| "in the initial state".to_owned(), |it| format!("at step {}", it + 1));
     let mut out = String::new();
     for property in broken.iter() {
-        let _ = writeln!(out, "X {} is violated at step {}.", property.name(), place + 1);
+        let _ = writeln!(out, "X {} is violated {when}.", property.name());
         let _ = writeln!(out, "{}", wrap_to(property.sentence(), "    ", width));
-        if property == Property::CommittedOnMajority {
+        if let (Property::CommittedOnMajority, Some(place)) = (property, place) {
             let cluster = &replay.steps[place].after;
             let servers: Vec<UnfoldedServer> =
                 cluster.servers.iter().map(UnfoldedServer::of).collect();
@@ -42,10 +69,21 @@ pub fn explain_violation(replay: &Replay, width: usize) -> String {
         }
         if let (Property::CanRecover, Some(stuck)) = (property, &replay.stuck) {
             let majority = stuck.majority.iter().join(" and ");
-            let _ = writeln!(out, "    {majority} cannot recover alone.");
+            let alone =
+                if stuck.majority.len() < replay.start.servers.len() { " alone" } else { "" };
+            let _ = writeln!(out, "    {majority} cannot recover{alone}.");
         }
         if let (Property::RecoversOnAnyGraph, Some(unsettled)) = (property, &replay.unsettled) {
             let _ = writeln!(out, "{}", wrap_to(&unsettled.to_string(), "    ", width));
+        }
+        if let Some(clause) = rerun.and_then(|it| it.clause(property, place?)) {
+            let _ = writeln!(
+                out,
+                "{}",
+                wrap_to(&format!("The clause that fails: {clause}."), "    ", width)
+            );
+        } else if let Some(stall) = rerun.and_then(|it| it.stall(property)) {
+            out += &stall.describe(width);
         }
     }
     if let Some(earlier) = replay.contradicted() {

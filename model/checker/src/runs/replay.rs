@@ -134,6 +134,11 @@ impl Replay {
         Ok(Replay { start, steps, stuck, unsettled, broken_at_end })
     }
 
+    /// Returns the cluster before a step, counted from 0. With the number of steps, returns the last cluster.
+    pub(crate) fn before(&self, place: usize) -> &Cluster {
+        place.checked_sub(1).map_or(&self.start, |last| &self.steps[last].after)
+    }
+
     /// Returns the first step that breaks a property, counted from 0, and the properties that it
     /// breaks. A rejection or a halt counts only if nothing else is broken.
     pub fn violation(&self) -> Option<(usize, PropertySet)> {
@@ -143,13 +148,20 @@ impl Replay {
             Some((place, self.steps[place].broken))
         };
         let at_end = || {
-            let last = self.steps.len().checked_sub(1)?;
-            let mut broken = self.broken_at_end;
-            broken.insert_if(Property::CanRecover, self.stuck.is_some());
-            broken.insert_if(Property::RecoversOnAnyGraph, self.unsettled.is_some());
+            let (last, broken) = (self.steps.len().checked_sub(1)?, self.broken_in_last_state());
             (!broken.is_empty()).then_some((last, broken))
         };
         first(PropertySet::that_end_search).or_else(at_end).or_else(|| first(|broken| broken))
+    }
+
+    /// Returns the properties about the future of the last state that it violates. A run without steps has no
+    /// [`violation`](Replay::violation), but may have these.
+    #[doc(hidden)]
+    pub fn broken_in_last_state(&self) -> PropertySet {
+        let mut broken = self.broken_at_end;
+        broken.insert_if(Property::CanRecover, self.stuck.is_some());
+        broken.insert_if(Property::RecoversOnAnyGraph, self.unsettled.is_some());
+        broken
     }
 
     /// Returns the earlier step, counted from 0, that the violation contradicts: the first of two

@@ -74,11 +74,11 @@ fn the_pages_have_every_obligation_and_every_slice() {
         let row = format!("| `{}` | {} | {} |", it.name(), it.sentence(), it.source());
         assert!(page.contains(&row), "specs/obligations.md should have: {row}");
     }
-    let page = words(include_str!("../../../../docs/steps.md"));
+    let page = words(include_str!("../../../../specs/slices.md"));
     for slice in slices(Scale::DEFAULT) {
         let raft_steps::Size { servers, entries, terms, .. } = slice.size;
         let row =
             format!("| `{}` | {} | {servers} | {entries} | {terms} |", slice.name, slice.about);
-        assert!(page.contains(&row), "docs/steps.md should have: {row}");
+        assert!(page.contains(&row), "specs/slices.md should have: {row}");
     }
 }

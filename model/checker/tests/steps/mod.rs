@@ -6,44 +6,12 @@ mod mistakes;
 mod mixes;
 mod moved;
 mod no_gap;
+mod progress;
 mod random;
 
-use raft_core::{
-    Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState, Rule, Rules,
-};
 use raft_steps::{Case, Scale, Size, slices};
-use raft_view::protocol::{Memory, Protocol};
 
-/// Raft-core with another step function.
-struct Changed(fn(&mut Node, Input, &mut Vec<Effect>));
-
-impl Protocol for Changed {
-    fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
-        self.0(node, input, effects);
-    }
-
-    fn restart(
-        &self,
-        config: Config,
-        disk: PersistentState,
-        applied: Index,
-    ) -> Result<Node, HaltReason> {
-        Node::restart(&Paper, config, disk, applied)
-    }
-}
-
-/// Raft-core with a given answer to one rule.
-struct Answer(Rule, bool);
-
-impl Rules for Answer {
-    fn holds(&self, rule: Rule, answer: bool) -> bool {
-        if rule == self.0 { self.1 } else { answer }
-    }
-
-    fn value(&self, _: Rule, value: u64) -> u64 {
-        value
-    }
-}
+use crate::variants::{Answer, Changed};
 
 /// Returns the size of a slice.
 fn slice(name: &str, scale: Scale) -> Size {

@@ -174,7 +174,12 @@ fn every_local_transition_is_listed() {
     assert_exit(&raftcheck(&arguments, folder.path()), 0);
     let listed = std::fs::read_to_string(folder.path().join("steps.txt")).expect("it is there");
     let report = json(&folder.path().join("report.json"));
-    let steps = listed.lines().count() as u64;
+    // The list also has the requests and late messages that the search leaves out, if they cause a reply or reset a timer.
+    assert!(listed.contains("<- client: x | no change; refuses a command"), "{listed}");
+    let steps = listed
+        .lines()
+        .filter(|it| !it.contains("; refuses ") && !it.contains("; accepts "))
+        .count() as u64;
     // Servers that differ only in what the notation leaves out have the same line.
     let all = report["configs"][0]["local_transitions"].as_u64().expect("a number");
     assert!(steps > all / 2 && steps <= all, "{steps} of {all}");

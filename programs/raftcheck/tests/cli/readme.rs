@@ -39,13 +39,20 @@ fn assert_shows_what_is_printed(page: &str) {
             ["check", "--threads", "1"].into_iter().chain(arguments).map(in_clone).collect_vec();
         let arguments = arguments.iter().map(String::as_str).collect_vec();
         let printed = stdout(&raftcheck(&arguments, folder.path()));
-        assert_prints(&printed, shown.lines().take_while(|it| !it.starts_with("```")));
+        assert_prints(page, &printed, shown.lines().take_while(|it| !it.starts_with("```")));
     }
 }
 
-fn assert_prints(printed: &str, shown: impl Iterator<Item = impl AsRef<str>>) {
-    for line in shown.map(|it| words(it.as_ref())) {
-        assert!(printed.lines().map(words).contains(&line), "{line}\nis not in\n{printed}");
+/// With `BLESS=1`, a line of the page that differs only in its numbers is replaced.
+fn assert_prints(page: &str, printed: &str, shown: impl Iterator<Item = impl AsRef<str>>) {
+    let shape = |line: &str| words(line).replace(|it: char| it.is_ascii_digit() || it == ',', "");
+    for line in shown.filter(|line| !printed.lines().map(words).contains(&words(line.as_ref()))) {
+        let line = line.as_ref();
+        let now = printed.lines().filter(|it| shape(it) == shape(line)).exactly_one().ok();
+        let now = now.filter(|_| std::env::var_os("BLESS").is_some());
+        let now = now.unwrap_or_else(|| panic!("{line}\nof {page} is not in\n{printed}"));
+        let text = std::fs::read_to_string(repository(page)).unwrap();
+        std::fs::write(repository(page), text.replace(line, now)).unwrap();
     }
 }
 
@@ -69,7 +76,7 @@ fn the_readme_shows_what_its_first_command_prints() {
     let output = cargo_verify(&["figure-3", "--json", "-"]);
     assert_exit(&output, 0);
     assert_eq!(parse_json(&stdout(&output))["verdict"], "HOLDS");
-    assert_prints(&stderr(&output), shown_in_readme("$ cargo verify figure-3").iter());
+    assert_prints("README.md", &stderr(&output), shown_in_readme("$ cargo verify figure-3").iter());
 }
 
 #[test]

@@ -12,11 +12,25 @@ use raft_support::text_width::wrap;
 /// The most classes of local transitions, or rules, that are shown for a configuration.
 const MOST: usize = 12;
 
-/// Describes the differences from a baseline, and names the command that accepts them.
-pub(crate) fn show(changes: &[Changes], compared: usize, baseline: &Path, bless: &str) -> String {
+/// Describes the differences from a baseline, and names the command that accepts them. The baseline of an earlier release
+/// has no signals.
+pub(crate) fn show(
+    changes: &[Changes],
+    (compared, has_signals): (usize, bool),
+    baseline: &Path,
+    bless: &str,
+) -> String {
     let path = baseline.display();
     if changes.is_empty() {
-        return format!("Matches {path}: counts, rules and local transitions are unchanged.\n");
+        let same = if has_signals {
+            "counts, rules, local transitions, timers and replies are unchanged.".to_owned()
+        } else {
+            format!(
+                "counts, rules and local transitions are unchanged. It records no timers and replies yet; {bless} adds \
+                 them."
+            )
+        };
+        return wrap(&format!("Matches {path}: {same}"), "") + "\n";
     }
     let mut out = String::new();
     for change in changes {
@@ -93,7 +107,11 @@ fn show_step(out: &mut String, step: &ChangedStep) {
     }
     for (title, step) in [("before", &step.before), ("now", &step.now)] {
         if let Some(step) = step {
-            let _ = writeln!(out, "    {title:7} {}", step.effect());
+            let _ = writeln!(
+                out,
+                "    {title:7} {}",
+                wrap(&step.effect(), &" ".repeat(12)).trim_start()
+            );
         }
     }
 }

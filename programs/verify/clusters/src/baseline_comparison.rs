@@ -135,10 +135,9 @@ impl Comparison {
         let Ok(core) = self.blessed_core.get_or_insert_with(|| BlessedCore::start(path)) else {
             return;
         };
-        let has_changed = |class: &str| changes.transitions.iter().any(|it| it.name == class);
-        let as_blessed = |server: &mut _, action: &_| core.run(server, &config.settings, action);
+        let classes: Vec<&str> = changes.transitions.iter().map(|it| it.name.as_str()).collect();
         if let Some((before, now)) =
-            first_difference(config, transitions, &has_changed, &as_blessed)
+            first_difference(config, transitions, &classes, core, &|| core.has_answered())
         {
             changes.example = Some(ChangedStep { before: Some(before), now: Some(now) });
         }
@@ -151,8 +150,11 @@ impl Comparison {
 
     /// Describes the differences; nothing if there is no baseline. `bless` is the command that accepts them.
     pub fn show(&self, bless: &str) -> String {
-        let Some((path, _)) = &self.baseline else { return String::new() };
-        self.excuse() + &baseline_changes::show(&self.changes, self.entries.len(), path, bless)
+        let Some((path, baseline)) = &self.baseline else { return String::new() };
+        let accepted = self.entries.iter().filter_map(|it| baseline.get(&it.name, it.network));
+        let has_signals = accepted.into_iter().all(Entry::has_signals);
+        self.excuse()
+            + &baseline_changes::show(&self.changes, (self.entries.len(), has_signals), path, bless)
     }
 
     /// Says why some changes may lack a transition before and after, if they do.

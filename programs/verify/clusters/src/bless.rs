@@ -8,6 +8,7 @@ use raft_checker::config::{Catalog, QueriedConfig};
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
+use raft_verify::command::NOT_BLESSED;
 use raft_view::exit_code::Exit;
 
 use crate::baseline_changes;
@@ -69,7 +70,7 @@ pub fn run(
             writeln!(out, "{}", wrap(&stale, ""));
         }
     } else {
-        writeln!(out, "\nThe baseline was not updated: not every configuration holds.");
+        out.print(NOT_BLESSED);
     }
     out.finish()?;
     Ok(exit)

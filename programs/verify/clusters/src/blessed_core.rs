@@ -9,13 +9,11 @@ use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdout, Command, Stdio};
 
-use raft_checker::cluster::server::{Reaction, Server};
 use raft_cli::cargo::{cargo, executable, target_directory};
 use raft_cli::progress::{INTERVAL, Progress};
 use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
 use raft_support::process::{ProcessGroup, output};
 use raft_support::watchdog::watched;
-use raft_trace::{Action, Settings};
 use raft_view::protocol::{Memory, Protocol};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -48,15 +46,9 @@ impl BlessedCore {
         Ok(BlessedCore { process: RefCell::new((group, answers)), has_failed: Cell::new(false) })
     }
 
-    /// Does an action of a server. Returns none if this raft-core cannot do it.
-    pub(crate) fn run(
-        &self,
-        server: &mut Server,
-        settings: &Settings,
-        action: &Action,
-    ) -> Option<Reaction> {
-        let reaction = server.run(settings, self, action).ok();
-        if self.has_failed.take() { None } else { reaction }
+    /// Returns whether it has answered every call since this was last asked.
+    pub(crate) fn has_answered(&self) -> bool {
+        !self.has_failed.take()
     }
 
     fn call<T: DeserializeOwned>(&self, arguments: &impl Serialize) -> Option<T> {

@@ -13,8 +13,10 @@ use raft_cli::quantity::count;
 use raft_core::Paper;
 use raft_verify::args::{Args, Command, PROGRAM, WRONG_SLICE};
 use raft_verify::claims::{claims, paragraph};
+use raft_verify::command::NOT_BLESSED;
 use raft_verify::proof_record::Sources;
 use raft_verify::steps::{Options, Steps};
+use raft_verify::thresholds::{DECLARATIONS, Thresholds};
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
 use raft_view::verdict::{Report, Verdict};
@@ -27,7 +29,7 @@ use crate::harm::HarmSearch;
 use crate::overview::FIGURE_3;
 use crate::verdict::{Total, overall};
 use crate::watch::{SearchArgs, Watch};
-use crate::{figure_3, keep};
+use crate::{figure_3, keep, regenerate};
 
 const BASELINE: &str = "specs/baseline.toml";
 
@@ -65,7 +67,16 @@ fn run(args: &Args) -> Result<Exit, Error> {
         Some(Command::Bless { names }) => {
             let (chosen, all) = (catalog.choose_with_queries(names, None)?, names.is_empty());
             let selection = Selection { chosen, with_accepted: all, removes_unknown: all };
-            bless::run(&catalog, selection, Path::new(BASELINE), &limits)
+            if !keep::replay_all(&mut Output::stdout())? {
+                Output::stdout().print(NOT_BLESSED);
+                return Ok(Exit::Violated);
+            }
+            let exit = bless::run(&catalog, selection, Path::new(BASELINE), &limits)?;
+            if exit != Exit::Fine || !all {
+                return Ok(exit);
+            }
+            let (sources, thresholds) = read_sources()?;
+            regenerate::run(&sources.missing(), &thresholds)
         }
         None => {
             let slice = std::env::var(WRONG_SLICE).map_err(|_| {
@@ -80,6 +91,14 @@ fn run(args: &Args) -> Result<Exit, Error> {
             Ok(exit)
         }
     }
+}
+
+fn read_sources() -> Result<(Sources, Thresholds), Error> {
+    let root = Path::new(".");
+    let sources = Sources::read(root).map_err(|error| Error::unusable("specs/proof", &error))?;
+    let thresholds =
+        Thresholds::read(root, &sources).map_err(|error| Error::unusable(DECLARATIONS, &error))?;
+    Ok((sources, thresholds))
 }
 
 struct Verification<'a> {
@@ -108,8 +127,11 @@ impl Verification<'_> {
         counterexample::print(&mut self.out, &reports, &self.traces, &|name| Some(name.to_owned()));
         let configs = chosen.into_iter().map(|it| it.config).collect_vec();
         let total = Total::new(&reports, &configs, comparison.changes());
+        let (sources, thresholds) = read_sources()?;
         let ending = match (steps, total.verdict()) {
-            (Verdict::Holds, Verdict::Holds) => self.ending(&total, &comparison)?,
+            (Verdict::Holds, Verdict::Holds) => {
+                self.ending(&total, &comparison, &sources) + &undeclared(&thresholds)
+            }
             (_, Verdict::Holds) => paragraph(&overall(steps, Some(Verdict::Holds))),
             (_, Verdict::Violated) => paragraph(&overall(steps, Some(Verdict::Violated))),
             (_, clusters) => {
@@ -118,7 +140,12 @@ impl Verification<'_> {
         };
         self.out.print(&ending);
         stored?;
-        Ok(if steps == Verdict::Violated { Exit::Violated } else { total.exit() })
+        let of_thresholds = if thresholds.problems.is_empty() { Exit::Fine } else { Exit::Changed };
+        Ok(if steps == Verdict::Violated {
+            Exit::Violated
+        } else {
+            total.exit().min(of_thresholds)
+        })
     }
 
     /// Finds the wrong step again, and reports it. Returns false if other clusters may still show harm.
@@ -152,7 +179,7 @@ impl Verification<'_> {
     }
 
     /// Returns the end of the output if everything holds. Its last line says whether the behaviour has changed.
-    fn ending(&self, total: &Total<'_>, comparison: &Comparison) -> Result<String, Error> {
+    fn ending(&self, total: &Total<'_>, comparison: &Comparison, sources: &Sources) -> String {
         let (details, holds) = if self.is_quick {
             let holds = format!(
                 "HOLDS: all steps, and {} small configurations. `cargo verify` explores more.\n",
@@ -160,8 +187,6 @@ impl Verification<'_> {
             );
             (String::new(), holds)
         } else {
-            let sources = Sources::read(Path::new("."))
-                .map_err(|error| Error::unusable("specs/proof", &error))?;
             let figure_3 =
                 total.reports.iter().find(|it| it.name == figure_3::NAME).map(under_stateright);
             (
@@ -171,12 +196,23 @@ impl Verification<'_> {
         };
         let baseline = comparison.show(&format!("`{PROGRAM} bless`"));
         let is_same = comparison.changes().is_empty();
-        Ok(if is_same {
+        if is_same {
             format!("{details}\n{baseline}{holds}")
         } else {
             format!("{details}\n{holds}\n{baseline}")
-        })
+        }
     }
+}
+
+fn undeclared(thresholds: &Thresholds) -> String {
+    if thresholds.problems.is_empty() {
+        return String::new();
+    }
+    let verdict = format!(
+        "CHANGED: raft-core has a threshold that is not declared, so no check is known to cross it. Declare it in \
+         {DECLARATIONS}, or remove it (docs/comparison.md#thresholds):"
+    );
+    paragraph(&verdict) + &thresholds.list()
 }
 
 fn under_stateright(report: &Report) -> String {

@@ -9,10 +9,11 @@ use raft_checker::runs::{explanation, trace_file};
 use raft_cli::file::{FileError, probe_folder, write_numbered};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
-use raft_core::Rule;
+use raft_core::{Paper, Rule};
 use raft_support::text_width;
-use raft_trace::{ClusterTrace, Subject};
+use raft_trace::{ClusterTrace, Settings, Subject};
 use raft_view::properties::Property;
+use raft_view::protocol::Protocol;
 use raft_view::table::table;
 use raft_view::verdict::{Network, Report};
 
@@ -194,7 +195,9 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     }
     writeln!(out);
     match Replay::run(&violation.trace.settings, &violation.trace.actions) {
-        Ok(replay) => show(out, &replay, text_width::terminal_width()),
+        Ok(replay) => {
+            show(out, &replay, (&violation.trace.settings, &Paper), text_width::terminal_width());
+        }
         Err(error) => {
             writeln!(out, "    Cannot replay the trace: {error}. Please report this bug.");
         }
@@ -213,14 +216,24 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     }
 }
 
+/// The settings of a run, and the raft-core or mutant that took it.
+pub type Servers<'a> = (&'a Settings, &'a dyn Protocol);
+
 /// Shows a run with its violation, if it has one, in a table of at most this width.
-pub fn show(out: &mut Output, replay: &Replay, width: usize) {
-    let table = table(replay, width, out.has_colours());
-    write!(out, "{table}\n{}", explanation::explain(replay, width));
+pub fn show(out: &mut Output, replay: &Replay, servers: Servers<'_>, width: usize) {
+    show_without_rules(out, replay, servers, width);
+    out.print(&explanation::explain_asked_rules(replay, width));
 }
 
 /// Does what [`show`] does, without the rules that were asked.
-pub fn show_without_rules(out: &mut Output, replay: &Replay, width: usize) {
-    let table = table(replay, width, out.has_colours());
-    write!(out, "{table}\n{}", explanation::explain_violation(replay, width));
+pub fn show_without_rules(
+    out: &mut Output,
+    replay: &Replay,
+    (settings, protocol): Servers<'_>,
+    width: usize,
+) {
+    if !replay.steps.is_empty() {
+        writeln!(out, "{}", table(replay, width, out.has_colours()));
+    }
+    out.print(&explanation::explain_clauses(replay, settings, protocol, width));
 }

@@ -81,7 +81,11 @@ impl HarmSearch<'_> {
                     None,
                 );
             };
-            let search = || damage::search(&config, self.mutant, self.threads, &control);
+            let search = match wrong.fault {
+                Fault::Stalls(..) => damage::search_stall,
+                _ => damage::search,
+            };
+            let search = || search(&config, self.mutant, self.threads, &control);
             let found = watched(INTERVAL, look, search);
             progress.clear();
             if let Some(trace) = found {
@@ -97,7 +101,8 @@ impl HarmSearch<'_> {
         let (replay, cause) =
             damage::replay(trace, self.mutant).map_err(|error| Error::unusable(name, &error))?;
         writeln!(out, "\nA cluster-level counterexample, starting from empty disks ({name}):\n");
-        counterexample::show_without_rules(out, &replay, terminal_width());
+        let servers = (&trace.settings, damage::protocol(self.mutant) as _);
+        counterexample::show_without_rules(out, &replay, servers, terminal_width());
         if let Some((place, fault)) = cause {
             let cause = format!("Step {} violates {}: {}.", place + 1, fault.name(), fault.wrong());
             writeln!(out, "{}", wrap(&cause, ""));
@@ -113,6 +118,10 @@ fn no_harm(fault: Fault, tried: &[String]) -> String {
     let otherwise = match fault {
         Fault::Broken(..) => {
             "the code is safe, and the obligation too narrow. To widen it, see CONTRIBUTING.md#widen-an-obligation"
+        }
+        Fault::Stalls(..) => {
+            "the code makes progress in another way, and the obligation is too narrow. To widen it, see \
+             docs/steps.md#progress"
         }
         _ => "the state is harmless",
     };

@@ -30,6 +30,7 @@ pub mod memory;
 pub mod overview;
 #[doc(hidden)]
 pub mod queries;
+mod regenerate;
 #[doc(hidden)]
 pub mod side_by_side;
 #[doc(hidden)]

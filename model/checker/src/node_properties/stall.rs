@@ -1,0 +1,98 @@
+//! The counterexample to a liveness property: what waits for ever, and the steps of the fair schedule that repeat.
+
+use std::fmt::Write as _;
+use std::mem::discriminant;
+
+use itertools::Itertools as _;
+use raft_support::text_width::wrap_to;
+use raft_trace::Action;
+use raft_view::notation::{describe_action, describe_server};
+use raft_view::table::{Row, table_of_rows};
+
+use crate::cluster::server::Server;
+use crate::cluster::server_view::describe_server_in_detail;
+use crate::node_properties::fair_schedule::{FAIRNESS, Recorded};
+
+/// The rounds that a schedule goes on for after it has failed, to show what repeats.
+pub(crate) const MORE_ROUNDS: usize = 48;
+
+/// A fair schedule that does not reach its goal.
+pub(crate) struct Stall {
+    /// What waits, as the subject of a sentence. None if the goal is reached in the further rounds.
+    pub(crate) waiting: Option<String>,
+    /// The steps of the further rounds.
+    pub(crate) steps: Vec<Recorded>,
+}
+
+impl Stall {
+    /// Describes it in lines of at most this width.
+    pub(crate) fn describe(&self, width: usize) -> String {
+        let line = |text: &str| wrap_to(text, "    ", width) + "\n";
+        let Some(waiting) = &self.waiting else {
+            return line(
+                "The cluster makes progress only after more rounds than the property allows.",
+            );
+        };
+        let mut out = line(&format!("Waits for ever: {waiting}.")) + &line(FAIRNESS);
+        let Some((start, cycle)) = self.cycle() else { return out };
+        let _ = writeln!(out, "\nUnder that schedule, the servers reach this state:");
+        for server in start {
+            out += &line(&format!("{} {}", server.id, describe_server_in_detail(server)));
+        }
+        let is_exact = cycle.last().is_some_and(|last| last.servers == start);
+        let how = if is_exact {
+            "for ever"
+        } else {
+            "with ever higher numbers, in all rounds that were tried"
+        };
+        let _ =
+            writeln!(out, "\n{}\n", wrap_to(&format!("Then these steps repeat {how}:"), "", width));
+        out + &table(start, cycle, width)
+    }
+
+    /// Returns the servers before the steps that repeat, and those steps. Terms and indexes may differ between repetitions.
+    fn cycle(&self) -> Option<(&[Server], &[Recorded])> {
+        let steps = &self.steps[..];
+        let repeats_from = |first: usize, period: usize| {
+            steps[first..].iter().zip(&steps[first + period..]).all(|(a, b)| is_alike(a, b))
+        };
+        let half = steps.len() / 2;
+        let period = (1..=half / 2).find(|period| repeats_from(half, *period))?;
+        let earliest = (1..=half).find(|first| repeats_from(*first, period))?;
+        // It reads best from a timer or a client on, and once the servers have stopped changing.
+        let cycle = |first: usize| (&steps[first - 1].servers[..], &steps[first..first + period]);
+        let best = (earliest..=half + period).min_by_key(|first| {
+            let (start, cycle) = cycle(*first);
+            let is_caused = matches!(
+                cycle[0].action,
+                Action::Deliver(_) | Action::Sync { .. } | Action::Apply { .. }
+            );
+            (cycle[period - 1].servers != start, is_caused)
+        });
+        best.map(cycle)
+    }
+}
+
+fn is_alike(one: &Recorded, other: &Recorded) -> bool {
+    match (&one.action, &other.action) {
+        (Action::Deliver(a), Action::Deliver(b)) => {
+            (a.from, a.to, discriminant(&a.message)) == (b.from, b.to, discriminant(&b.message))
+        }
+        (a, b) => (a.server(), discriminant(a)) == (b.server(), discriminant(b)),
+    }
+}
+
+fn table(start: &[Server], cycle: &[Recorded], width: usize) -> String {
+    let befores = std::iter::once(start).chain(cycle.iter().map(|step| &step.servers[..]));
+    let row = |(place, (before, step)): (usize, (&[Server], &Recorded))| {
+        let change = |(was, is): (&Server, &Server)| {
+            Some(describe_server(is)).filter(|it| *it != describe_server(was)).unwrap_or_default()
+        };
+        let timer = if step.resets_timer { ", resets timer" } else { "" };
+        let action = describe_action(&step.action) + timer;
+        let servers = before.iter().zip(&step.servers).map(change).collect();
+        Row { mark: None, number: place + 1, action, servers }
+    };
+    let names = start.iter().map(|server| server.id.to_string()).collect_vec();
+    table_of_rows(&names, &befores.zip(cycle).enumerate().map(row).collect_vec(), width)
+}

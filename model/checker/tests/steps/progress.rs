@@ -1,0 +1,171 @@
+//! The progress obligations catch bugs that lose nothing, and accept other ways to make progress.
+
+use itertools::Itertools as _;
+use raft_checker::mutants;
+use raft_core::{
+    AppendOutcome, Effect, Input, LogPosition, Message, Node, Paper, ReadRefusal, Role, Rule, step,
+};
+use raft_steps::{Fault, Outcome, ProgressObligation, Scale, Watch, enumerate, sample};
+use raft_testing::at_night;
+use raft_view::protocol::Protocol;
+
+use super::{Answer, Changed, slice};
+
+/// Tries the slices with every role and with every timer, and random steps.
+fn outcomes(protocol: &(dyn Protocol + Sync)) -> impl Iterator<Item = Outcome> {
+    let small = |name| enumerate(&slice(name, Scale::new(2, 1, 2)), protocol, 1, &Watch::default());
+    let random = || {
+        sample(
+            &Scale::new(1, 2, 2).of_sample(),
+            (at_night(5_000, 50_000), 0),
+            protocol,
+            1,
+            &Watch::default(),
+        )
+    };
+    ["roles", "stability", "stable-changes"]
+        .into_iter()
+        .map(small)
+        .chain(std::iter::once_with(random))
+}
+
+fn broken(protocol: &(dyn Protocol + Sync)) -> Option<ProgressObligation> {
+    outcomes(protocol).find_map(|outcome| match outcome.stall?.fault {
+        Fault::Stalls(obligation, _) => Some(obligation),
+        other => panic!("{other:?} is no stall"),
+    })
+}
+
+/// Takes a step, unless it is ignored.
+fn unless(is_ignored: bool, node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
+    if !is_ignored {
+        step(&Paper, node, input, effects);
+    }
+}
+
+#[test]
+fn each_obligation_catches_a_bug_that_is_about_it() {
+    use ProgressObligation as O;
+    let all = mutants::all();
+    let mutant = |id| all.iter().find(|it| it.id == id).expect(id) as &(dyn Protocol + Sync);
+    let deaf_candidate = Changed(|node, input, effects| {
+        let campaigns = matches!(node.role, Role::Candidate { .. });
+        unless(campaigns && input == Input::ElectionTimeout, node, input, effects);
+    });
+    let no_reads = Changed(|node, input, effects| match input {
+        Input::Read { id } if node.is_leader() => {
+            effects.push(Effect::ReadRefused { id, reason: ReadRefusal::TooManyReads });
+        }
+        other => step(&Paper, node, other, effects),
+    });
+    let never_back = Changed(|node, input, effects| {
+        let progress = node.clone();
+        let is_rejection = matches!(&input, Input::Receive { message: Message::AppendEntriesReply(it), .. }
+            if matches!(it.outcome, AppendOutcome::Conflict { .. }));
+        step(&Paper, node, input, effects);
+        if let (true, Role::Leader(was), Role::Leader(is)) =
+            (is_rejection, progress.role, &mut node.role)
+        {
+            is.followers = was.followers;
+            effects.retain(|effect| !matches!(effect, Effect::Send { .. }));
+        }
+    });
+    let bugs: [(&(dyn Protocol + Sync), O); 13] = [
+        (mutant("LV-01"), O::TimerRunsOut),
+        (mutant("LV-02"), O::TimerIsReset),
+        (mutant("LV-04"), O::LaterTermIsAdopted),
+        (&deaf_candidate, O::TimeoutStartsElection),
+        (mutant("EL-07"), O::VoteIsGranted),
+        (mutant("LV-05"), O::MajorityWins),
+        (&Answer(Rule::StepDownWithoutQuorum, true), O::LeaderStaysWithQuorum),
+        (mutant("LA-07"), O::FollowerAnswers),
+        (mutant("LV-11"), O::HeartbeatReachesAll),
+        (&never_back, O::ReplyMovesNextIndex),
+        (mutant("LV-06"), O::NothingIsLeftWaiting),
+        (mutant("LV-13"), O::RequestGetsReply),
+        (&no_reads, O::IdleLeaderAccepts),
+    ];
+    let expected = O::ALL.iter().copied().map(Some).collect_vec();
+    assert_eq!(bugs.map(|(_, obligation)| Some(obligation)), expected[..]);
+    assert_eq!(bugs.map(|(bug, _)| broken(bug)), expected[..]);
+}
+
+#[test]
+fn a_bug_that_no_cluster_shows_is_caught_in_a_step() {
+    for mutant in
+        mutants::all().iter().filter(|it| it.id.starts_with("LV-") && it.survives.is_some())
+    {
+        let named = broken(mutant).expect(&mutant.id).name();
+        assert!(mutant.survives.unwrap().contains(named), "{} breaks {named}", mutant.id);
+    }
+}
+
+#[test]
+fn raft_core_keeps_them() {
+    assert_eq!(broken(&Paper), None);
+}
+
+#[test]
+fn a_step_that_only_stalls_is_no_failure_of_safety() {
+    let mutant = mutants::all().into_iter().find(|it| it.id == "LV-01").unwrap();
+    let outcome = outcomes(&mutant).next().unwrap();
+    let case = outcome.stall.unwrap().case;
+    assert!(outcome.failure.is_none() && case.judge(&mutant).is_ok());
+    assert_eq!(case.judge_progress(&mutant).unwrap_err().name(), "timer-runs-out");
+}
+
+#[test]
+fn a_leader_may_step_down_as_it_sends_timeout_now() {
+    assert_eq!(broken(&Changed(crate::variants::steps_down_at_timeout_now)), None);
+}
+
+#[test]
+fn a_read_may_wait_for_the_next_heartbeat() {
+    let lazy = Changed(|node, input, effects| {
+        let is_read = matches!(input, Input::Read { .. });
+        step(&Paper, node, input, effects);
+        effects.retain(|effect| !is_read || !matches!(effect, Effect::Send { .. }));
+    });
+    assert_eq!(broken(&lazy), None);
+}
+
+#[test]
+fn a_refused_vote_needs_no_reply() {
+    let quiet = Changed(|node, input, effects| {
+        step(&Paper, node, input, effects);
+        effects.retain(|it| !matches!(it, Effect::Send { message: Message::RequestVoteReply(reply), .. } if !reply.granted));
+    });
+    assert_eq!(broken(&quiet), None);
+}
+
+#[test]
+fn a_leader_may_ignore_the_hint_of_a_rejection() {
+    let one_by_one = Changed(|node, mut input, effects| {
+        if let Input::Receive { message: Message::AppendEntriesReply(reply), .. } = &mut input
+            && let AppendOutcome::Conflict { prev_log_index, hint } = &mut reply.outcome
+        {
+            *hint = LogPosition { term: reply.term, index: *prev_log_index };
+        }
+        step(&Paper, node, input, effects);
+    });
+    assert_eq!(broken(&one_by_one), None);
+}
+
+#[test]
+fn a_server_may_put_off_its_election_until_its_state_machine_has_caught_up() {
+    let patient = Changed(|node, input, effects| {
+        let waits = input == Input::ElectionTimeout && node.last_applied < node.commit_index;
+        unless(waits, node, input, effects);
+        effects.extend(waits.then_some(Effect::ResetElectionTimer));
+    });
+    assert_eq!(broken(&patient), None);
+}
+
+#[test]
+fn the_page_has_every_obligation() {
+    let page = include_str!("../../../../specs/progress.md");
+    for it in ProgressObligation::ALL {
+        let row = format!("| `{}` | {} | {} |", it.name(), it.sentence(), it.source());
+        assert!(page.contains(&row), "specs/progress.md should have: {row}");
+    }
+}
