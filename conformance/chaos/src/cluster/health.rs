@@ -171,8 +171,8 @@ impl Cluster<'_> {
         self.wait_for("a consistency check with equal states", |it| {
             let Some((leader, status)) = it.find_leader() else { return Ok(None) };
             it.check_alarms(&status)?;
-            // A request abandons the running check.
-            if polls % 16 == 0 {
+            // A request abandons the running check, so each gets twice as long as the one before.
+            if polls % 16 == 0 && (polls / 16 + 1).is_power_of_two() {
                 let _ = it.servers[leader].ask(&Request::CompareStates);
             }
             polls += 1;
