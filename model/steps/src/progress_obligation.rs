@@ -57,5 +57,5 @@ obligations! {
     RequestGetsReply "request-gets-reply" "8; thesis 3.10, 6.2"
         "A command, read, transfer or membership change is accepted or refused, and is never forgotten.";
     IdleLeaderAccepts "idle-leader-accepts" "8; thesis 3.10, 4.1"
-        "A leader with nothing under way accepts a command, a read, a transfer, and a change of one member.";
+        "A leader with nothing in progress accepts a command, a read, a transfer, and a change of one member.";
 }

@@ -13,7 +13,7 @@
 //!
 //! Within [`rounds`] such rounds and one for the read, nothing waits any more:
 //!
-//! - one of the live members leads, and has no transfer or membership change under way;
+//! - one of the live members leads, and has no transfer or membership change in progress;
 //! - all live members, learners too, have the same log, and have committed and applied all of it;
 //! - every read that they had accepted is served or refused;
 //! - the new read is served, and the new command is applied.

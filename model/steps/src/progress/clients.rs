@@ -96,7 +96,7 @@ fn names_leader(step: &Step<'_>) -> bool {
     (has_sticky_leader(step.before) && !in_contact) || step.effects.iter().any(names)
 }
 
-/// Returns whether a leader has nothing under way, and every follower has its whole log.
+/// Returns whether a leader has nothing in progress, and every follower has its whole log.
 fn is_idle_leader(node: &Node) -> bool {
     let Some(leads) = leadership(node) else { return false };
     let (last, members) = (node.log.last_index(), &node.membership);
