@@ -165,17 +165,22 @@ impl Cluster<'_> {
         Ok(true)
     }
 
+    /// Counts a poll, and asks for a consistency check if one is due. A request abandons the running check, so each
+    /// gets twice as long as the one before.
+    pub(crate) fn request_comparison(&mut self, leader: usize, polls: &mut u32) {
+        if polls.is_multiple_of(16) && (*polls / 16 + 1).is_power_of_two() {
+            let _ = self.servers[leader].ask(&Request::CompareStates);
+        }
+        *polls += 1;
+    }
+
     /// Waits for a consistency check that finds all members equal.
     pub(crate) fn await_equal_states(&mut self) -> Checked {
         let (due, mut polls) = (self.shared.ledger.locked().acknowledged(), 0_u32);
         self.wait_for("a consistency check with equal states", |it| {
             let Some((leader, status)) = it.find_leader() else { return Ok(None) };
             it.check_alarms(&status)?;
-            // A request abandons the running check, so each gets twice as long as the one before.
-            if polls % 16 == 0 && (polls / 16 + 1).is_power_of_two() {
-                let _ = it.servers[leader].ask(&Request::CompareStates);
-            }
-            polls += 1;
+            it.request_comparison(leader, &mut polls);
             Ok(status.equal_at.filter(|it| *it >= due).map(drop))
         })?;
         if self.has(Feature::ConsistencyChecks) {

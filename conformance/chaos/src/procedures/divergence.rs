@@ -77,10 +77,7 @@ fn await_verdict(cluster: &mut Cluster, at: usize) -> Checked<Verdict> {
     let (due, mut polls, mut disputed) = (cluster.leader()?.1.applied, 0_u32, 0);
     let verdict = cluster.wait_for("a consistency check to find the diverged server", |it| {
         let Some((leader, status)) = it.find_leader() else { return Ok(None) };
-        if polls % 16 == 0 {
-            let _ = it.servers[leader].ask(&Request::CompareStates);
-        }
-        polls += 1;
+        it.request_comparison(leader, &mut polls);
         disputed += u32::from(status.raises(AlarmKind::Differs));
         let server = &mut it.servers[at];
         let has_alarm = server.status().is_some_and(|it| it.raises(AlarmKind::Differs));
