@@ -43,14 +43,34 @@ pub fn default_limit() -> u64 {
     sizes.into_iter().flatten().min().map_or(4_000_000_000, |it| it / 2)
 }
 
-/// Returns the limit in bytes that `ulimit -v` or `ulimit -d` leave for the memory in use, if one of them is set.
-///
-/// They count address space. The program and its threads take some of it, and a table that doubles needs three times
-/// its size for a moment.
-pub(crate) fn limit_within_ulimit() -> Option<u64> {
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let caps = ["Max address space", "Max data size"].map(|name| field(&limits, name));
-    caps.into_iter().flatten().min().map(|cap| cap / 3)
+/// The caps of `ulimit -v` and `ulimit -d`, in bytes. Beyond them an allocation fails, which aborts the program.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Ulimit {
+    address_space: Option<u64>,
+    data: Option<u64>,
+}
+
+impl Ulimit {
+    pub(crate) fn of_this_process() -> Ulimit {
+        let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
+        Ulimit {
+            address_space: field(&limits, "Max address space"),
+            data: field(&limits, "Max data size"),
+        }
+    }
+
+    /// Returns the limit in bytes that the caps leave for the memory in use now, if one of them is set. A table that
+    /// doubles needs three times its size for a moment.
+    pub(crate) fn memory_limit(self) -> Option<u64> {
+        let for_data = self.address_space.map(|cap| cap.saturating_sub(reserved().unwrap_or(0)));
+        for_data.into_iter().chain(self.data).min().map(|cap| cap / 3)
+    }
+}
+
+/// Returns the bytes of address space that hold no data. The C library reserves 64 MiB for each thread.
+fn reserved() -> Option<u64> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    Some(field(&status, "VmSize:")?.saturating_sub(field(&status, "VmData:")?) * 1024)
 }
 
 fn of_descendants() -> u64 {

@@ -16,7 +16,7 @@ use raft_support::watchdog::watched;
 use serde::{Deserialize, Serialize};
 
 use crate::growth_limit::GrowthLimit;
-use crate::memory::{self, Memory};
+use crate::memory::{self, Memory, Ulimit};
 use crate::{side_by_side, table};
 
 /// The threads and limits of a search.
@@ -49,8 +49,7 @@ pub struct Watch<'a> {
     interrupt: Interrupt,
     progress: Progress,
     memory: Memory,
-    /// The memory limit in bytes beyond which an allocation may fail and abort the program.
-    ulimit: Option<u64>,
+    ulimit: Ulimit,
     samples: Vec<Sample>,
     /// The limit of the next search, beside those of the user.
     pub growth_limit: Option<GrowthLimit>,
@@ -69,7 +68,7 @@ impl<'a> Watch<'a> {
             interrupt: Interrupt::listen(),
             progress: Progress::new(),
             memory: Memory::default(),
-            ulimit: memory::limit_within_ulimit(),
+            ulimit: Ulimit::of_this_process(),
             samples: Vec::new(),
             growth_limit: None,
             default_memory_limit: None,
@@ -79,7 +78,7 @@ impl<'a> Watch<'a> {
     /// Counts the memory of drivers as well.
     pub fn with_drivers(self) -> Watch<'a> {
         // Each process has a `ulimit` of its own.
-        Watch { memory: Memory::with_descendants(), ulimit: None, ..self }
+        Watch { memory: Memory::with_descendants(), ulimit: Ulimit::default(), ..self }
     }
 
     /// Limits the memory also if the user does not.
@@ -190,7 +189,9 @@ impl<'a> Watch<'a> {
         let is_too_large =
             self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
         let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
-        if is_too_large || limit.into_iter().chain(self.ulimit).any(|limit| memory >= limit) {
+        if is_too_large
+            || limit.into_iter().chain(self.ulimit.memory_limit()).any(|limit| memory >= limit)
+        {
             control.stop(StopReason::MemoryLimit);
         }
     }
