@@ -12,6 +12,7 @@ mod large_states;
 mod locks;
 mod members;
 mod mistakes;
+mod proptest_variables;
 #[path = "../examples/queue/state.rs"]
 mod queue;
 mod readme;

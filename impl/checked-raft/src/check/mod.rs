@@ -30,6 +30,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use proptest::strategy::{BoxedStrategy, Strategy};
+use proptest::test_runner::{Config, RngSeed};
 use raft_node::storage::directory::Directory;
 use raft_support::printable::printable_line;
 use rand::RngExt;
@@ -129,6 +130,14 @@ pub struct Finding {
 impl<S: Checkable> Check<S> {
     /// Creates a test with the defaults: 3,000 single-server runs, 30 cluster runs and a random seed. A state that
     /// creates files when opened is slower, so its defaults are 100 and 5 runs.
+    ///
+    /// These variables of proptest change the defaults: `PROPTEST_CASES` (the single-server runs, and the cluster runs in
+    /// proportion), `PROPTEST_RNG_SEED`, `PROPTEST_DISABLE_FAILURE_PERSISTENCE`, `PROPTEST_MAX_SHRINK_ITERS` and
+    /// `PROPTEST_MAX_SHRINK_TIME`.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `PROPTEST_CASES` is 0.
     pub fn new(
         commands: impl Strategy<Value = S::Command> + 'static,
         queries: impl Strategy<Value = S::Query> + 'static,
@@ -165,15 +174,20 @@ impl<S: Checkable> Check<S> {
         let is_slow = runtime::blocking(|| catching(has_files)).unwrap_or(true);
         let (runs_alone, cluster_runs, longest_run) =
             if is_slow { (100, 5, 600) } else { (3000, 30, 3000) };
+        let Config { cases, rng_seed, failure_persistence, .. } = Config::default();
+        // Without its variable, `cases` is proptest's default, which is not ours.
+        let is_set = std::env::var("PROPTEST_CASES").is_ok_and(|it| it.parse() == Ok(cases));
+        assert!(!is_set || cases > 0, "PROPTEST_CASES is 0, so nothing would be tested");
+        let cases = if is_set { cases as usize } else { runs_alone };
         Check {
             subject,
             commands,
             queries,
-            runs_alone,
-            cluster_runs,
+            runs_alone: cases,
+            cluster_runs: cases.div_ceil(runs_alone / cluster_runs),
             longest_run,
-            seed: rand::random(),
-            regressions: Some(format!("raft-regressions/{name}.ron").into()),
+            seed: if let RngSeed::Fixed(seed) = rng_seed { seed } else { rand::random() },
+            regressions: failure_persistence.map(|_| format!("raft-regressions/{name}.ron").into()),
         }
     }
 

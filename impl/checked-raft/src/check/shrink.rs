@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
+use proptest::test_runner::Config;
 use raft_support::shrink::shrink;
 
 use super::diagnosis::Diagnosis;
@@ -44,6 +45,9 @@ pub(super) struct Shrinking<'s, S: Checkable> {
     kept: Vec<usize>,
     mismatch: Mismatch,
     began: Instant,
+    /// The limits of `PROPTEST_MAX_SHRINK_ITERS` and `PROPTEST_MAX_SHRINK_TIME`.
+    tries_left: u32,
+    time_limit: Option<Duration>,
 }
 
 impl<S: Checkable> Shrinking<'_, S> {
@@ -55,13 +59,18 @@ impl<S: Checkable> Shrinking<'_, S> {
         mismatch: Mismatch,
     ) -> (RunOf<S>, Mismatch) {
         let kept = (0..drawn.len()).collect();
-        let mut it = Shrinking { subject, cluster, drawn, kept, mismatch, began: Instant::now() };
+        let Config { max_shrink_iters: tries_left, max_shrink_time, .. } = Config::default();
+        let time_limit =
+            (max_shrink_time > 0).then(|| Duration::from_millis(max_shrink_time.into()));
+        let began = Instant::now();
+        let mut it =
+            Shrinking { subject, cluster, drawn, kept, mismatch, began, tries_left, time_limit };
         if it.is_long() {
             it.leave_out_the_rest();
             it.leave_out_variants();
         }
         it.leave_out_steps();
-        if it.mismatch.diagnosis.is_difference() && !it.is_long() {
+        if it.mismatch.diagnosis.is_difference() && !it.is_long() && it.may_try() {
             it.leave_out_steps_with_a_pause();
             it.leave_out_steps();
         }
@@ -87,11 +96,19 @@ impl<S: Checkable> Shrinking<'_, S> {
             && self.began.elapsed() > PATIENCE
     }
 
+    fn may_try(&self) -> bool {
+        self.tries_left > 0 && self.time_limit.is_none_or(|it| self.began.elapsed() < it)
+    }
+
     fn has_pause(&self) -> bool {
         self.kept.iter().any(|place| self.drawn[*place].step.is_pause())
     }
 
     fn fails(&mut self, steps: &[StepOf<S>], attempts: usize) -> bool {
+        if !self.may_try() {
+            return false;
+        }
+        self.tries_left -= 1;
         let shown = (0..attempts).find_map(|_| try_run(self.subject, self.cluster, steps).err());
         shown.map(|mismatch| self.mismatch = mismatch).is_some()
     }
