@@ -341,6 +341,10 @@ impl<'w> Lockstep<'w> {
             Action::Heartbeat { .. } if self.hands_over() => {
                 self.running()?.replica.expire(now, Timer::Heartbeat);
             }
+            // A follower that does not campaign stays in contact, but waiting for its timer would end the contact first.
+            Action::ElectionTimeout { .. } if timer::is_in_contact(&self.model) => {
+                self.running()?.replica.expire(now, Timer::Election);
+            }
             Action::ElectionTimeout { .. } | Action::Heartbeat { .. } => {
                 let watcher = Arc::clone(&self.watcher);
                 self.now = timer::run_out(&mut self.running()?.replica, &watcher);

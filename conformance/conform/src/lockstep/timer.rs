@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_checker::cluster::server::Server;
+use raft_core::Role;
 use raft_node::replica::{APPLY_DELAY, HOUSEKEEPING, PASSED_OVER, Replica};
 use raft_trace::Action;
 
@@ -51,6 +52,11 @@ pub(crate) fn timer_runs(server: &Server, action: &Action) -> bool {
         Action::ElectionTimeout { .. } => leads != Some(true),
         _ => true,
     }
+}
+
+pub(super) fn is_in_contact(server: &Server) -> bool {
+    let role = server.process.as_ref().map(|it| &it.node.role);
+    matches!(role, Some(Role::Follower { in_contact: true, .. }))
 }
 
 /// Lets the timer of a server run out until it starts an election or sends heartbeats. Returns the time. A
