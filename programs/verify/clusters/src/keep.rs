@@ -15,6 +15,7 @@ use raft_verify::args::KeepArgs;
 use raft_view::exit_code::Exit;
 use raft_view::table::table;
 
+use crate::counterexample::show_without_rules;
 use crate::error::Error;
 use crate::queries::violating;
 
@@ -49,7 +50,12 @@ pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     writeln!(
         out,
         "{}",
-        wrap(&format!("{now} `cargo verify` and `cargo test` replay it from now on."), "")
+        wrap(
+            &format!(
+                "{now} `cargo verify` replays it from now on, and `cargo test` also does on the production node."
+            ),
+            ""
+        )
     );
     out.finish()?;
     Ok(Exit::Fine)
@@ -64,7 +70,17 @@ pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
         let Some(recurrence) = kept.recurrence(&Paper) else { continue };
         let replay = Replay::run(&recurrence.trace.settings, &recurrence.trace.actions)
             .map_err(|error| Error::unusable(path, &error))?;
-        writeln!(out, "\n{}", table(violating(&replay), terminal_width(), out.has_colours()));
+        writeln!(out);
+        if replay.violation().is_some() {
+            show_without_rules(
+                out,
+                &replay,
+                (&recurrence.trace.settings, &Paper),
+                terminal_width(),
+            );
+        } else {
+            writeln!(out, "{}", table(violating(&replay), terminal_width(), out.has_colours()));
+        }
         let verdict = format!("X The kept counterexample {} fails: {recurrence}.", path.display());
         writeln!(out, "{}", wrap(&printable(&verdict), ""));
         return Ok(false);
