@@ -35,6 +35,8 @@
 //! interruptions of the first start ([`first_start`]), and a test of the log store alone
 //! ([`log_store`]).
 //!
+//! [`production_node`] replays the runs of a property test.
+//!
 //! Random choices are made by a hash of the data that they concern, so each run makes the same
 //! choices.
 
@@ -49,6 +51,7 @@ mod left_out;
 mod local_transitions;
 pub mod lockstep;
 pub mod log_store;
+mod production_node;
 pub mod random_walks;
 pub mod refinement_mapping;
 mod server_projection;
@@ -83,6 +86,7 @@ pub use former_paths::*;
 #[doc(hidden)]
 pub use left_out::LeftOut;
 use local_transitions::Trial;
+pub use production_node::{ReplayError, production_node};
 use random_walks::Walks;
 pub use snapshot_transfer::Transfers;
 use transition_paths::PathsBuilder;

@@ -237,7 +237,7 @@ fn commands(trace: &ClusterTrace) -> Vec<&Bytes> {
 
 /// Returns the trace with the model's snapshot handles, so that the model can perform it. A
 /// recorded run has names of files as handles.
-fn followed(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
+pub(super) fn followed(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
     check(trace)?;
     let mut trace = trace.clone();
     let settings = trace.settings.clone();

@@ -34,13 +34,12 @@ use crate::growth::Growth;
 use crate::message_relevance::relevance;
 use crate::node_properties::UnfoldedServer;
 use crate::node_properties::can_recover::KnownRecoveries;
-use crate::property_checks::{
-    CheckedAction, check_cluster, check_graphs, check_recovery, check_stability,
-};
+use crate::property_checks::{CheckedAction, check_cluster};
 use crate::query::Query;
 use crate::query::evaluation::State;
 use crate::query::formula::Aspect;
 use crate::query::goals::Goals;
+use crate::query::liveness::Future;
 use crate::query::reads::Reads;
 use crate::query::run_states::RunStates;
 use crate::script::Start;
@@ -191,6 +190,10 @@ impl BoundedCluster {
         BoundedCluster { goals, records_reads: footprint.sees(Aspect::Reads), ..self }
     }
 
+    pub(crate) fn goals(&self) -> &Goals {
+        &self.goals
+    }
+
     pub(crate) fn skipping(self, skipped: PropertySet) -> BoundedCluster {
         BoundedCluster { skipped, ..self }
     }
@@ -268,7 +271,7 @@ impl System for BoundedCluster {
     type Fact = Fact;
 
     fn initial(&self) -> Initial<Self> {
-        let Start { mut cluster, used, broken, actions } =
+        let Start { mut cluster, used, broken, actions, .. } =
             self.config.script().start(&*self.protocol);
         let mut findings = self.findings((broken, WitnessSet::default()));
         if !self.goals.is_empty() {
@@ -384,10 +387,7 @@ impl System for BoundedCluster {
     }
 
     fn examines_messages(&self) -> bool {
-        let stability = self.config.settings.stability;
-        let hands_over = self.config.bounds.transfers > 0;
-        let recovers = self.config.recover || self.config.recover_on_any_graph;
-        recovers || stability.pre_vote || stability.check_quorum || hands_over
+        self.config.checks_futures()
     }
 
     fn examine(
@@ -397,22 +397,12 @@ impl System for BoundedCluster {
         history: &History,
     ) -> Findings {
         let mut all = self.goals.findings(State::new(servers, history, Reads::of(history)));
-        if !self.examines_messages() {
-            return all;
-        }
-        let servers = servers.iter().map(|server| server.server.clone()).collect();
-        let mut cluster = Cluster { servers, network: BTreeMap::new(), history: history.clone() };
-        for message in in_flight {
-            cluster.put((*message).clone());
-        }
         let (settings, protocol) = (&self.config.settings, &*self.protocol);
-        all.extend(self.findings(check_stability(settings, protocol, &cluster)));
-        if self.config.recover {
-            let known = &self.known_recoveries;
-            all.extend(self.findings(check_recovery(settings, protocol, &cluster, known)));
-        }
-        if self.config.recover_on_any_graph {
-            all.extend(self.findings(check_graphs(settings, protocol, &cluster)));
+        all.broken |= self.goals.stalls(Future { settings, protocol }, servers, history);
+        if self.examines_messages() {
+            let cluster = plain_cluster(servers, in_flight, history);
+            let found = self.config.check_futures(protocol, &cluster, &self.known_recoveries);
+            all.extend(self.findings(found));
         }
         all
     }
@@ -475,13 +465,34 @@ pub fn actions(
     steps: Vec<RunStep<BoundedCluster>>,
 ) -> Vec<Action> {
     let mut actions = config.script().start(protocol).actions;
-    actions.extend(steps.into_iter().map(|step| match step {
+    actions.extend(steps.into_iter().map(plain_action));
+    actions
+}
+
+/// Returns a step of a search as an action of the plain cluster.
+#[doc(hidden)]
+pub fn plain_action(step: RunStep<BoundedCluster>) -> Action {
+    match step {
         RunStep::Act(place, action) => action.of(NodeId(place as u64 + 1)),
         RunStep::Receive(message) => Action::Deliver(message),
         RunStep::Lose(message) => Action::Drop(message),
         RunStep::Repeat(message) => Action::Duplicate(message),
-    }));
-    actions
+    }
+}
+
+/// Returns a state of a search as a plain cluster.
+#[doc(hidden)]
+pub fn plain_cluster(
+    servers: &[&ViewedServer],
+    in_flight: &[&Envelope],
+    history: &History,
+) -> Cluster {
+    let servers = servers.iter().map(|it| it.server.clone()).collect();
+    let mut cluster = Cluster { servers, network: BTreeMap::new(), history: history.clone() };
+    for message in in_flight {
+        cluster.put((*message).clone());
+    }
+    cluster
 }
 
 /// Returns the actions of the script before the search, then those of a run over any network. In

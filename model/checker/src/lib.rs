@@ -10,6 +10,7 @@
 //! | [`bounded_cluster`] | the cluster of a configuration as a system for [`raft_explore`] |
 //! | [`stateright_model`] | the same as a plain model of stateright: slow, but readable |
 //! | [`searches`], [`check`] | the searches and the simulation, and one configuration from start to verdict |
+//! | `action_coverage` | which kinds of action took effect in a search |
 //! | [`runs`] | runs that are replayed from a trace, explained, or made step by step |
 //! | [`damage`] | a run of a whole cluster in which a broken obligation does damage |
 //! | [`query`], [`mistake`] | the language of invariants and questions, and errors in a text |
@@ -18,6 +19,8 @@
 //! | [`asked_rules`], [`decisive_answers`], [`coverage`], [`rule_map`] | which rules of Raft made a difference |
 //! | [`mutants`] | mutation testing: versions of Raft with a mistake, and the checks that find it |
 
+#[doc(hidden)]
+pub mod action_coverage;
 pub mod asked_rules;
 pub mod baseline;
 pub mod bounded_cluster;

@@ -8,7 +8,7 @@
 use raft_core::Paper;
 use raft_trace::{Action, Settings};
 use raft_view::notation::describe_action;
-use raft_view::properties::PropertySet;
+use raft_view::properties::{PropertySet, WitnessSet};
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
@@ -23,6 +23,8 @@ pub(crate) struct Start {
     pub(crate) actions: Vec<Action>,
     /// The properties that were broken on the way.
     pub(crate) broken: PropertySet,
+    /// The witnesses that were reached on the way.
+    pub(crate) witnessed: WitnessSet,
 }
 
 /// A line of a script that names no action which is possible there.
@@ -93,6 +95,7 @@ impl Script<'_> {
     fn act(self, start: &mut Start, protocol: &dyn Protocol, action: Action) {
         if let Ok(seen) = start.cluster.act(self.settings, protocol, &action) {
             start.broken.extend(seen.broken.that_end_search());
+            start.witnessed.extend(seen.witnessed);
             start.used = self.bounds.count(start.used, &action);
             start.actions.push(action);
         }
@@ -101,6 +104,6 @@ impl Script<'_> {
 
 /// Returns the start before the first line.
 fn before(cluster: &Cluster) -> Start {
-    let (used, actions, broken) = Default::default();
-    Start { cluster: cluster.clone(), used, actions, broken }
+    let (used, actions, broken, witnessed) = Default::default();
+    Start { cluster: cluster.clone(), used, actions, broken, witnessed }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use raft_explore::any_network::{self, Exploration, Options};
 use raft_explore::bounded_network::level_bfs::{self, Goal, LevelOutcome};
+use raft_explore::bounded_network::monitored::{self, Monitor, Monitored};
 use raft_explore::bounded_network::stateright::{self, Outcome, Strategy};
 use raft_explore::control::Control;
 
@@ -44,4 +45,16 @@ pub fn by_strategy(
     control: &Control,
 ) -> Outcome<BoundedCluster> {
     stateright::search(model, strategy, threads, control)
+}
+
+/// Explores a cluster over a bounded network with stateright, beside a monitor with its first memory
+/// ([`monitored::search`]).
+#[doc(hidden)]
+pub fn with_monitor(
+    model: Arc<BoundedModel>,
+    monitor: (Arc<dyn Monitor<BoundedCluster>>, u64),
+    threads: usize,
+    control: &Control,
+) -> Monitored<BoundedCluster> {
+    monitored::search(model, monitor, threads, control)
 }

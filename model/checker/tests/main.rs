@@ -25,5 +25,6 @@ mod questions;
 mod readme;
 mod renaming;
 mod scenarios;
+mod stateright_model;
 mod steps;
 mod variants;

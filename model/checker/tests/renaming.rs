@@ -5,35 +5,32 @@ use quickcheck::{Gen, QuickCheck};
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
-use raft_checker::runs::choice::{Choice, settings};
+use raft_checker::runs::generator::settings;
+use raft_checker::runs::lenient::Test;
 use raft_core::Paper;
 use raft_testing::at_night;
 use raft_trace::{Action, Envelope, Settings};
 
 #[test]
 fn a_server_acts_alike_under_every_name() {
-    fn law(has_five: bool, random: u16, choices: Vec<(u16, u16, u16)>) -> bool {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
+    fn law(has_five: bool, random: u16, seeds: Vec<u64>) -> bool {
         let settings = settings(if has_five { 5 } else { 3 }, 0, random);
         let renamings = Renaming::all(settings.servers);
         let mut cluster = Cluster::boot(&settings, &Paper);
-        choices.into_iter().map(Choice::from).enumerate().all(|(number, choice)| {
-            let Some(action) = choice.action(&settings, &cluster, number) else {
-                return true;
-            };
-            if let Action::ChangeMembers { .. } = action {
-                // Entries are not renamed: see `Renaming`.
-                return true;
-            }
+        let actions = Test::of(&Paper).run_phases(&settings, random.into(), &seeds).actions;
+        // Entries are not renamed: see `Renaming`.
+        let actions = actions.iter().filter(|it| !matches!(it, Action::ChangeMembers { .. }));
+        // One renaming for each action. All schedules together have every renaming in many states.
+        actions.zip(renamings.iter().cycle()).all(|(action, renaming)| {
             let before = action.server().and_then(|id| cluster.server(id)).cloned();
-            let possible = cluster.act(&settings, &Paper, &action).is_ok();
-            // One renaming for each action. All schedules together have every renaming in many states.
-            let renaming = &renamings[number % renamings.len()];
+            let possible = cluster.act(&settings, &Paper, action).is_ok();
             before
-                .is_none_or(|before| !possible || acts_alike(&settings, &before, &action, renaming))
+                .is_none_or(|before| !possible || acts_alike(&settings, &before, action, renaming))
         })
     }
     QuickCheck::new()
-        .rng(Gen::new(400))
+        .rng(Gen::new(80))
         .tests(at_night(20, 400))
         .quickcheck(law as fn(_, _, _) -> _);
 }

@@ -6,7 +6,8 @@ use raft_checker::runs::corpus::Counterexample;
 use raft_checker::runs::lenient::Test;
 use raft_checker::runs::trace_file;
 use raft_core::{Paper, Rule, Rules};
-use raft_proptest::search;
+use raft_proptest::random_runs;
+use raft_proptest::shrink::shrink;
 use raft_trace::Subject;
 
 use crate::mixed_schedules;
@@ -31,7 +32,10 @@ impl Rules for Wrong {
 fn is_found_out(wrong: &Wrong, steps: usize) {
     let name = wrong.rule.name();
     let config = Config { cases: 4000, rng_seed: RngSeed::Fixed(1), ..Config::default() };
-    let found = search::counterexample(config, &mixed_schedules(), Test::of(wrong)).expect(&name);
+    let Err(found) = random_runs::run(config, &mixed_schedules(), Test::of(wrong)) else {
+        panic!("{name} is not found");
+    };
+    let found = shrink(*found, &|_| true);
     assert!(found.actions.len() <= steps, "{name}: {} steps", found.actions.len());
 
     let bytes = trace_file::to_bytes(&found.trace(name.clone()), Subject::default());

@@ -6,7 +6,8 @@ use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
 use raft_checker::runs::lenient::Test;
 use raft_core::Paper;
-use raft_proptest::{report, search};
+use raft_proptest::shrink::shrink;
+use raft_proptest::{random_runs, report};
 use raft_testing::at_night;
 use raft_view::properties::Witness;
 
@@ -19,8 +20,8 @@ use crate::mixed_schedules;
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config::default();
     config.cases = raft_testing::size(config.cases.div_ceil(4), config.cases * at_night(1, 8));
-    if let Some(run) = search::counterexample(config, &mixed_schedules(), Test::of(&Paper)) {
-        panic!("{}", report::describe(&run));
+    if let Err(run) = random_runs::run(config, &mixed_schedules(), Test::of(&Paper)) {
+        panic!("{}", report::describe(&shrink(*run, &|_| true)));
     }
 }
 
@@ -31,8 +32,7 @@ fn random_schedules_reach_every_witness() {
     let mut missing: BTreeSet<Witness> = Witness::ALL.into_iter().collect();
     let mut decided = 0;
     for _ in 0..100 {
-        let (settings, choices) = mixed_schedules().new_tree(&mut runner).unwrap().current();
-        let run = Test::of(&Paper).run_choices(&settings, &choices);
+        let run = mixed_schedules().new_tree(&mut runner).unwrap().current().run(Test::of(&Paper));
         missing.retain(|witness| !run.witnessed.contains(*witness));
         decided += run.cluster.history.decided.len();
     }

@@ -2,11 +2,9 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use itertools::Itertools;
-use raft_checker::cluster::server_view::describe_server_in_detail;
 use raft_checker::config::BoundedConfig;
-use raft_checker::stateright_model::{StaterightModel, StaterightState};
-use raft_view::notation::{describe_action, describe_envelope};
+use raft_checker::stateright_model::StaterightModel;
+use raft_view::notation::describe_action;
 use stateright::Model;
 
 use crate::error::Error;
@@ -17,13 +15,14 @@ use crate::error::Error;
 ///
 /// [`Error::TooLarge`].
 pub fn write(config: &BoundedConfig, most_states: usize) -> Result<String, Error> {
-    let model = StaterightModel::new(config.clone());
+    let model = StaterightModel::new(config.clone()).with_witnesses([]);
     let mut waiting = VecDeque::from(model.init_states());
     let mut numbers: HashMap<_, usize> = waiting.iter().cloned().zip(0..).collect();
     let mut lines = vec!["node [shape=box, fontname=monospace]".to_owned()];
     while let Some(state) = waiting.pop_front() {
         let from = numbers[&state];
-        lines.push(format!("{from} [label=\"{}\\l\"]", label(&state)));
+        let label = format!("{state:?}\n").replace('\n', "\\l");
+        lines.push(format!("{from} [label=\"{label}\"]"));
         for (action, next) in model.next_steps(&state) {
             let unused = numbers.len();
             let to = *numbers.entry(next).or_insert_with_key(|next| {
@@ -37,14 +36,4 @@ pub fn write(config: &BoundedConfig, most_states: usize) -> Result<String, Error
         }
     }
     Ok(format!("digraph {:?} {{\n  {}\n}}\n", config.name, lines.join("\n  ")))
-}
-
-/// Returns a line for each server, each message in flight, and each broken property.
-fn label(StaterightState { cluster, broken, .. }: &StaterightState) -> String {
-    let servers =
-        cluster.servers.iter().map(|it| format!("{} {}", it.id, describe_server_in_detail(it)));
-    let messages =
-        cluster.network.iter().flat_map(|(it, copies)| vec![describe_envelope(it); *copies]);
-    let broken = broken.iter().map(|property| format!("VIOLATED {}", property.name()));
-    servers.chain(messages).chain(broken).join("\\l")
 }

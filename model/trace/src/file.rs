@@ -79,6 +79,9 @@ pub struct Subject {
     pub invariant: Option<String>,
     /// The id of the mutant that the servers run.
     pub mutant: Option<String>,
+    /// The liveness property that is violated if the faults end in the last state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub liveness: Option<String>,
 }
 
 impl Subject {

@@ -28,7 +28,9 @@ pub fn describe_entry(entry: &Entry) -> String {
     }
 }
 
-fn describe_members(
+/// Describes members as `1,2,3>1,2,4+5`: the old voters of a joint configuration, the voters, and the learners.
+#[doc(hidden)]
+pub fn describe_members(
     old_voters: &BTreeSet<NodeId>,
     voters: &BTreeSet<NodeId>,
     learners: &BTreeSet<NodeId>,

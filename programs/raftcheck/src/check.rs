@@ -28,6 +28,7 @@ use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
+use crate::action_coverage::{self, Coverage};
 use crate::args::{CheckArgs, SearchArgs, StrategyArg};
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::failure::{Failure, refuse_without_effect};
@@ -80,6 +81,8 @@ pub(crate) fn run_watched(
     let (catalog, registry) = (Catalog::open(folder)?, raft_checker::mutants::all());
     let chosen = chosen_configs::choose(&catalog, args)?;
     let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
+    let warnings = configs.iter().map(|it| chosen_configs::check_script(it, args));
+    let warnings = warnings.collect::<Result<Vec<_>, _>>()?;
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let options = options(args, &configs)?;
     let scale = scale(&args.scale, of_job, &configs, options.network)?;
@@ -108,14 +111,14 @@ pub(crate) fn run_watched(
     chosen_configs::save(&chosen, args)?;
 
     let (mut results, mut not_kept) = (Results { mutant, ..Results::default() }, None);
-    for queried @ QueriedConfig { config, .. } in &chosen {
+    for (queried @ QueriedConfig { config, .. }, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
             break;
         }
         let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, configs.len());
-        if let Err(error) = config.check_script() {
-            writeln!(out, "SKIPPED a line of the configuration's script: {error}");
+        if let Some(warning) = warning {
+            writeln!(out, "{warning}");
         }
         let is_built_in =
             folder.is_none() && !args.has_overrides() && catalog.all().contains(config);
@@ -125,7 +128,7 @@ pub(crate) fn run_watched(
         let how = (scale.as_ref(), comparison.as_mut());
         let checked = explore(&task(queried, args, mutant), &place, options, how, watch)?;
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
-        if !is_built_in || !checked.queries.is_empty() {
+        if !is_built_in || !checked.queries.is_empty() || !checked.idle_actions.is_empty() {
             results.describe(config, &checked);
         }
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
@@ -136,7 +139,7 @@ pub(crate) fn run_watched(
         .of_strategy(options.strategy)
         .verbose(args.verbose);
     let written = json
-        .write(&Json { total: total.json(), notes: &results.notes })
+        .write(&Json { total: total.json(), notes: &results.notes, coverage: &results.coverage })
         .and(junit.write(&check_suite::suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     if total.verdict() == Verdict::Holds && results.fit_in_a_sentence(args) {
@@ -144,6 +147,9 @@ pub(crate) fn run_watched(
     } else {
         results.print(&mut out, folder, args, &traces)?;
         out.print(&total.numbers());
+    }
+    if args.coverage {
+        out.print(&action_coverage::tables(&results.coverage, &results.reports));
     }
     out.print(&total.properties(NEXT));
     out.print(&ending(&total, &stopped_search::advice(&results.reports, &configs, &args.scale)));
@@ -165,6 +171,8 @@ struct Json<'a> {
     #[serde(flatten)]
     total: verdict::Json<'a>,
     notes: &'a [String],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    coverage: &'a [Coverage],
 }
 
 /// What the configurations have shown so far.
@@ -175,6 +183,7 @@ struct Results<'a> {
     queries: Vec<QueryReport>,
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
+    coverage: Vec<Coverage>,
 }
 
 impl Results<'_> {
@@ -189,6 +198,7 @@ impl Results<'_> {
         self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
         self.notes.push(settings_as_flags::sentence(&config));
         self.notes.extend(checked.lost_reductions.iter().cloned());
+        self.notes.extend(queries::idle_actions(checked));
         if checked.lines_skipped_by_mutant > 0 {
             let lines = counted(checked.lines_skipped_by_mutant as u64, "line");
             self.notes.push(format!(
@@ -201,7 +211,10 @@ impl Results<'_> {
 
     /// Adds a result even if its runs cannot be stored.
     fn add(&mut self, checked: Checked, traces: &Traces) -> Result<(), Failure> {
-        let Checked { mut report, mut queries, .. } = checked;
+        let Checked { mut report, mut queries, action_counts: actions, .. } = checked;
+        self.coverage.extend(
+            (!actions.is_empty()).then(|| Coverage { config: report.name.clone(), actions }),
+        );
         let stored = traces
             .store(&mut report)
             .map_err(Into::into)
@@ -277,6 +290,11 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
     )?;
     let compares = args.baseline.is_some() || args.transitions.is_some();
     refuse_without_effect(is_simulation && compares, "--baseline", "with --strategy simulation")?;
+    refuse_without_effect(
+        is_simulation && args.coverage,
+        "--coverage",
+        "with --strategy simulation",
+    )?;
     let network = args.network.map(Network::from);
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
     let useless_strategy = args.strategy.is_some() && !is_simulation && configs.iter().all(is_any);
@@ -288,6 +306,7 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
 fn task<'a>(queried: &'a QueriedConfig, args: &CheckArgs, mutant: Option<&Mutant>) -> Task<'a> {
     let mut task = Task::new(queried);
     task.skipped = args.bounds.except.iter().copied().collect();
+    task.counts_actions = args.coverage;
     if let Some(mutant) = mutant {
         // A built-in property would end the search before the user's invariant is put to the test.
         task.skipped = PropertySet::all();

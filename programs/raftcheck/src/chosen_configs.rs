@@ -1,7 +1,7 @@
 //! The configurations that `raftcheck check` explores: the named ones or a default one, with the flags applied.
 
 use raft_checker::cluster::budget::{Bounds, Members};
-use raft_checker::config::{BoundedConfig, Catalog, Network, QueriedConfig, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Network, QueriedConfig, Tier};
 use raft_checker::query::{Kind, Query};
 use raft_cli::file::Destination;
 use raft_core::NodeId;
@@ -34,6 +34,7 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
         for (kind, flag, texts) in [
             (Kind::Invariant, "--invariant", &args.own.invariant),
             (Kind::Reachable, "--reachable", &args.own.reachable),
+            (Kind::Liveness, "--liveness", &args.own.liveness),
         ] {
             for text in texts {
                 let query = Query::parse(kind, text, it.config.settings.servers);
@@ -52,6 +53,24 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
         )?;
     }
     Ok(all)
+}
+
+/// Checks the script of a configuration, and returns a warning if the search can go on without a part of it.
+///
+/// A line that is not possible is an error in a user's script. A built-in script has to serve changed code, too.
+pub(crate) fn check_script(
+    config: &BoundedConfig,
+    args: &CheckArgs,
+) -> Result<Option<String>, Failure> {
+    let network = args.network.map_or(config.network, Network::from);
+    let Err(error) = (BoundedConfig { network, ..config.clone() }).check_script() else {
+        return Ok(None);
+    };
+    let is_built_in = Catalog::embedded()?.all().iter().any(|it| it.script == config.script);
+    match error {
+        ConfigError::Script { .. } if !is_built_in => Err(error.into()),
+        _ => Ok(Some(format!("SKIPPED a line of the configuration's script: {error}"))),
+    }
 }
 
 /// Writes the file of `--save`, if it is wanted.

@@ -3,6 +3,7 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod action_coverage;
 mod args;
 mod ask;
 mod bench;

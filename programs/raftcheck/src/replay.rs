@@ -67,19 +67,23 @@ fn on_raft_core(
         Err(source) => return Err(Failure::Trace { path: path(), source }),
     };
     let (subject, registry) = (Subject::of(text).unwrap_or_default(), raft_checker::mutants::all());
-    let mutant = subject.mutant.map(|id| mutants::find(&registry, &id)).transpose()?;
+    let mutant = subject.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let mut replay = queries::replay(&trace, mutant)
         .map_err(|source| Failure::NotReplayed { path: path(), source })?;
     let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
-    if let Some(text) = subject.invariant {
-        let invariant =
-            Query::parse(query::Kind::Invariant, &text, trace.settings.servers).map_err(
-                |mistake| Failure::Query { source_name: "the trace's invariant", text, mistake },
-            )?;
-        if let Some(evidence) = invariant.first_evidence(&trace, protocol) {
+    if let Some((kind, text)) = Query::of_subject(&subject) {
+        let query = Query::parse(kind, text, trace.settings.servers).map_err(|mistake| {
+            Failure::Query { source_name: "the trace's invariant", text: text.to_owned(), mistake }
+        })?;
+        if let Some(evidence) = query.first_evidence(&trace, protocol) {
             replay.steps.truncate(evidence.step);
-            let headline = wrap(&format!("The invariant `{}` is VIOLATED.", invariant.text), "");
-            let verdict = format!("{headline}\n{}", queries::values(&replay, &evidence.values));
+            let what =
+                if kind == query::Kind::Liveness { "liveness property" } else { "invariant" };
+            let headline = wrap(&format!("The {what} `{}` is VIOLATED.", query.text), "");
+            let stall =
+                query.describe_stall(&trace, protocol, args.table.width()).unwrap_or_default();
+            let verdict =
+                format!("{headline}\n{}{stall}", queries::values(&replay, &evidence.values));
             let run = queries::violating(&replay);
             let table = table(run.clone(), args.table.width(), out.has_colours());
             out.print(&format!("{table}\n{verdict}{}", queries::no_op_legend(&replay)));

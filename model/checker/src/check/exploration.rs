@@ -95,11 +95,12 @@ fn by_simulation(
         (Network::Bounded, Network::Bounded) => {}
     }
     // Every query needs a run. The invariants come first, so that they have the same bits as in other searches.
-    let (invariants, reachable): (Vec<_>, Vec<_>) =
-        task.queries.iter().partition(|it| it.kind == Kind::Invariant);
-    let targets = |all: &[&Query]| all.iter().map(|it| it.goal.clone()).collect_vec();
-    let goals = Goals::new([targets(&invariants), targets(&reachable)].concat(), Vec::new());
-    let examples = goals.targets() & !Goals::new(targets(&invariants), Vec::new()).targets();
+    let of_kind = |kind| task.queries.iter().filter(move |it| it.kind == kind);
+    let targets =
+        of_kind(Kind::Invariant).chain(of_kind(Kind::Reachable)).map(|it| it.goal.clone());
+    let goals =
+        Goals::new(targets.collect(), Vec::new()).with_liveness(Query::all_liveness(task.queries));
+    let examples = goals.targets() & !Query::goals(task.queries).targets();
     let within = Task { config: &config, ..task.clone() };
     let system = &within.system_with_goals(Network::Bounded, task.protocol(), goals);
     let Simulated { steps, mut findings, runs } =

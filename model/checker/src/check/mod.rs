@@ -1,6 +1,7 @@
 //! One configuration from start to verdict.
 
 mod exploration;
+mod leads_to;
 mod query_reports;
 mod task;
 
@@ -19,6 +20,8 @@ use raft_view::protocol::Protocol;
 use raft_view::verdict::Network;
 pub use raft_view::verdict::{Report, Verdict, Violation};
 
+pub use crate::action_coverage::ActionCount;
+use crate::action_coverage::ActionCoverage;
 use crate::bounded_cluster::{broken_properties, reached_witnesses};
 use crate::config::BoundedConfig;
 pub use exploration::Look;
@@ -40,6 +43,10 @@ pub struct Checked {
     pub is_mutant_idle: bool,
     /// The number of lines of the script that were skipped, because the mutant has made them impossible.
     pub lines_skipped_by_mutant: usize,
+    /// A sentence for each action that the bounds ask for, and that never took effect in a complete search.
+    pub idle_actions: Vec<String>,
+    /// How often each kind of action took effect, if the task asks for that and the search is complete.
+    pub action_counts: Vec<ActionCount>,
 }
 
 /// Checks a task, and shows what its servers did. A `scale` other than the default is only for any network.
@@ -64,35 +71,57 @@ pub fn check_task(
         .mutant
         .as_deref()
         .map(|mutant| [&Paper as &dyn Protocol, mutant].map(|it| task.config.script().start(it)));
-    let mut is_mutant_idle = false;
-    let explored = explore(task, options, scale, control, &mut |transitions| {
-        let Some((mutant, [usual, own])) = task.mutant.as_deref().zip(scripts.as_ref()) else {
-            return look(transitions);
-        };
+    let (mut is_mutant_idle, mut idle_actions, mut action_counts) = (false, Vec::new(), Vec::new());
+    // A search at scale is too large to repeat for an example, and one process sees only a part of it.
+    let is_whole = scale.hosts.is_none() && scale.checkpoints.is_none();
+    let mut explored = explore(task, options, scale, control, &mut |transitions| {
         let all = transitions.collect_vec();
-        is_mutant_idle = usual.cluster == own.cluster
-            && all.iter().all(|(server, action)| {
-                server.acts_as_usual(&task.config.settings, mutant, action)
-            });
+        if let Some((mutant, [usual, own])) = task.mutant.as_deref().zip(scripts.as_ref()) {
+            is_mutant_idle = usual.cluster == own.cluster
+                && all.iter().all(|(server, action)| {
+                    server.acts_as_usual(&task.config.settings, mutant, action)
+                });
+        }
+        let (config, protocol) = (task.config, &*task.protocol());
+        let network = options.network.unwrap_or(config.network);
+        let coverage = ActionCoverage { config, network, protocol, transitions: &all };
+        // A configuration that lists its properties says itself what it has to exercise.
+        if is_whole && (config.properties.is_none() || !task.queries.is_empty()) {
+            idle_actions = coverage.idle_actions();
+        }
+        if task.counts_actions {
+            action_counts = coverage.counts();
+        }
         look(&mut all.into_iter());
     })?;
+    leads_to::complete(task, options, control, &mut explored);
     let lines_skipped_by_mutant =
         scripts.map_or(0, |[usual, own]| usual.actions.len().saturating_sub(own.actions.len()));
-    let mut queries = query_reports::reports(task, &explored);
+    if explored.violated {
+        idle_actions.clear();
+    }
+    let mut queries = query_reports::reports(task, &explored, &idle_actions);
     let (symmetry, lost_reductions) =
         query_reports::lost_reductions(task, options, explored.network);
     let mut report =
         report(task, Options { symmetry, ..options }, explored, control, started.elapsed());
-    if report.verdict == Verdict::Holds && queries.iter().any(|it| it.verdict == Verdict::Vacuous) {
+    let is_vacuous =
+        !idle_actions.is_empty() || queries.iter().any(|it| it.verdict == Verdict::Vacuous);
+    if report.verdict == Verdict::Holds && is_vacuous {
         report.verdict = Verdict::Vacuous;
     }
-    // A search at scale is too large to repeat for an example.
-    if scale.hosts.is_none() && scale.checkpoints.is_none() {
-        for query in &mut queries {
-            query_reports::add_run(query, task, options, control);
-        }
+    for query in queries.iter_mut().filter(|_| is_whole) {
+        query_reports::add_run(query, task, options, control);
     }
-    Ok(Checked { report, queries, lost_reductions, is_mutant_idle, lines_skipped_by_mutant })
+    Ok(Checked {
+        report,
+        queries,
+        lost_reductions,
+        is_mutant_idle,
+        lines_skipped_by_mutant,
+        idle_actions,
+        action_counts,
+    })
 }
 
 /// Checks one configuration under the paper's rules.

@@ -1,4 +1,4 @@
-//! The verdict on each invariant and reachability query.
+//! The verdict on each query of a configuration.
 
 use itertools::Itertools as _;
 use raft_explore::System as _;
@@ -9,6 +9,7 @@ use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
 use super::exploration::{Explored, explore};
+use super::leads_to;
 use super::task::{Options, Task};
 use crate::cluster::Cluster;
 use crate::config::BoundedConfig;
@@ -41,7 +42,11 @@ pub struct QueryReport {
     pub run: Option<ClusterTrace>,
 }
 
-pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> {
+pub(super) fn reports(
+    task: &Task<'_>,
+    explored: &Explored,
+    idle_actions: &[String],
+) -> Vec<QueryReport> {
     let (config, goals) = (task.config, Query::goals(task.queries));
     let start = Cluster::boot(&config.settings, &*task.protocol());
     let horizon = Horizon::new(&config.settings, &config.bounds, &start);
@@ -51,14 +56,16 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
         let (goal, is_exhaustive) = (&query.goal, explored.complete && !explored.violated);
         let exclusion = horizon.excludes(goal, true).map(|it| format!("{it} (see {})", it.flag));
         let is_excluded = exclusion.is_some();
+        let bit = query.liveness.as_ref().map_or(goals.bit(goal), |it| goals.liveness_bit(it));
+        let is_refuted = run.is_some() || explored.findings.broken & bit != 0;
         let (verdict, reason) = match query.kind {
-            Kind::Invariant if run.is_some() || explored.findings.broken & goals.bit(goal) != 0 => {
-                (Verdict::Violated, None)
-            }
+            Kind::Invariant | Kind::Liveness if is_refuted => (Verdict::Violated, None),
             Kind::Reachable if run.is_some() || was_true(goal) => (Verdict::Holds, None),
             _ if !is_exhaustive => (Verdict::Incomplete, None),
-            Kind::Invariant => {
-                let reason = exclusion.or_else(|| failed_premise(goal, was_true));
+            Kind::Invariant | Kind::Liveness => {
+                let idle = "the bounds ask for an action that never takes effect";
+                let idle = idle_actions.first().map(|_| idle.to_owned());
+                let reason = exclusion.or(idle).or_else(|| failed_premise(goal, was_true));
                 (if reason.is_some() { Verdict::Vacuous } else { Verdict::Holds }, reason)
             }
             Kind::Reachable => {
@@ -73,6 +80,8 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
             _ => fixed_by_settings(&query.footprint, config, &start)
                 .iter()
                 .map(|it| format!("With these settings, {}. Try {}.", it.what, it.flag))
+                .chain(query.footprint.blind_spots.iter().cloned())
+                .chain(note_on_later_faults(query, explored))
                 .collect(),
         };
         let (config, query, values) =
@@ -80,6 +89,13 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
         QueryReport { config, query, verdict, reason, notes, values, trace: None, run }
     };
     task.queries.iter().map(report).collect()
+}
+
+fn note_on_later_faults(query: &Query, explored: &Explored) -> Option<String> {
+    (leads_to::needs_search(query) && explored.complete && explored.network == Network::Any).then(|| {
+        "Faults between its trigger and its response were explored over the bounded network only."
+            .to_owned()
+    })
 }
 
 /// Returns a likely reason why correct servers violate an invariant.
@@ -98,15 +114,14 @@ pub(super) fn add_run(
     options: Options,
     control: &Control,
 ) {
-    let decided =
-        if report.query.kind == Kind::Invariant { Verdict::Violated } else { Verdict::Holds };
+    let (decided, kind) = match report.query.kind {
+        Kind::Reachable => (Verdict::Holds, Kind::Invariant),
+        kind => (Verdict::Violated, kind),
+    };
     if report.verdict != decided || report.run.is_some() {
         return;
     }
-    let alone = Task {
-        queries: &[Query { kind: Kind::Invariant, ..report.query.clone() }],
-        ..task.clone()
-    };
+    let alone = Task { queries: &[Query { kind, ..report.query.clone() }], ..task.clone() };
     let explored = explore(&alone, options, &Scale::default(), control, &mut |_| {});
     if let Some((run, values)) = explored.ok().and_then(|it| deciding_run(task, &report.query, &it))
     {
@@ -121,7 +136,7 @@ fn deciding_run(
     query: &Query,
     explored: &Explored,
 ) -> Option<(ClusterTrace, Vec<String>)> {
-    let verb = if query.kind == Kind::Invariant { "violates" } else { "reaches" };
+    let verb = if query.kind == Kind::Reachable { "reaches" } else { "violates" };
     let subject = query.name.clone().unwrap_or_else(|| format!("`{}`", query.text));
     let mut runs = explored.run.iter().map(|it| &it.actions).chain(&explored.other_runs);
     runs.find_map(|actions| {

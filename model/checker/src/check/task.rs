@@ -54,12 +54,14 @@ pub struct Options {
 pub struct Task<'a> {
     /// The cluster and its bounds.
     pub config: &'a BoundedConfig,
-    /// The invariants and reachability queries.
+    /// The invariants, reachability queries and liveness properties.
     pub queries: &'a [Query],
     /// The built-in properties that are not checked.
     pub skipped: PropertySet,
     /// What the servers run instead of the paper's rules.
     pub mutant: Option<SharedProtocol>,
+    /// Whether to count how often each kind of action takes effect.
+    pub counts_actions: bool,
     pub(super) cancellation: Arc<Cancellation>,
 }
 
@@ -71,7 +73,7 @@ impl<'a> Task<'a> {
 
     pub(super) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
         let (skipped, cancellation) = Default::default();
-        Task { config, queries: &[], skipped, mutant: None, cancellation }
+        Task { config, queries: &[], skipped, mutant: None, counts_actions: false, cancellation }
     }
 
     pub(super) fn protocol(&self) -> SharedProtocol {

@@ -6,14 +6,17 @@ use raft_core::{NodeId, Paper};
 use raft_explore::MAX_SERVERS;
 use raft_explore::bounded_network::MAX_IN_FLIGHT;
 use raft_trace::Settings;
-use raft_view::properties::{Property, PropertySet};
+use raft_view::properties::{Property, PropertySet, WitnessSet};
+use raft_view::protocol::Protocol;
 use raft_view::verdict::Network;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
 use crate::cluster::rename::Renaming;
+use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::recovers_on_any_graph;
+use crate::property_checks::{check_graphs, check_recovery, check_stability};
 use crate::script::{BadLine, Script};
 
 /// A group of configurations, by the time that they take.
@@ -150,7 +153,7 @@ impl BoundedConfig {
         };
         self.script().check(&Cluster::boot(&self.settings, &Paper)).map_err(bad)?;
         let waiting = self.script().start(&Paper).cluster.in_flight().count();
-        if waiting > self.bounds.in_flight {
+        if self.network == Network::Bounded && waiting > self.bounds.in_flight {
             let reason = format!(
                 "the script leaves {waiting} messages in flight, but in_flight = {}; raise in_flight",
                 self.bounds.in_flight
@@ -175,6 +178,33 @@ impl BoundedConfig {
     /// Returns the script that leads to the start of the search.
     pub(crate) fn script(&self) -> Script<'_> {
         Script { settings: &self.settings, bounds: &self.bounds, lines: &self.script }
+    }
+
+    /// Returns whether it has properties about what can happen after a state: recovery, leader stability or transfers.
+    pub(crate) fn checks_futures(&self) -> bool {
+        let stability = self.settings.stability;
+        let recovers = self.recover || self.recover_on_any_graph;
+        recovers || stability.pre_vote || stability.check_quorum || self.bounds.transfers > 0
+    }
+
+    /// Checks those properties in a state.
+    pub(crate) fn check_futures(
+        &self,
+        protocol: &dyn Protocol,
+        cluster: &Cluster,
+        known: &KnownRecoveries,
+    ) -> (PropertySet, WitnessSet) {
+        let settings = &self.settings;
+        let (mut broken, mut witnessed) = check_stability(settings, protocol, cluster);
+        let others = [
+            self.recover.then(|| check_recovery(settings, protocol, cluster, known)),
+            self.recover_on_any_graph.then(|| check_graphs(settings, protocol, cluster)),
+        ];
+        for (also_broken, also_witnessed) in others.into_iter().flatten() {
+            broken.extend(also_broken);
+            witnessed.extend(also_witnessed);
+        }
+        (broken, witnessed)
     }
 
     /// Returns whether the file says that it is for this property.

@@ -20,7 +20,7 @@ use crate::cluster::budget::{Bounds, Members};
 use crate::mistake::{Mistake, inside};
 use crate::query::{Kind, Query};
 
-/// A configuration with its invariants and reachability queries.
+/// A configuration with its invariants, reachability queries and liveness properties.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct QueriedConfig {
@@ -45,6 +45,9 @@ struct File {
     properties: Option<Vec<Property>>,
     invariants: Vec<Spanned<String>>,
     reachable: Vec<Spanned<String>>,
+    /// Earlier releases can read a saved file that has none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    liveness: Vec<Spanned<String>>,
     servers: u64,
     spares: u64,
     batch: usize,
@@ -105,6 +108,7 @@ impl Default for File {
             properties: None,
             invariants: Vec::new(),
             reachable: Vec::new(),
+            liveness: Vec::new(),
             servers: 3,
             spares: 0,
             batch: 1,
@@ -200,6 +204,7 @@ impl File {
             properties: config.properties.map(|it| it.iter().collect()),
             invariants: texts(Kind::Invariant),
             reachable: texts(Kind::Reachable),
+            liveness: texts(Kind::Liveness),
             servers,
             spares,
             batch: limits.batch,
@@ -273,7 +278,8 @@ impl QueriedConfig {
             .invariants
             .iter()
             .map(parse(Kind::Invariant))
-            .chain(file.reachable.iter().map(parse(Kind::Reachable)));
+            .chain(file.reachable.iter().map(parse(Kind::Reachable)))
+            .chain(file.liveness.iter().map(parse(Kind::Liveness)));
         let queries = results.filter_map(|it| it.map_err(|why| mistakes.push(why)).ok()).collect();
         let whole = QueriedConfig { config: file.into_config(text::name(path)), queries };
         mistakes.sort_by_key(|it| it.span.start);

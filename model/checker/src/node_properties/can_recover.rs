@@ -40,7 +40,7 @@ use raft_view::protocol::Protocol;
 use crate::cluster::Cluster;
 use crate::cluster::server::{Server, leadership};
 use crate::fingerprint::fingerprint;
-use crate::node_properties::fair_schedule::FairSchedule;
+use crate::node_properties::fair_schedule::{FairSchedule, Recorded};
 use crate::node_properties::stall::{MORE_ROUNDS, Stall};
 use crate::node_properties::unfolded_server::UnfoldedServer;
 
@@ -132,7 +132,34 @@ pub(crate) fn stall(
         is_endless = is_endless || recovery.round() == Round::Endless;
     }
     let waiting = if is_endless { Some(Waiting::Rest) } else { recovery.waiting() };
-    Stall { waiting: waiting.map(|it| it.to_string()), steps: recovery.schedule.into_recorded() }
+    Stall { waiting: waiting.map(|it| it.to_string()), steps: recovery.schedule.take_recorded() }
+}
+
+/// Restarts all servers, and runs the schedule of a recovery without its new read and command, until `is_done` accepts
+/// a step. Returns the steps if it accepts none.
+pub(crate) fn without_faults(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    servers: Vec<Server>,
+    mut is_done: impl FnMut(&Recorded) -> bool,
+) -> Option<Vec<Recorded>> {
+    let most_rounds = rounds(servers.len()) + MORE_ROUNDS;
+    let mut schedule = FairSchedule::new(settings, protocol, servers);
+    schedule.record();
+    schedule.all(|server| Action::Restart { server });
+    let (turns, mut steps) = (Vec::new(), Vec::new());
+    let mut recovery =
+        Recovery { schedule, turns, attempts: 2, needs_read: false, needs_command: false };
+    let mut is_endless = !recovery.schedule.settle();
+    for _ in 0..most_rounds {
+        let new = recovery.schedule.take_recorded();
+        if new.iter().any(&mut is_done) {
+            return None;
+        }
+        steps.extend(new);
+        is_endless = is_endless || recovery.round() == Round::Endless;
+    }
+    Some(steps)
 }
 
 /// Returns the latest committed configuration, and all later ones in the logs of servers and disks and in
@@ -220,6 +247,7 @@ struct Recovery<'a> {
     /// voter then needs a second attempt to get beyond that term.
     attempts: usize,
     needs_read: bool,
+    needs_command: bool,
 }
 
 impl<'a> Recovery<'a> {
@@ -235,7 +263,7 @@ impl<'a> Recovery<'a> {
         schedule.send(cluster.in_flight().cloned());
         schedule.all(|server| Action::Restart { server });
         let (attempts, needs_read) = (in_force.len().min(2), settings.limits.reads > 0);
-        Recovery { schedule, turns: Vec::new(), attempts, needs_read }
+        Recovery { schedule, turns: Vec::new(), attempts, needs_read, needs_command: true }
     }
 
     fn succeeds(&mut self, known: &KnownRecoveries) -> bool {
@@ -385,6 +413,9 @@ impl<'a> Recovery<'a> {
                 members().find_map(|it| Some(Waiting::Read(it.id, it.pending_reads().next()?)))
             })
             .or_else(|| self.needs_read.then_some(Waiting::NewRead))
-            .or_else(|| (!leader.state_machine.iter().any(is_new)).then_some(Waiting::NewCommand))
+            .or_else(|| {
+                let is_missing = self.needs_command && !leader.state_machine.iter().any(is_new);
+                is_missing.then_some(Waiting::NewCommand)
+            })
     }
 }

@@ -42,6 +42,7 @@ pub(crate) struct FairSchedule<'a> {
 pub(crate) struct Recorded {
     pub(crate) action: Action,
     pub(crate) resets_timer: bool,
+    pub(crate) facts: Vec<Fact>,
     /// All servers after it.
     pub(crate) servers: Vec<Server>,
 }
@@ -99,9 +100,9 @@ impl<'a> FairSchedule<'a> {
         self.recorded = Some(VecDeque::new());
     }
 
-    /// Returns the recorded steps.
-    pub(crate) fn into_recorded(self) -> Vec<Recorded> {
-        self.recorded.unwrap_or_default().into()
+    /// Returns the steps that were recorded since the last call.
+    pub(crate) fn take_recorded(&mut self) -> Vec<Recorded> {
+        self.recorded.as_mut().map(std::mem::take).unwrap_or_default().into()
     }
 
     /// Returns a server.
@@ -135,7 +136,8 @@ impl<'a> FairSchedule<'a> {
         if let Some(recorded) = self.recorded.as_mut().filter(|_| is_shown) {
             recorded.drain(..recorded.len().saturating_sub(MOST_RECORDED - 1));
             let (action, servers) = (action.clone(), self.servers.clone());
-            recorded.push_back(Recorded { action, resets_timer: restarts.0, servers });
+            let (resets_timer, facts) = (restarts.0, reaction.facts);
+            recorded.push_back(Recorded { action, resets_timer, facts, servers });
         }
         true
     }

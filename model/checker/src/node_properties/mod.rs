@@ -8,7 +8,7 @@ pub mod commit_is_fact;
 pub mod commit_not_stalled;
 pub mod connectivity;
 pub mod disk_is_fact;
-mod fair_schedule;
+pub(crate) mod fair_schedule;
 pub mod honest_pre_votes;
 pub mod latest_membership;
 pub mod match_is_fact;

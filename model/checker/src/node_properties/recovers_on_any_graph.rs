@@ -170,7 +170,7 @@ pub(crate) fn stall(
         |(leader, term)| 2 * rounds.stays >= MORE_ROUNDS && rounds.has_committed(leader, term);
     let waiting = (!rounds.office.is_some_and(stays))
         .then(|| "a leader that stays, and a command that all its followers apply".to_owned());
-    Stall { waiting, steps: rounds.schedule.into_recorded() }
+    Stall { waiting, steps: rounds.schedule.take_recorded() }
 }
 
 /// Returns whether a server beyond the reach of a leader is linked to one that the leader reaches.

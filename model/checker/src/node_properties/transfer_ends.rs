@@ -163,5 +163,5 @@ pub(crate) fn stall(
     schedule.record();
     let waiting = (!leads_within(MORE_ROUNDS, &mut schedule, leader.id(), to))
         .then(|| format!("the leadership transfer to {to}, if only the heartbeat timer runs out"));
-    Some(Stall { waiting, steps: schedule.into_recorded() })
+    Some(Stall { waiting, steps: schedule.take_recorded() })
 }

@@ -138,7 +138,9 @@ impl<'s> State<'s> {
             return membership.has_majority(agrees);
         }
         let ids = self.servers.iter().map(|it| it.server.id);
-        Membership::of_voters(ids.filter(|id| self.is_founder(*id)).collect()).has_majority(agrees)
+        let voters = ids.filter(|id| self.is_founder(*id)).collect();
+        // A spare starts without a membership.
+        self.is_founder(self.id(of)) && Membership::of_voters(voters).has_majority(agrees)
     }
 
     fn is_founder(&self, id: NodeId) -> bool {

@@ -7,6 +7,7 @@ use raft_view::notation::describe_entry;
 use super::evaluation::State;
 use super::formula::{
     Domain, Field, Formula, Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status,
+    Variable,
 };
 
 /// The most values that are shown.
@@ -31,6 +32,15 @@ pub(super) fn evidence(state: State<'_>, formula: &Formula, step: usize) -> Evid
         values: explanation.facts.into_iter().unique().take(MOST_VALUES).collect(),
         entries: explanation.entries.into_iter().unique().collect(),
     }
+}
+
+/// Returns the value of a variable as a fact, unless the variable has no name.
+pub(super) fn binding(state: &State<'_>, variable: &Variable) -> Option<String> {
+    let value = match variable.domain {
+        Domain::Servers => state.id(Server::variable(variable.slot)).to_string(),
+        Domain::Indexes { .. } | Domain::Terms => state.variables[variable.slot].to_string(),
+    };
+    (!variable.name.is_empty()).then(|| format!("{} = {value}", variable.name))
 }
 
 struct Explanation<'s> {
@@ -60,16 +70,7 @@ impl Explanation<'_> {
                     if !one_suffices {
                         self.formula(body);
                     } else if self.state.satisfies(body) == holds {
-                        let value = match variable.domain {
-                            Domain::Servers => {
-                                self.state.id(Server::variable(variable.slot)).to_string()
-                            }
-                            Domain::Indexes { .. } | Domain::Terms => value.to_string(),
-                        };
-                        self.facts.extend(
-                            (!variable.name.is_empty())
-                                .then(|| format!("{} = {value}", variable.name)),
-                        );
+                        self.facts.extend(binding(&self.state, variable));
                         return self.formula(body);
                     }
                 }

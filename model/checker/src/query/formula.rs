@@ -35,6 +35,17 @@ pub(crate) enum Formula {
     StaleReadServed,
 }
 
+/// A liveness property: for all values of the variables, a state in which the trigger is true is, or is followed by,
+/// one in which the response is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Liveness {
+    pub(crate) variables: Vec<Variable>,
+    /// None if every state triggers it.
+    pub(crate) trigger: Option<Formula>,
+    pub(crate) response: Formula,
+    pub(crate) response_text: String,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Quantifier {
     All,
@@ -182,6 +193,8 @@ pub(crate) struct Footprint {
     /// The servers that it names.
     pub(crate) named: BTreeSet<NodeId>,
     pub(crate) aspects: BTreeSet<Aspect>,
+    /// A sentence for each value that it asks about and that its variables do not reach.
+    pub(crate) blind_spots: BTreeSet<String>,
 }
 
 /// Something that a formula observes.

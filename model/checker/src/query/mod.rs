@@ -4,12 +4,15 @@
 //! A search looks for states in which its `Goals` are true.
 
 pub(crate) mod cancellation;
+pub(crate) mod closeness;
 pub(crate) mod evaluation;
 mod explanation;
 pub(crate) mod formula;
 pub(crate) mod goals;
+pub(crate) mod liveness;
 pub(crate) mod notation;
 pub(crate) mod parser;
+mod ranges;
 pub(crate) mod reads;
 pub(crate) mod run_states;
 mod statement;

@@ -5,10 +5,11 @@ use std::ops::Range;
 use raft_core::{Entry, NodeId};
 
 use super::formula::{
-    Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, MOST_VARIABLES,
-    Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status, Variable,
+    Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, Liveness,
+    MOST_VARIABLES, Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status, Variable,
 };
 use super::notation;
+use super::ranges::blind_spot;
 use super::tokens::Tokens;
 use crate::mistake::Mistake;
 
@@ -61,6 +62,8 @@ pub(crate) struct Parser<'a> {
     servers: u64,
     scope: Vec<Variable>,
     depth: usize,
+    /// The place of the latest `old`.
+    last_old: Range<usize>,
 }
 
 type Parsed<T = Formula> = Result<T, Mistake>;
@@ -73,6 +76,7 @@ impl<'a> Parser<'a> {
             servers,
             scope: Vec::new(),
             depth: 0,
+            last_old: 0..0,
         })
     }
 
@@ -81,6 +85,35 @@ impl<'a> Parser<'a> {
         let formula = self.predicate()?;
         let is_action = self.footprint.sees(Aspect::Steps);
         Ok(if is_action { Formula::Step(Box::new(formula)) } else { formula })
+    }
+
+    /// Parses a liveness property. Also returns the predicate that is true in the states where nothing waits.
+    pub(super) fn liveness(&mut self) -> Parsed<(Liveness, Formula)> {
+        let advise = |it: Mistake| it.with_help("write `eventually P`, or `P leads to Q`");
+        while self.tokens.accept("forall") {
+            self.variables()?;
+        }
+        let (start, mut trigger) = (self.tokens.span().start, None);
+        if !self.keyword("eventually") {
+            trigger = Some((self.predicate()?, self.tokens.since(start)));
+            for word in ["leads", "to"] {
+                self.tokens.one_of(&[word]).map_err(advise)?;
+            }
+        }
+        let start = self.tokens.span().start;
+        let (response, response_text) = (self.predicate()?, self.tokens.since(start));
+        if self.footprint.sees(Aspect::Steps) {
+            let message = "a liveness property is about states, so it cannot have `old`";
+            return Err(Mistake::new(self.tokens.span_since(0), message));
+        }
+        let variables = self.scope.iter().map(|it| self.with_its_range(it.clone())).collect();
+        let body = match trigger.clone() {
+            Some((premise, text)) => Formula::Implies(Box::new([premise, response.clone()]), text),
+            None => response.clone(),
+        };
+        let trigger = trigger.map(|(it, _)| it);
+        let liveness = Liveness { variables, trigger, response, response_text };
+        Ok((liveness, self.close(0, Quantifier::All, body)))
     }
 
     fn predicate(&mut self) -> Parsed {
@@ -119,11 +152,11 @@ impl<'a> Parser<'a> {
     }
 
     fn simple(&mut self) -> Parsed {
+        let start = self.tokens.span().start;
         if self.server_follows() {
-            return self.server().and_then(|it| self.claim(it));
+            return self.server().and_then(|it| self.claim(it, start));
         }
         if self.tokens.peek().parse::<u64>().is_ok() || self.number_variable().is_some() {
-            let start = self.tokens.span().start;
             return self.number().and_then(|it| self.comparison(it, start));
         }
         if let Some(sequence) = self.decided() {
@@ -158,6 +191,13 @@ impl<'a> Parser<'a> {
     }
 
     fn quantified(&mut self, quantifier: Quantifier) -> Parsed {
+        let outer = self.scope.len();
+        self.variables()?;
+        self.nested(Self::predicate).map(|body| self.close(outer, quantifier, body))
+    }
+
+    /// Declares the variables of a quantifier, up to its colon.
+    fn variables(&mut self) -> Parsed<()> {
         let advise = |it: Mistake| {
             it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
         };
@@ -166,15 +206,12 @@ impl<'a> Parser<'a> {
             "index" => INDEXES,
             _ => Domain::Terms,
         };
-        let outer = self.scope.len();
         loop {
             let name = self.unused_name()?;
             self.declare(name, domain)?;
             self.tokens.accept(name);
             if self.tokens.one_of(&[",", ":"])? == ":" {
-                return self
-                    .nested(Self::predicate)
-                    .map(|body| self.close(outer, quantifier, body));
+                return Ok(());
             }
         }
     }
@@ -204,7 +241,8 @@ impl<'a> Parser<'a> {
     fn claim_of(&mut self, quantifier: Quantifier) -> Parsed {
         let slot = self.scope.len();
         self.declare("", Domain::Servers)?;
-        self.claim(Server::variable(slot)).map(|body| self.close(slot, quantifier, body))
+        self.claim(Server::variable(slot), self.tokens.span().start)
+            .map(|body| self.close(slot, quantifier, body))
     }
 
     fn declare(&mut self, name: &str, domain: Domain) -> Parsed<()> {
@@ -220,13 +258,16 @@ impl<'a> Parser<'a> {
 
     /// Ends the scope of the variables from this slot on.
     fn close(&mut self, slot: usize, quantifier: Quantifier, body: Formula) -> Formula {
-        let with_disks = self.footprint.sees(Aspect::Disks);
-        self.scope.drain(slot..).rfold(body, |body, mut variable| {
-            if variable.domain == INDEXES {
-                variable.domain = Domain::Indexes { with_disks };
-            }
-            Formula::Quantified(quantifier, variable, Box::new(body))
+        self.scope.split_off(slot).into_iter().rfold(body, |body, variable| {
+            Formula::Quantified(quantifier, self.with_its_range(variable), Box::new(body))
         })
+    }
+
+    fn with_its_range(&self, mut variable: Variable) -> Variable {
+        if variable.domain == INDEXES {
+            variable.domain = Domain::Indexes { with_disks: self.footprint.sees(Aspect::Disks) };
+        }
+        variable
     }
 
     fn sees(&mut self, aspects: &[Aspect]) {
@@ -244,8 +285,7 @@ impl<'a> Parser<'a> {
         Ok((Server { is_disk: true, ..server }, self.tokens.one_of(&on_disk)?))
     }
 
-    fn claim(&mut self, server: Server) -> Parsed {
-        let start = self.tokens.span().start;
+    fn claim(&mut self, server: Server, start: usize) -> Parsed {
         let words = [&CLAIMS[..], &FIELDS, &UNRESERVED_FIELDS].concat();
         let (server, word) = self.word_about(server, &words)?;
         let is_number = self.tokens.peek().starts_with(['=', '!', '<', '>', '+', '-']);
@@ -259,10 +299,17 @@ impl<'a> Parser<'a> {
             "voted" => {
                 self.tokens.one_of(&["for"])?;
                 let has_voted = !self.tokens.accept("nobody");
-                Ok(Formula::VotedFor(server, has_voted.then(|| self.server()).transpose()?))
+                let candidate = has_voted.then(|| self.server_known_to(server)).transpose()?;
+                Ok(Formula::VotedFor(server, candidate))
             }
-            "=" => Ok(Formula::Same(server, self.server()?)),
-            "!=" => Ok(Formula::Same(server, self.server()?).negated()),
+            "=" | "!=" => {
+                let other = self.server()?;
+                if server.is_old || other.is_old {
+                    return Err(self.idle_old("a server is the same one before and after a step"));
+                }
+                let same = Formula::Same(server, other);
+                Ok(if word == "=" { same } else { same.negated() })
+            }
             "at" | "committed" | "applied" if word != "applied" || !is_number => {
                 let sequence = self.sequence(server, word);
                 self.entries(sequence)
@@ -305,11 +352,11 @@ impl<'a> Parser<'a> {
             _ => {
                 self.sees(&[Restarts, Memberships]);
                 let seat = if word == "voter" { Seat::Voter } else { Seat::Learner };
-                return Ok(Formula::Member(
-                    server,
-                    seat,
-                    if is_qualified { self.server()? } else { server },
-                ));
+                let owner = if is_qualified { self.server()? } else { server };
+                if server.is_old && !owner.is_old {
+                    return Err(self.idle_old("the membership is that of the server after `in`"));
+                }
+                return Ok(Formula::Member(server, seat, owner));
             }
         };
         self.sees(aspects);
@@ -408,6 +455,9 @@ impl<'a> Parser<'a> {
                 self.check_domain(number, domain, self.tokens.span_since(start))?;
             }
         }
+        let warning =
+            blind_spot((&left, comparison, &right), &self.scope, &self.tokens.since(start));
+        self.footprint.blind_spots.extend(warning);
         Ok(Formula::Numbers(left, comparison, right))
     }
 
@@ -462,8 +512,8 @@ impl<'a> Parser<'a> {
             "last" => (Field::Last, &[]),
             "snapshot" => (Field::Snapshot, &[Aspect::Snapshots]),
             "writes" => (Field::Writes, &[Aspect::Disks]),
-            "match" => (Field::Match(self.server()?), &[]),
-            _ => (Field::Next(self.server()?), &[]),
+            "match" => (Field::Match(self.server_known_to(server)?), &[]),
+            _ => (Field::Next(self.server_known_to(server)?), &[]),
         };
         self.sees(aspects);
         Ok(Number::Of(server, field))
@@ -488,8 +538,9 @@ impl<'a> Parser<'a> {
     }
 
     fn old(&mut self) -> bool {
-        let is_old = self.keyword("old");
+        let (span, is_old) = (self.tokens.span(), self.keyword("old"));
         if is_old {
+            self.last_old = span;
             // A crash and its restart are two steps.
             self.sees(&[Aspect::Steps, Aspect::Restarts]);
         }
@@ -514,6 +565,23 @@ impl<'a> Parser<'a> {
             return Err(self.tokens.expected(&format!("a server, n1 to n{}", self.servers)));
         };
         Ok(Server { is_old, ..server })
+    }
+
+    /// Parses a server that only stands for its id, in the state of another.
+    fn server_known_to(&mut self, owner: Server) -> Parsed<Server> {
+        let server = self.server()?;
+        if server.is_old && !owner.is_old {
+            return Err(self.idle_old("this is a part of the first server's state"));
+        }
+        Ok(server)
+    }
+
+    /// Refuses an `old` that is ignored, so that the query would say something else than it seems to.
+    fn idle_old(&self, reason: &str) -> Mistake {
+        Mistake::new(self.last_old.clone(), format!("this `old` changes nothing: {reason}"))
+            .with_help(
+                "write `old` before the server whose state is read, as in `s is voter in old t`",
+            )
     }
 
     fn numbered_server(&mut self, number: u64, span: Range<usize>) -> Parsed<Server> {

@@ -8,10 +8,12 @@ use raft_view::protocol::Protocol;
 
 use super::evaluation::State;
 use super::explanation::{Evidence, evidence};
-use super::formula::Formula;
+use super::formula::{Formula, Liveness};
 use super::goals::Goals;
+use super::liveness::{Future, Pending};
 use super::reads::Reads;
 use crate::cluster::Cluster;
+use crate::node_properties::stall::Stall;
 use crate::viewed_server::ViewedServer;
 
 /// The servers and the history before the first step of a run, and after each. The served reads are in the history.
@@ -68,6 +70,33 @@ impl RunStates {
     /// Does the same for the first step after which it is true.
     pub(crate) fn first_evidence(&self, formula: &Formula) -> Option<Evidence> {
         (0..self.0.len()).find_map(|step| self.evidence(formula, step))
+    }
+
+    /// Returns what is pending at the end of the run.
+    pub(crate) fn pending(&self, liveness: &Liveness) -> Pending {
+        let mut pending = Pending::new();
+        for (servers, history) in &self.0 {
+            liveness.enter(&mut pending, &servers.iter().collect_vec(), history);
+        }
+        pending
+    }
+
+    /// Returns the first step after which an end of the faults leaves something pending, and the steps that repeat then.
+    pub(crate) fn first_stall(
+        &self,
+        liveness: &Liveness,
+        future: Future<'_>,
+    ) -> Option<(Evidence, Stall)> {
+        let mut pending = Pending::new();
+        self.0.iter().enumerate().find_map(|(step, (servers, history))| {
+            let servers = servers.iter().collect_vec();
+            liveness.enter(&mut pending, &servers, history);
+            let found = liveness.unanswered(future, pending.clone(), &servers, history)?;
+            Some((
+                self.with_state(step, step, |it| liveness.evidence(&found, it, step)),
+                found.stall,
+            ))
+        })
     }
 
     fn with_state<T>(&self, old: usize, now: usize, read: impl FnOnce(State<'_>) -> T) -> T {

@@ -1,18 +1,20 @@
-//! An invariant or a reachability query of a configuration.
+//! An invariant, a reachability query or a liveness property of a configuration.
 
 use itertools::Itertools as _;
-use raft_trace::ClusterTrace;
+use raft_trace::{ClusterTrace, Subject};
 use raft_view::protocol::Protocol;
 use serde::Serialize;
 
 use super::explanation::Evidence;
-use super::formula::{Footprint, Formula};
+use super::formula::{Footprint, Formula, Liveness};
 use super::goals::{Goals, MOST_GOALS};
+use super::liveness::Future;
 use super::parser::{CONNECTIVES, Parser};
 use super::run_states::RunStates;
 use super::vacuity::premises;
 use crate::cluster::Cluster;
 use crate::mistake::Mistake;
+use crate::node_properties::stall::Stall;
 
 /// What is claimed of a predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -23,6 +25,8 @@ pub enum Kind {
     Invariant,
     /// It is true in some reachable state.
     Reachable,
+    /// `eventually P`, or `P leads to Q`: once the faults end, the last predicate becomes true.
+    Liveness,
 }
 
 /// A claim about the reachable states of a configuration.
@@ -35,9 +39,12 @@ pub struct Query {
     /// The name that the text begins with, as in `log-matching: forall ..`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What is true in the states that decide the claim: for an invariant, its negation.
+    /// What is true in the states that decide the claim: for an invariant, its negation. For a liveness property, those in
+    /// which it waits.
     #[serde(skip)]
     pub(crate) goal: Formula,
+    #[serde(skip)]
+    pub(crate) liveness: Option<Liveness>,
     #[serde(skip)]
     pub(crate) footprint: Footprint,
 }
@@ -51,21 +58,30 @@ impl Query {
     /// The first mistake, with its place in the text.
     pub fn parse(kind: Kind, text: &str, servers: u64) -> Result<Query, Mistake> {
         let mut parser = Parser::new(text, servers)?;
-        let is_negated = match kind {
-            Kind::Invariant => parser.tokens.accept("always") || !parser.tokens.accept("never"),
+        let mut liveness = None;
+        let goal = match kind {
+            Kind::Invariant if parser.tokens.accept("never") => parser.whole_predicate()?,
+            Kind::Invariant => {
+                parser.tokens.accept("always");
+                parser.whole_predicate()?.negated()
+            }
             Kind::Reachable => {
                 parser.tokens.accept("can");
-                false
+                parser.whole_predicate()?
+            }
+            Kind::Liveness => {
+                let (property, nothing_waits) = parser.liveness()?;
+                liveness = Some(property);
+                nothing_waits.negated()
             }
         };
-        let formula = parser.whole_predicate()?;
         parser.tokens.end(&CONNECTIVES)?;
-        let goal = if is_negated { formula.negated() } else { formula };
         Ok(Query {
             kind,
             text: text.split_whitespace().join(" "),
             name: parser.tokens.name.map(str::to_owned),
             goal,
+            liveness,
             footprint: parser.footprint,
         })
     }
@@ -80,7 +96,11 @@ impl Query {
         trace: &ClusterTrace,
         protocol: &dyn Protocol,
     ) -> Option<Vec<String>> {
-        Some(states(trace, protocol).evidence(&self.goal, trace.actions.len())?.values)
+        let evidence = match self.kind {
+            Kind::Liveness => self.first_evidence(trace, protocol),
+            _ => states(trace, protocol).evidence(&self.goal, trace.actions.len()),
+        };
+        Some(evidence?.values)
     }
 
     /// Returns the first step of a run that violates the invariant or answers the reachability query.
@@ -90,7 +110,51 @@ impl Query {
         trace: &ClusterTrace,
         protocol: &dyn Protocol,
     ) -> Option<Evidence> {
-        states(trace, protocol).first_evidence(&self.goal)
+        match self.kind {
+            Kind::Liveness => self.first_stall(trace, protocol).map(|(evidence, _)| evidence),
+            _ => states(trace, protocol).first_evidence(&self.goal),
+        }
+    }
+
+    /// If a run violates the liveness property, says what waits for ever, and shows the steps that repeat.
+    #[doc(hidden)]
+    pub fn describe_stall(
+        &self,
+        trace: &ClusterTrace,
+        protocol: &dyn Protocol,
+        width: usize,
+    ) -> Option<String> {
+        let (_, stall) = self.first_stall(trace, protocol)?;
+        Some(format!(
+            "    Then the messages in flight are lost, and the faults end.\n{}",
+            stall.describe(width)
+        ))
+    }
+
+    fn first_stall(
+        &self,
+        trace: &ClusterTrace,
+        protocol: &dyn Protocol,
+    ) -> Option<(Evidence, Stall)> {
+        let (liveness, future) =
+            (self.liveness.as_ref()?, Future { settings: &trace.settings, protocol });
+        states(trace, protocol).first_stall(liveness, future)
+    }
+
+    /// Returns what the trace of a counterexample records of it.
+    #[doc(hidden)]
+    pub fn subject(&self) -> Subject {
+        let (mut subject, text) =
+            (Subject::default(), |kind| (self.kind == kind).then(|| self.text.clone()));
+        (subject.invariant, subject.liveness) = (text(Kind::Invariant), text(Kind::Liveness));
+        subject
+    }
+
+    /// Returns the kind and the text of the query that a trace is a counterexample to.
+    #[doc(hidden)]
+    pub fn of_subject(subject: &Subject) -> Option<(Kind, &str)> {
+        let liveness = || Some((Kind::Liveness, subject.liveness.as_deref()?));
+        subject.invariant.as_deref().map(|it| (Kind::Invariant, it)).or_else(liveness)
     }
 
     /// Returns the reason why one search cannot check all of these, if there is one.
@@ -111,6 +175,11 @@ impl Query {
             invariants.map(|it| it.goal.clone()).collect(),
             queries.iter().flat_map(Query::witnesses).collect(),
         )
+        .with_liveness(Query::all_liveness(queries))
+    }
+
+    pub(crate) fn all_liveness(queries: &[Query]) -> Vec<Liveness> {
+        queries.iter().filter_map(|it| it.liveness.clone()).collect()
     }
 
     pub(crate) fn footprint(queries: &[Query]) -> Footprint {
@@ -118,12 +187,15 @@ impl Query {
         Footprint {
             named: all().flat_map(|it| &it.named).copied().collect(),
             aspects: all().flat_map(|it| &it.aspects).copied().collect(),
+            blind_spots: all().flat_map(|it| &it.blind_spots).cloned().collect(),
         }
     }
 
     fn witnesses(&self) -> Vec<Formula> {
         match self.kind {
-            Kind::Invariant => premises(&self.goal).into_iter().map(|(_, it)| it).collect(),
+            Kind::Invariant | Kind::Liveness => {
+                premises(&self.goal).into_iter().map(|(_, it)| it).collect()
+            }
             Kind::Reachable => vec![self.goal.clone()],
         }
     }

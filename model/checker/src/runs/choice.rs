@@ -1,16 +1,17 @@
-//! The generator of random runs. It has no randomness of its own.
-//!
-//! A schedule is a list of choices that are made without knowledge of the states. Each choice means
-//! an action that is possible in the state where its turn comes, or nothing. So any part of a
-//! schedule is a schedule as well.
+//! A random choice of an action. It is made without knowledge of the states, and means an action that is possible in
+//! the state where its turn comes, or nothing.
 
 use std::collections::BTreeSet;
 
-use raft_core::{Bytes, Index, LeaderStability, Limits, Membership, NodeId, ReadId, Role, Term};
-use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
+use fastrand::Rng;
+use raft_core::{Bytes, Index, Membership, NodeId, ReadId, Role, Term};
+use raft_trace::{Action, ApplyMode, Envelope, Settings};
 
-use crate::cluster::Cluster;
 use crate::cluster::server::{Process, Server};
+
+/// The entries that a leader has not applied, from which on it gets no command. More would only make runs slow, and the
+/// production node holds commands back when 64 are in flight.
+const MOST_UNAPPLIED: u64 = 16;
 
 /// The kind of action to choose.
 #[derive(Clone, Copy, Debug)]
@@ -62,6 +63,28 @@ const WEIGHTS: [(u16, Kind); 19] = [
 /// The weights of the kinds, in the order of [`WEIGHTS`].
 pub(crate) struct Weights([u16; WEIGHTS.len()]);
 
+/// The kinds of action that a run has, with a bit for each row of [`WEIGHTS`].
+#[derive(Clone, Copy)]
+pub(crate) struct Kinds(u32);
+
+impl Kinds {
+    pub(crate) const ALL: Kinds = Kinds(u32::MAX);
+
+    /// Leaves out some of the requests and faults, because one of them can prevent what another would show.
+    pub(crate) fn swarm(seed: u64) -> Kinds {
+        use Kind::{
+            ChangeMembers, Crash, Drop, Duplicate, Propose, Read, StartSnapshot, TransferLeadership,
+        };
+        let mut rng = Rng::with_seed(seed);
+        let mut is_kept = |kind| match kind {
+            Drop | Duplicate | Propose | Read | TransferLeadership | ChangeMembers
+            | StartSnapshot | Crash => rng.bool(),
+            _ => true,
+        };
+        Kinds(WEIGHTS.iter().rev().fold(0, |bits, (_, kind)| bits << 1 | u32::from(is_kept(*kind))))
+    }
+}
+
 impl Kind {
     /// Returns whether it only finishes work that another action has caused.
     fn is_progress(self) -> bool {
@@ -71,24 +94,43 @@ impl Kind {
 }
 
 impl Weights {
-    /// Returns the weights that a random number stands for. Each kind is left out, or as frequent as usual, or much
-    /// more frequent.
-    pub(crate) fn swarm(mut random: u64) -> Weights {
-        Weights(WEIGHTS.map(|(weight, _)| {
-            let factor = [0, 0, 0, 1, 1, 1, 1, 8][(random % 8) as usize];
-            random /= 8;
-            weight * factor
-        }))
+    /// Returns the usual weights of the kinds that finish work: messages arrive, and disks and state machines work.
+    pub(crate) fn of_progress() -> Weights {
+        Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { weight } else { 0 }))
     }
 
-    /// Returns the weights of timers, requests and faults alone.
+    /// Returns the usual weights of all other kinds: timers, requests and faults.
     pub(crate) fn of_causes() -> Weights {
         Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { 0 } else { weight }))
     }
 
-    /// Returns the weights of all other kinds: messages arrive, and disks and state machines work.
-    pub(crate) fn of_progress() -> Weights {
-        Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { weight } else { 0 }))
+    /// Returns weights of the causes that lead to an election. With pre-vote or check quorum, it can only be won once
+    /// the followers have lost their leader.
+    pub(crate) fn of_elections() -> Weights {
+        Weights(WEIGHTS.map(|(weight, kind)| match kind {
+            Kind::LeaderSilent => 8 * weight,
+            Kind::ElectionTimeout | Kind::Restart => weight,
+            _ => 0,
+        }))
+    }
+
+    /// Leaves out all other kinds.
+    pub(crate) fn within(self, Kinds(kinds): Kinds) -> Weights {
+        Weights(std::array::from_fn(|row| if kinds >> row & 1 == 1 { self.0[row] } else { 0 }))
+    }
+
+    /// Returns the usual weights of all kinds.
+    pub(crate) fn of_all() -> Weights {
+        Weights(WEIGHTS.map(|(weight, _)| weight))
+    }
+
+    /// Leaves out each kind, or keeps its weight, or makes it much more frequent, as a random number says.
+    pub(crate) fn swarm(self, mut random: u64) -> Weights {
+        Weights(self.0.map(|weight| {
+            let factor = [0, 0, 0, 1, 1, 1, 1, 8][(random % 8) as usize];
+            random /= 8;
+            weight * factor
+        }))
     }
 }
 
@@ -109,30 +151,19 @@ impl Scene<'_> {
 
 /// A choice: of a kind, of a server or message, and of the details.
 #[derive(Clone, Copy, Debug)]
-pub struct Choice {
+pub(crate) struct Choice {
     kind: u16,
     which: u16,
     how: u16,
 }
 
-impl From<(u16, u16, u16)> for Choice {
-    /// Makes a choice of three random numbers.
-    fn from((kind, which, how): (u16, u16, u16)) -> Choice {
-        Choice { kind, which, how }
-    }
-}
-
 impl Choice {
-    /// Returns the action that this choice means now. `done` actions were done before; the number
-    /// makes commands and reads unique.
-    pub fn action(self, settings: &Settings, cluster: &Cluster, done: usize) -> Option<Action> {
-        let (servers, messages) =
-            (cluster.servers.iter().collect(), cluster.network.keys().collect());
-        let usual = Weights(WEIGHTS.map(|(weight, _)| weight));
-        self.action_in(&Scene { settings, servers, messages, done }, &usual)
+    pub(crate) fn draw(rng: &mut Rng) -> Choice {
+        Choice { kind: rng.u16(..), which: rng.u16(..), how: rng.u16(..) }
     }
 
-    pub(crate) fn action_in(self, scene: &Scene<'_>, weights: &Weights) -> Option<Action> {
+    /// Returns the action that this choice means in a scene.
+    pub(crate) fn action(self, scene: &Scene<'_>, weights: &Weights) -> Option<Action> {
         let Scene { settings, ref servers, ref messages, done } = *scene;
         let message = |wanted: &dyn Fn(&Envelope) -> bool| {
             self.pick(messages.iter().copied().filter(|envelope| wanted(envelope))).cloned()
@@ -163,7 +194,11 @@ impl Choice {
             }
             Kind::Propose => {
                 let command = Bytes::from(format!("c{done}").as_str());
-                Action::Propose { server: server(&leads)?, command }
+                let has_room = |_: &Server, Process { node, .. }: &Process| {
+                    node.is_leader()
+                        && node.log.last_index().since(node.last_applied) < MOST_UNAPPLIED
+                };
+                Action::Propose { server: server(&has_room)?, command }
             }
             Kind::Read => Action::Read { server: server(&leads)?, id: ReadId(done as u64) },
             Kind::Heartbeat => Action::Heartbeat { server: server(&leads)? },
@@ -262,23 +297,4 @@ impl Choice {
 
 fn term(envelope: &Envelope) -> Term {
     envelope.message.term()
-}
-
-/// Returns the settings that a random number stands for. `spares` of the servers do not belong to the cluster at
-/// first.
-pub fn settings(servers: u64, spares: u64, random: u16) -> Settings {
-    let mut rest = usize::from(random);
-    let mut below = |limit: usize| {
-        let digit = rest % limit;
-        rest /= limit;
-        digit
-    };
-    Settings {
-        servers,
-        spares,
-        disk: [DiskMode::Atomic, DiskMode::Queued][below(2)],
-        apply: [ApplyMode::AtOnce, ApplyMode::Separate][below(2)],
-        stability: LeaderStability { pre_vote: below(2) == 1, check_quorum: below(2) == 1 },
-        limits: Limits { batch: 1 + below(3), window: 1 + below(6), reads: 1 + below(3) },
-    }
 }

@@ -12,7 +12,7 @@ use raft_view::protocol::Protocol;
 
 use super::lenient::{Test, Violation};
 use super::trace_file;
-use crate::query::{Kind, Query};
+use crate::query::Query;
 
 /// Their folder, below the root of the repository.
 pub const FOLDER: &str = "specs/corpus/counterexamples";
@@ -20,7 +20,7 @@ pub const FOLDER: &str = "specs/corpus/counterexamples";
 /// The extension of a trace.
 pub const EXTENSION: &str = "jsonl";
 
-/// A trace, with the invariant that it was found for.
+/// A trace, with the invariant or liveness property that it was found for.
 pub struct Counterexample {
     trace: ClusterTrace,
     subject: Subject,
@@ -74,7 +74,7 @@ impl Counterexample {
             return Err(CorpusError::Servers);
         }
         let invariant =
-            subject.invariant.as_ref().map(|it| Query::parse(Kind::Invariant, it, servers));
+            Query::of_subject(&subject).map(|(kind, text)| Query::parse(kind, text, servers));
         let invariant = invariant.transpose().map_err(|it| CorpusError::Invariant(it.message))?;
         Ok(Counterexample { trace, subject, invariant })
     }
@@ -82,6 +82,12 @@ impl Counterexample {
     /// Returns the id of the mutant with which it was found, if it was.
     pub fn mutant(&self) -> Option<&str> {
         self.subject.mutant.as_deref()
+    }
+
+    /// Returns the run that is left of it under a protocol, up to the first violation of a built-in property.
+    pub fn run(&self, protocol: &dyn Protocol) -> ClusterTrace {
+        let ClusterTrace { settings, about, actions } = &self.trace;
+        Test::of(protocol).run_actions(settings, actions).trace(about.clone())
     }
 
     /// Returns the contents of its file.

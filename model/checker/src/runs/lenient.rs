@@ -4,27 +4,36 @@
 //! on without them. So a counterexample stays a test after its bug is fixed, and any part of a run is a run, which
 //! shrinking needs.
 
-use std::convert::Infallible;
+use std::cmp::Reverse;
 use std::mem::discriminant;
 
-use raft_core::LeaderStability;
-use raft_support::shrink::delta_debug;
-use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
+use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::properties::{Property, WitnessSet};
 use raft_view::protocol::Protocol;
 
-use super::choice::Choice;
+use super::choice::Kinds;
+use super::generator::{Partition, Phase};
 use crate::cluster::Cluster;
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::recovers_on_any_graph;
 use crate::property_checks::{check_graphs, check_recovery, check_stability};
 
-/// What the servers run, and what must hold in every state beside the built-in properties.
+/// What the servers run, and what must hold beside the built-in properties.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     pub protocol: &'a dyn Protocol,
-    /// Its error says what is wrong with a state.
-    pub condition: &'a dyn Fn(&Cluster) -> Result<(), String>,
+    pub condition: Condition<'a>,
+}
+
+/// An error says what is wrong.
+pub type Judgement = Result<(), String>;
+
+/// A property of the user.
+#[derive(Clone, Copy)]
+pub enum Condition<'a> {
+    OfStates(&'a dyn Fn(&Cluster) -> Judgement),
+    /// It gets the cluster before an action, the action, and the cluster after it.
+    OfSteps(&'a dyn Fn(&Cluster, &Action, &Cluster) -> Judgement),
 }
 
 /// What is wrong at the end of a run.
@@ -39,7 +48,7 @@ pub enum Violation {
 /// A run from the first start of a cluster.
 #[derive(Clone)]
 pub struct LenientRun<'a> {
-    test: Test<'a>,
+    pub test: Test<'a>,
     pub settings: Settings,
     pub cluster: Cluster,
     /// The actions that were done.
@@ -51,14 +60,21 @@ pub struct LenientRun<'a> {
 impl<'a> Test<'a> {
     /// Tests the built-in properties alone.
     pub fn of(protocol: &'a dyn Protocol) -> Test<'a> {
-        Test { protocol, condition: &|_| Ok(()) }
+        Test { protocol, condition: Condition::OfStates(&|_| Ok(())) }
     }
 
-    /// Makes the run that a schedule means.
-    pub fn run_choices(self, settings: &Settings, choices: &[Choice]) -> LenientRun<'a> {
+    /// Makes a random run, with a seed for its kinds of action, and one for each of its [phases](super::generator).
+    pub fn run_phases(self, settings: &Settings, swarm: u64, seeds: &[u64]) -> LenientRun<'a> {
         let mut run = self.begin(settings);
-        for choice in choices {
-            if let Some(action) = choice.action(settings, &run.cluster, run.actions.len()) {
+        let (mut partition, kinds) = (Partition::default(), Kinds::swarm(swarm));
+        for seed in seeds {
+            let mut phase = Phase::new(*seed, settings, run.actions.len(), partition, kinds);
+            partition = phase.partition;
+            while run.violation.is_none()
+                && let Cluster { servers, network, .. } = &run.cluster
+                && let Some(action) =
+                    phase.next_action(settings, servers.iter(), network.keys(), run.actions.len())
+            {
                 run.act(&action);
             }
         }
@@ -80,7 +96,10 @@ impl<'a> Test<'a> {
         LenientRun {
             test: self,
             settings: settings.clone(),
-            violation: (self.condition)(&cluster).err().map(Violation::Condition),
+            violation: match self.condition {
+                Condition::OfStates(holds) => holds(&cluster).err().map(Violation::Condition),
+                Condition::OfSteps(_) => None,
+            },
             cluster,
             actions: Vec::new(),
             witnessed: WitnessSet::default(),
@@ -93,60 +112,22 @@ impl LenientRun<'_> {
         ClusterTrace { settings: self.settings.clone(), about, actions: self.actions.clone() }
     }
 
-    /// Returns a run with the same kind of violation, from which no action can be left out. It does without slow
-    /// disks, slow state machines, pre-vote and check quorum where it can.
-    pub fn shrunk(mut self) -> Self {
-        let simplifications: [fn(&mut Settings); 3] = [
-            |it| it.disk = DiskMode::Atomic,
-            |it| it.apply = ApplyMode::AtOnce,
-            |it| it.stability = LeaderStability::off(),
-        ];
-        self.leave_out_actions();
-        for simplify in simplifications {
-            let mut settings = self.settings.clone();
-            simplify(&mut settings);
-            if self.become_if_alike(&settings, &self.actions.clone()) {
-                self.leave_out_actions();
-            }
-        }
-        self
-    }
-
-    fn leave_out_actions(&mut self) {
-        let settings = self.settings.clone();
-        let Ok(()) = delta_debug(self.actions.len(), |range| {
-            let rest = [&self.actions[..range.start], &self.actions[range.end..]].concat();
-            Ok::<_, Infallible>(
-                self.become_if_alike(&settings, &rest).then_some(self.actions.len()),
-            )
-        });
-    }
-
-    /// Becomes another run, if that has the same kind of violation.
-    fn become_if_alike(&mut self, settings: &Settings, actions: &[Action]) -> bool {
-        let other = self.test.run_actions(settings, actions);
-        let is_alike = match (&self.violation, &other.violation) {
-            (Some(Violation::Condition(_)), Some(Violation::Condition(_))) => true,
-            (own, others) => own == others,
-        };
-        if is_alike {
-            *self = other;
-        }
-        is_alike
-    }
-
     /// Does one action, unless it is not possible or the run has ended.
     fn act(&mut self, action: &Action) {
-        if self.violation.is_none()
-            && let Ok(seen) = self.cluster.act(&self.settings, self.test.protocol, action)
-        {
-            self.actions.push(action.clone());
-            self.witnessed.extend(seen.witnessed);
-            let of_condition =
-                || (self.test.condition)(&self.cluster).err().map(Violation::Condition);
-            self.violation =
-                seen.broken.iter().next().map(Violation::Property).or_else(of_condition);
+        if self.violation.is_some() {
+            return;
         }
+        let Test { protocol, condition } = self.test;
+        let before = matches!(condition, Condition::OfSteps(_)).then(|| self.cluster.clone());
+        let Ok(seen) = self.cluster.act(&self.settings, protocol, action) else { return };
+        self.actions.push(action.clone());
+        self.witnessed.extend(seen.witnessed);
+        let judge = || match condition {
+            Condition::OfStates(holds) => holds(&self.cluster).err(),
+            Condition::OfSteps(holds) => holds(before.as_ref()?, action, &self.cluster).err(),
+        };
+        let broken = seen.broken.iter().next().map(Violation::Property);
+        self.violation = broken.or_else(|| judge().map(Violation::Condition));
     }
 
     /// Checks whether every majority can recover from here, and whether a leader stays on every graph of links
@@ -170,7 +151,8 @@ impl LenientRun<'_> {
     }
 }
 
-/// Returns an action with a message that is in flight: its own, or else one of the same kind between the same servers.
+/// Returns an action with a message that is in flight: its own, or else one of the same kind between the same
+/// servers, of the latest term.
 pub(crate) fn nearest<'a>(
     action: &Action,
     in_flight: impl Iterator<Item = &'a Envelope>,
@@ -179,8 +161,9 @@ pub(crate) fn nearest<'a>(
     let mut nearest = action.clone();
     if let Action::Deliver(envelope) | Action::Drop(envelope) | Action::Duplicate(envelope) =
         &mut nearest
-        && let Some(other) =
-            in_flight.filter(|it| kind(it) == kind(envelope)).min_by_key(|it| *it != envelope)
+        && let Some(other) = in_flight
+            .filter(|it| kind(it) == kind(envelope))
+            .min_by_key(|it| (*it != envelope, Reverse(it.message.term())))
     {
         *envelope = other.clone();
     }

@@ -39,5 +39,5 @@ pub(super) fn of_unreached(
         let moment = if it.step == 0 { "before".to_owned() } else { format!("after step {} of", it.step) };
         format!("The answer to question {number} holds only after the script: the state {moment} the script contradicts it.")
     });
-    fixed.chain(in_script).collect()
+    fixed.chain(asked.footprint.blind_spots.iter().cloned()).chain(in_script).collect()
 }

@@ -9,15 +9,14 @@ use super::walk::Walk;
 use crate::fingerprint::fingerprint;
 use crate::viewed_server::ViewedServer;
 
-/// The most states of an archive. Each takes some kilobytes.
-const MOST_STATES: usize = 1 << 13;
-
 /// The number of states among which the rarest is chosen.
 const TOURNAMENT: usize = 4;
 
 /// What makes two servers different kinds. Their names never do.
 #[derive(Clone, Copy)]
 pub(super) enum Detail {
+    /// Whether the server leads, which terms its log has, and how many memberships.
+    Outline,
     /// The terms in the log, how much of it is committed, and whether the server leads.
     Logs,
     /// Also its term, role and entries, and what it knows of the others.
@@ -27,7 +26,8 @@ pub(super) enum Detail {
 }
 
 impl Detail {
-    pub(super) const ALL: [Detail; 3] = [Detail::Logs, Detail::Roles, Detail::Storage];
+    pub(super) const ALL: [Detail; 4] =
+        [Detail::Outline, Detail::Logs, Detail::Roles, Detail::Storage];
 
     fn kind(self, ViewedServer { server, view }: &ViewedServer) -> u64 {
         let terms = view.log.iter().fold(0_u64, |all, it| all.wrapping_mul(67) ^ it.term.0);
@@ -35,6 +35,11 @@ impl Detail {
         let matched = || view.matches.iter().map(|(_, it)| it.0 * it.0).sum::<u64>();
         let roles = || (logs, view.term, view.votes.len(), matched(), view.disk_vote.is_some());
         match self {
+            Detail::Outline => {
+                let terms = view.log.iter().fold(0_u64, |all, it| all | 1 << (it.term.0 % 64));
+                let memberships = view.log.iter().filter(|it| it.membership().is_some()).count();
+                fingerprint((view.leads.is_some(), terms, memberships))
+            }
             Detail::Logs => fingerprint(logs),
             Detail::Roles => fingerprint((roles(), &view.log)),
             Detail::Storage => {
@@ -54,7 +59,9 @@ struct Archived {
 
 pub(super) struct Archive {
     detail: Detail,
-    /// The first is the start, which stays.
+    /// The most states. Each takes some kilobytes.
+    capacity: usize,
+    /// The first stays.
     states: Vec<Archived>,
     places: HashMap<u64, usize>,
     /// The kind in which the current run is.
@@ -62,16 +69,18 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    pub(super) fn new(detail: Detail, start: &Walk) -> Archive {
+    pub(super) fn new(detail: Detail, capacity: usize, start: &Walk) -> Archive {
         let kind = kind(detail, start);
         let states = vec![Archived { kind, walk: start.clone(), visits: 0 }];
-        Archive { detail, states, places: HashMap::from([(kind, 0)]), current: kind }
+        Archive { detail, capacity, states, places: HashMap::from([(kind, 0)]), current: kind }
     }
 
-    /// Begins a run in a state of a kind with few visits.
+    /// Begins a run in a state of a kind with few visits, or in one of a low term, which leaves more of the bounds.
     pub(super) fn rare_state(&mut self, rng: &mut Rng) -> Walk {
+        let prefers_low_terms = rng.u8(..3) == 0;
         let candidates = (0..TOURNAMENT).map(|_| rng.usize(..self.states.len()));
-        let rarest = candidates.min_by_key(|it| self.states[*it].visits).unwrap_or(0);
+        let cost = |it: &Archived| (prefers_low_terms.then(|| it.walk.term()), it.visits);
+        let rarest = candidates.min_by_key(|it| cost(&self.states[*it])).unwrap_or(0);
         let chosen = &mut self.states[rarest];
         chosen.visits += 1;
         self.current = chosen.kind;
@@ -79,11 +88,11 @@ impl Archive {
     }
 
     /// Counts the state after a step, and keeps it if its kind is new or its run is shorter. A shorter run has usually
-    /// used less of the bounds.
-    pub(super) fn visit(&mut self, walk: &Walk, rng: &mut Rng) {
+    /// used less of the bounds. Returns whether the step has changed the kind.
+    pub(super) fn visit(&mut self, walk: &Walk, rng: &mut Rng) -> bool {
         let kind = kind(self.detail, walk);
         if std::mem::replace(&mut self.current, kind) == kind {
-            return;
+            return false;
         }
         match self.places.entry(kind) {
             Entry::Occupied(place) => {
@@ -95,15 +104,16 @@ impl Archive {
             }
             Entry::Vacant(vacant) => {
                 let new = Archived { kind, walk: walk.clone(), visits: 0 };
-                if self.states.len() < MOST_STATES {
+                if self.states.len() < self.capacity {
                     vacant.insert(self.states.len());
                     self.states.push(new);
                 } else {
-                    let place = *vacant.insert(rng.usize(1..MOST_STATES));
+                    let place = *vacant.insert(rng.usize(1..self.capacity));
                     self.places.remove(&std::mem::replace(&mut self.states[place], new).kind);
                 }
             }
         }
+        true
     }
 }
 

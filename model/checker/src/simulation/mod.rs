@@ -1,18 +1,12 @@
 //! Random runs of a configuration, for bounds that no exhaustive search can finish.
 //!
-//! The steps come from the generator of the property tests, [`Choice`]. A run is made of short stretches, each among
-//! some of the servers. Three things that the hunt also does make it reach deep states:
-//!
-//! - **Moves.** In most stretches, a timeout or another cause is followed only by its consequences. That is a whole
-//!   election, or replication within a group, which uniform steps rarely complete.
-//! - **Swarm testing** (Groce et al. 2012). The other stretches have their own weights for the kinds of actions, so
-//!   that faults do not mask each other.
-//! - **Coverage.** A stretch begins in a [kind of state](archive) that has rarely been seen, so a hard first part of a
-//!   run has to be found only once.
+//! The steps come from the [generator](crate::runs::generator) of the property tests. A few phases continue an
+//! earlier run that the [guidance] has chosen, so a hard first part of a run has to be found only once.
 //!
 //! Each thread has its own seed and archives, so its runs do not depend on timing.
 
 mod archive;
+mod guidance;
 mod walk;
 
 use std::convert::Infallible;
@@ -26,17 +20,13 @@ use raft_support::shrink::delta_debug;
 use raft_trace::Action;
 
 use crate::bounded_cluster::BoundedCluster;
-use crate::runs::choice::{Choice, Weights};
-use archive::{Archive, Detail};
+use guidance::Guidance;
 use walk::Walk;
-
-/// The most choices of a stretch. Less than half of them mean an action.
-const LONGEST_STRETCH: u32 = 128;
 
 /// The most steps of a run. It bounds the time for shrinking.
 const LONGEST_RUN: usize = 1000;
 
-/// The stretches for which the first archives are kept.
+/// The extensions of runs for which the first archives are kept.
 const FIRST_ROUND: u64 = 1000;
 
 /// What a simulation has seen.
@@ -88,7 +78,7 @@ impl Simulation<'_> {
         self.note(&start, findings, &mut seen);
         // The states of an archive may all have lost a message that matters, so each round begins anew.
         for round in 0.. {
-            let mut archives = Detail::ALL.map(|detail| Archive::new(detail, &start));
+            let mut guidance = Guidance::new(self.system, &start, rng);
             for _ in 0..FIRST_ROUND << round.min(10) {
                 if seen.findings.broken & !self.examples != 0 {
                     is_found.store(true, Relaxed);
@@ -96,34 +86,27 @@ impl Simulation<'_> {
                 if is_found.load(Relaxed) || self.control.stopped().is_some() {
                     return seen;
                 }
-                self.stretch(&mut archives, rng, &mut seen);
+                self.extend(&mut guidance, rng, &mut seen);
             }
         }
         seen
     }
 
-    fn stretch(&self, archives: &mut [Archive], rng: &mut Rng, seen: &mut Simulated) {
-        // Which detail matters depends on the goal, so each archive sees all states. The coarser ones begin more stretches.
-        let detail = rng.usize(..archives.len()).min(rng.usize(..archives.len()));
-        let mut walk = archives[detail].rare_state(rng);
-        // Three of four servers take part, and in one stretch of four all of them.
-        let active = rng.u8(..) | rng.u8(..) | if rng.u8(..4) == 0 { u8::MAX } else { 0 };
-        let rest =
-            if rng.u8(..4) == 0 { Weights::swarm(rng.u64(..)) } else { Weights::of_progress() };
-        let (causes, of_causes, before) = (rng.u64(..3), Weights::of_causes(), seen.steps);
-        for _ in 0..LONGEST_STRETCH >> rng.u32(..4) {
-            let weights = if seen.steps - before < causes { &of_causes } else { &rest };
-            let choice = Choice::from((rng.u16(..), rng.u16(..), rng.u16(..)));
-            let Some(findings) = walk.choose(self.system, choice, weights, active) else {
-                continue;
-            };
-            seen.steps += 1;
-            self.note(&walk, findings, seen);
-            if findings.broken & !self.examples != 0 || walk.len() >= LONGEST_RUN {
-                break;
+    /// Continues an earlier run for a few phases.
+    fn extend(&self, guidance: &mut Guidance, rng: &mut Rng, seen: &mut Simulated) {
+        let (mut walk, before) = (guidance.choose(rng), seen.steps);
+        'phases: loop {
+            let mut phase = walk.begin_phase(self.system, rng.u64(..));
+            while let Some(findings) = walk.go_on(self.system, &mut phase) {
+                seen.steps += 1;
+                self.note(&walk, findings, seen);
+                if findings.broken & !self.examples != 0 || walk.len() >= LONGEST_RUN {
+                    break 'phases;
+                }
+                guidance.visit(self.system, &walk, rng);
             }
-            for archive in &mut *archives {
-                archive.visit(&walk, rng);
+            if rng.u8(..3) == 0 {
+                break;
             }
         }
         self.control.progress.add(seen.steps - before, seen.steps - before);

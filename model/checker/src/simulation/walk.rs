@@ -5,6 +5,7 @@ use std::mem::discriminant;
 use std::rc::Rc;
 
 use itertools::Itertools as _;
+use raft_core::Term;
 use raft_explore::{Findings, Initial, Input, ServerStep, System as _};
 use raft_trace::{Action, Envelope};
 use raft_view::history::History;
@@ -12,7 +13,11 @@ use raft_view::history::History;
 use crate::bounded_cluster::{BoundedCluster, NumberedAction};
 use crate::cluster::budget::Used;
 use crate::cluster::place;
-use crate::runs::choice::{Choice, Scene, Weights};
+use crate::query::closeness::Closeness;
+use crate::query::evaluation::State;
+use crate::query::reads::Reads;
+use crate::runs::choice::Kinds;
+use crate::runs::generator::{Partition, Phase};
 use crate::runs::lenient::nearest;
 use crate::viewed_server::ViewedServer;
 
@@ -24,6 +29,8 @@ pub(super) struct Walk {
     history: Rc<History>,
     used: Used,
     last: Option<Rc<Step>>,
+    /// That of its last phase.
+    partition: Partition,
 }
 
 struct Step {
@@ -37,8 +44,14 @@ impl Walk {
         let Initial { servers, sent, mut used, history, findings } = system.initial();
         used.duplicates = system.duplicates_of_script();
         let servers = servers.into_iter().map(Rc::new).collect();
-        let mut walk =
-            Walk { servers, network: BTreeMap::new(), history: history.into(), used, last: None };
+        let mut walk = Walk {
+            servers,
+            network: BTreeMap::new(),
+            history: history.into(),
+            used,
+            last: None,
+            partition: Partition::default(),
+        };
         walk.send(sent);
         (walk, findings)
     }
@@ -58,23 +71,35 @@ impl Walk {
         actions
     }
 
-    /// Takes the step that a choice means among some servers, which have a bit each. Returns its findings.
-    pub(super) fn choose(
-        &mut self,
-        system: &BoundedCluster,
-        choice: Choice,
-        weights: &Weights,
-        active: u8,
-    ) -> Option<Findings> {
-        let is_active = |id| active >> place(id) & 1 == 1;
-        let scene = Scene {
-            settings: &system.config().settings,
-            servers: self.servers().map(|it| &it.server).filter(|it| is_active(it.id)).collect(),
-            messages: self.network.keys().map(Rc::as_ref).filter(|it| is_active(it.to)).collect(),
-            done: self.len(),
-        };
-        let action = choice.action_in(&scene, weights)?;
-        self.act(system, action)
+    pub(super) fn begin_phase(&mut self, system: &BoundedCluster, seed: u64) -> Phase {
+        let phase =
+            Phase::new(seed, &system.config().settings, self.len(), self.partition, Kinds::ALL);
+        self.partition = phase.partition;
+        phase
+    }
+
+    /// Takes the next step of a phase, and returns its findings; none at the end of the phase.
+    pub(super) fn go_on(&mut self, system: &BoundedCluster, phase: &mut Phase) -> Option<Findings> {
+        loop {
+            let (servers, in_flight) =
+                (self.servers().map(|it| &it.server), self.network.keys().map(Rc::as_ref));
+            let action =
+                phase.next_action(&system.config().settings, servers, in_flight, self.len())?;
+            if let Some(findings) = self.act(system, action) {
+                return Some(findings);
+            }
+        }
+    }
+
+    /// Returns how close its last state is to each target of the system's queries.
+    pub(super) fn closeness(&self, system: &BoundedCluster) -> Vec<Closeness> {
+        let servers = self.servers().collect_vec();
+        system.goals().closeness(State::new(&servers, &self.history, Reads::of(&self.history)))
+    }
+
+    /// Returns the highest term, which is the part of the bounds that runs use up first.
+    pub(super) fn term(&self) -> Term {
+        self.servers().map(|it| it.server.current_term()).max().unwrap_or(Term::ZERO)
     }
 
     /// Takes the possible step that is nearest to an action of another run. Returns its findings.

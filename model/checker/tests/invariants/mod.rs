@@ -1,6 +1,8 @@
 //! Invariants and reachability queries of configurations.
 
+mod empty_passes;
 mod files;
+mod liveness;
 mod public;
 mod random;
 mod simulation;

@@ -57,12 +57,18 @@ fn each_true_invariant_holds_under_settings_that_exercise_it() {
 
 #[test]
 fn each_false_invariant_has_a_counterexample_that_violates_it() {
-    let folder = repository("specs/invariants/false");
-    let files = Catalog::read(&folder).unwrap().all_with_queries();
-    let traces: Vec<PathBuf> = corpus::paths(&folder).unwrap();
-    for (file, trace) in files.iter().zip_eq(traces) {
-        let recurrence = Counterexample::read(&trace).unwrap().recurrence(&Paper);
-        let violated = recurrence.map(|it| it.violated);
-        assert_eq!(violated, Some(format!("`{}`", file.queries[0].text)), "{}", trace.display());
+    for folder in ["specs/invariants/false", "specs/invariants/deep"].map(repository) {
+        let files = Catalog::read(&folder).unwrap().all_with_queries();
+        let traces: Vec<PathBuf> = corpus::paths(&folder).unwrap();
+        for (file, trace) in files.iter().zip_eq(traces) {
+            let recurrence = Counterexample::read(&trace).unwrap().recurrence(&Paper);
+            let violated = recurrence.map(|it| it.violated);
+            assert_eq!(
+                violated,
+                Some(format!("`{}`", file.queries[0].text)),
+                "{}",
+                trace.display()
+            );
+        }
     }
 }

@@ -117,8 +117,12 @@ impl Predicate {
         let name = |(place, is_old): Pick| {
             format!("{}{}", if is_old { "old " } else { "" }, scope[place % scope.len()])
         };
-        let fill =
-            |text: &str, [a, b]: [Pick; 2]| text.replace('A', &name(a)).replace('B', &name(b));
+        let fill = |text: &str, [mut a, mut b]: [Pick; 2]| {
+            // An `old` is refused where only the id of a server is read.
+            a.1 &= text != "A != B";
+            b.1 &= !["!= B", "for B", "match B", "next B"].iter().any(|it| text.contains(it));
+            text.replace('A', &name(a)).replace('B', &name(b))
+        };
         let variable = "s".repeat(scope.len());
         let body = |it: &Predicate| it.text(&[&[&*variable], scope].concat());
         match self {

@@ -10,7 +10,7 @@ use raft_checker::check::{Checked, Options, Strategy, Task, Verdict, check_task}
 use raft_checker::config::{Network, QueriedConfig};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::mutants;
-use raft_checker::query::Kind::{Invariant, Reachable};
+use raft_checker::query::Kind::{Invariant, Liveness, Reachable};
 use raft_checker::runs::replay::Replay;
 use raft_support::watchdog::watched;
 use raft_testing::repository;
@@ -53,6 +53,25 @@ fn a_stale_leader_is_found_and_shrunk_over_both_networks() {
 fn a_violation_that_needs_five_servers_is_found_from_an_empty_cluster() {
     let file = false_invariant("up-to-date-log-lacks-entry");
     assert!(simulate(&Task::new(&file), Network::Any, 20_000_000).queries[0].run.is_some());
+}
+
+#[test]
+#[ignore = "sweep: three deep violations"]
+fn violations_that_need_partitions_over_several_terms_are_found() {
+    for name in ["five-terms-commit", "joint-leader-left-behind", "three-way-fork"] {
+        let file =
+            QueriedConfig::read(&repository(format!("specs/invariants/deep/{name}.toml"))).unwrap();
+        assert!(
+            simulate(&Task::new(&file), Network::Any, 2_000_000).queries[0].run.is_some(),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn a_liveness_property_is_checked_too() {
+    let queried = with_query("servers = 5\nbounds.terms = 9", Liveness, "eventually n1 leads");
+    assert!(simulate(&Task::new(&queried), Network::Any, 1_000_000).queries[0].run.is_some());
 }
 
 #[test]

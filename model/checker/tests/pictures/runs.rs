@@ -5,7 +5,7 @@ use std::io::BufReader;
 use std::path::PathBuf;
 
 use raft_checker::cluster::Cluster;
-use raft_checker::runs::choice::{Choice, settings};
+use raft_checker::runs::generator::settings;
 use raft_checker::runs::lenient::Test;
 use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, Paper};
@@ -37,11 +37,9 @@ pub(crate) fn random() -> Vec<Replay> {
     let run = |seed: u64| {
         let mut random = fastrand::Rng::with_seed(seed);
         let (servers, spares) = [(3, 0), (4, 1), (5, 0), (5, 2)][random.usize(..4)];
-        let (settings, length) =
-            (settings(servers, spares, random.u16(..)), random.usize(100..600));
-        let choice = |_| Choice::from((random.u16(..), random.u16(..), random.u16(..)));
-        let choices: Vec<Choice> = (0..length).map(choice).collect();
-        let actions = Test::of(&Paper).run_choices(&settings, &choices).actions;
+        let (settings, length) = (settings(servers, spares, random.u16(..)), random.usize(10..50));
+        let seeds: Vec<u64> = (0..length).map(|_| random.u64(..)).collect();
+        let actions = Test::of(&Paper).run_phases(&settings, seed, &seeds).actions;
         Replay::run(&settings, &actions).expect("it was just done")
     };
     (0..at_night(6, 60)).map(run).collect()

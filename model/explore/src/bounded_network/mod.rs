@@ -8,6 +8,9 @@
 //! all servers are checked when a change can affect them.
 
 pub mod level_bfs;
+#[cfg(feature = "stateright")]
+#[doc(hidden)]
+pub mod monitored;
 pub mod path;
 mod state;
 #[cfg(feature = "stateright")]

@@ -161,7 +161,7 @@ const EXAMINED: &str = "nothing is broken in the examined state";
 const GOES_ON: &str = "the simulation goes on";
 
 /// The interval at which limits are checked and progress is reported.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs one of stateright's strategies.
 pub fn search<S: System + 'static>(

@@ -60,6 +60,10 @@ pub(crate) struct CheckArgs {
     #[arg(long, short, conflicts_with = "driver", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) verbose: bool,
 
+    /// Show how often each kind of action took effect
+    #[arg(long, conflicts_with_all = ["driver", "checkpoint", "resume", "hosts"], help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) coverage: bool,
+
     /// Check all configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) tier: Option<TierArg>,
@@ -101,6 +105,10 @@ pub(crate) struct OwnArgs {
     #[arg(long, value_name = "PREDICATE")]
     pub(crate) reachable: Vec<String>,
 
+    /// Must come true once the faults end: 'eventually anybody leads', or 'P leads to Q'; may be repeated
+    #[arg(long, value_name = "PROPERTY")]
+    pub(crate) liveness: Vec<String>,
+
     /// Let servers ask for pre-votes before they start a term
     #[arg(long)]
     pub(crate) pre_vote: bool,
@@ -137,7 +145,7 @@ pub(crate) struct OwnArgs {
     #[arg(long, value_name = "N")]
     pub(crate) duplicates: Option<u8>,
 
-    /// Inject a bug of `raftcheck mutants --list`, and check only your invariants and reachability queries
+    /// Inject a bug of `raftcheck mutants --list`, and check only your own queries
     #[arg(long, value_name = "ID", conflicts_with_all = ["checkpoint", "resume", "hosts"])]
     pub(crate) mutant: Option<String>,
 

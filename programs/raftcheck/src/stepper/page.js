@@ -284,7 +284,7 @@ function networkColumn() {
 }
 
 function renderColumns() {
-  const violated = view.queries.filter((query) => query.kind === "invariant" && query.decided_at === view.at);
+  const violated = view.queries.filter((query) => query.kind !== "reachable" && query.decided_at === view.at);
   drawLogs(by("logs"), view.states, view.states_before, violated.flatMap((query) => query.entries));
   by("columns").replaceChildren(...view.servers.map((name) => serverColumn(name)), networkColumn());
   if (view.at < view.script) {
@@ -305,7 +305,7 @@ function runRow(number) {
     return cell;
   });
   const violates = step?.broken.length > 0
-    || view.queries.some((query) => query.kind === "invariant" && query.decided_at === number);
+    || view.queries.some((query) => query.kind !== "reachable" && query.decided_at === number);
   const classes = [number > view.at ? "later" : "", violates ? "violation" : ""];
   const current = number === view.at ? "step" : undefined;
   const label = step ? `Go to step ${number}` : "Go to the start";
@@ -366,7 +366,7 @@ function renderProperties() {
 function renderQueries() {
   by("queries").parentElement.hidden = view.queries.length === 0;
   const items = view.queries.map(({ kind, text, decided_at: step, values }, place) => {
-    const [decided, open, type] = kind === "invariant" ? ["violated", "holds so far", "bad"] : ["reached", "not reached yet", "good"];
+    const [decided, open, type] = kind !== "reachable" ? ["violated", "holds so far", "bad"] : ["reached", "not reached yet", "good"];
     const button = { type: "button", class: `small ${type}`, "data-key": `query ${place}`, click: () => goTo(step) };
     const state = step === null ? make("span", { class: "quiet" }, open) : make("button", button, `${decided} at step ${step}`);
     const row = make("div", { class: "row" }, make("code", {}, text), state);

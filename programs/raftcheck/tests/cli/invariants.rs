@@ -122,12 +122,16 @@ fn a_time_limit_ends_the_evaluation_of_one_state() {
 #[ignore = "sweep: a search that fills its memory"]
 fn a_search_stops_before_it_runs_out_of_address_space() {
     let folder = tempfile::tempdir().unwrap();
-    let line = "ulimit -v 300000; exec \"$0\" check --servers 5 --terms 3 --threads 2";
-    let mut shell = std::process::Command::new("sh");
-    shell.args(["-c", line, env!("CARGO_BIN_EXE_raftcheck")]).current_dir(folder.path());
-    let output = shell.output().unwrap();
-    assert_exit(&output, 6);
-    assert!(stdout(&output).contains("--strategy simulation"));
+    // With the larger cap, the C library can reserve address space for each thread, which leaves less for the search.
+    for kilobytes in [300_000, 400_000] {
+        let line =
+            format!("ulimit -v {kilobytes}; exec \"$0\" check --servers 5 --terms 3 --threads 2");
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &line, env!("CARGO_BIN_EXE_raftcheck")]).current_dir(folder.path());
+        let output = shell.output().unwrap();
+        assert_exit(&output, 6);
+        assert!(stdout(&output).contains("--strategy simulation"));
+    }
 }
 
 #[test]
@@ -176,4 +180,48 @@ fn a_scenario_warns_of_a_default_that_makes_its_question_or_its_mutant_trivial()
             "{said}"
         );
     }
+}
+
+#[test]
+fn a_violated_liveness_property_is_saved_and_has_a_trace_that_replays() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags =
+        ["check", "--servers", "2", "--liveness", "eventually n1 leads", "--save", "own.toml"];
+    let replay = ["replay", "raftcheck-traces/own-liveness.jsonl"];
+    for arguments in [&flags[..], &["check", "own.toml"], &replay] {
+        let output = raftcheck(arguments, folder.path());
+        assert_exit(&output, 1);
+        assert!(stdout(&output).contains("Waits for ever: `n1 leads`."), "{}", stdout(&output));
+    }
+}
+
+#[test]
+fn a_server_that_is_never_added_makes_the_check_vacuous() {
+    let line = "check --servers 2 --spares 1 --terms 1 --members 1,2 --coverage";
+    let output =
+        raftcheck(&line.split(' ').collect::<Vec<_>>(), tempfile::tempdir().unwrap().path());
+    assert_exit(&output, 5);
+    let said = stdout(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(said.contains("n2 must be a learner first") && said.contains("took effect"), "{said}");
+}
+
+#[test]
+fn a_line_of_a_script_that_is_not_possible_is_an_error() {
+    for line in ["n2 <- n1 vot t1", "n2 <- n1 vote? t2", "n9 restart"] {
+        let (folder, _) = folder_with(
+            "own.toml",
+            &format!("servers = 2\nscript = ['n1 election timeout', '{line}']"),
+        );
+        let output = raftcheck(&["check", "own.toml"], folder.path());
+        assert_exit(&output, 2);
+        assert!(stderr(&output).contains("step 2 of the script"), "{}", stderr(&output));
+    }
+}
+
+#[test]
+fn a_script_over_any_network_may_leave_many_messages_in_flight() {
+    let file = "script = ['n1 election timeout', 'n2 election timeout']\nbounds = { terms = 1, commands = 0 }";
+    let output = raftcheck(&["check", "own.toml"], folder_with("own.toml", file).0.path());
+    assert_exit(&output, 0);
+    assert!(!stdout(&output).contains("SKIPPED"));
 }

@@ -19,7 +19,7 @@ use crate::blessed_core::BlessedCore;
 use crate::error::Error;
 use crate::growth_limit::GrowthLimit;
 use crate::watch::Watch;
-use crate::{baseline_changes, table};
+use crate::{baseline_changes, queries, table};
 
 /// What a check is compared with, and what has been found so far.
 pub struct Comparison {
@@ -104,11 +104,14 @@ impl Comparison {
             let place = format!("{} ({} of {})", task.config.name, reports.len() + 1, chosen.len());
             let accepted = self.accepted(task.config, options).filter(|_| limits_growth);
             watch.growth_limit = accepted.and_then(GrowthLimit::of);
-            let mut report = self.explore(&task, &place, options, watch)?.report;
+            let checked = self.explore(&task, &place, options, watch)?;
+            let idle: String =
+                queries::idle_actions(&checked).map(|it| wrap(&it, "") + "\n").collect();
+            let mut report = checked.report;
             if let Some(limit) = watch.growth_limit {
                 limit.explain(&mut report);
             }
-            out.print(&table::row(&report, strategy));
+            out.print(&(table::row(&report, strategy) + &idle));
             reports.push(report);
         }
         Ok(reports)

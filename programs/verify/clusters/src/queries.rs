@@ -1,17 +1,18 @@
-//! Shows the results of invariants and reachability queries, and stores their runs.
+//! Shows the results of queries, and stores their runs.
 
-use raft_checker::check::QueryReport;
+use raft_checker::check::{Checked, QueryReport};
 use raft_checker::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::replay::{Replay, ReplayError};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
-use raft_core::Payload;
+use raft_core::{Paper, Payload};
 use raft_support::text_width::{terminal_width, wrap};
-use raft_trace::{ClusterTrace, Subject};
+use raft_trace::ClusterTrace;
 use raft_view::Viewed as _;
 use raft_view::properties::PropertySet;
+use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::table::table;
 use raft_view::verdict::Verdict;
@@ -26,8 +27,7 @@ pub fn store(
     traces: &Traces,
 ) -> Result<(), Error> {
     let Some(run) = &report.run else { return Ok(()) };
-    let (mut subject, mut text) = (Subject::default(), Vec::new());
-    subject.invariant = (report.query.kind == Kind::Invariant).then(|| report.query.text.clone());
+    let (mut subject, mut text) = (report.query.subject(), Vec::new());
     subject.mutant = mutant.map(|it| it.id.clone());
     run.write_with(subject, &mut text).expect("a vector takes everything");
     let path = traces.store_file(
@@ -65,6 +65,9 @@ pub fn print(
         out.print(&values(&replay, &report.values));
         if report.verdict == Verdict::Violated {
             out.print(&no_op_legend(&replay));
+            let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
+            let stall = report.query.describe_stall(trace, protocol, terminal_width());
+            out.print(&stall.map(|it| it + "\n").unwrap_or_default());
         }
         let command = report.trace.as_ref().map(|it| {
             format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
@@ -83,8 +86,8 @@ pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport
     let result = match (query.kind, verdict) {
         (_, Verdict::Incomplete) => "is undecided, because not every state was visited",
         (_, Verdict::Violated) => "is VIOLATED",
-        (Kind::Invariant, Verdict::Holds) => "HOLDS",
-        (Kind::Invariant, Verdict::Vacuous) => "is VACUOUS",
+        (Kind::Invariant | Kind::Liveness, Verdict::Holds) => "HOLDS",
+        (Kind::Invariant | Kind::Liveness, Verdict::Vacuous) => "is VACUOUS",
         (_, Verdict::Holds) => "is REACHABLE",
         (_, Verdict::Vacuous) => "is UNREACHABLE",
     };
@@ -129,5 +132,16 @@ pub fn violating(replay: &Replay) -> Run {
 }
 
 fn kind(query: &Query) -> &'static str {
-    if query.kind == Kind::Invariant { "invariant" } else { "reachable" }
+    match query.kind {
+        Kind::Invariant => "invariant",
+        Kind::Liveness => "liveness",
+        _ => "reachable",
+    }
+}
+
+/// Returns a line for each action that the bounds of a configuration ask for in vain.
+pub fn idle_actions(
+    Checked { report, idle_actions, .. }: &Checked,
+) -> impl Iterator<Item = String> {
+    idle_actions.iter().map(|it| format!("{} is VACUOUS, because {it}.", report.name))
 }

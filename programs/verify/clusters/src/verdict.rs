@@ -138,7 +138,12 @@ impl<'a> Total<'a> {
             Verdict::Violated => out += "VIOLATED: see above.\n",
             Verdict::Incomplete => out += &self.incomplete(),
             Verdict::Vacuous if self.missed.is_empty() => {
-                out += "VACUOUS: a query was never exercised within these bounds; see above.\n";
+                let has_query = self.queries.iter().any(|it| it.verdict == Verdict::Vacuous);
+                let what = if has_query { "a query" } else { "an action" };
+                let _ = writeln!(
+                    out,
+                    "VACUOUS: {what} was never exercised within these bounds; see above."
+                );
             }
             Verdict::Holds if self.is_brief => {
                 let own = if self.queries.is_empty() { "" } else { "your queries, and " };

@@ -1,0 +1,255 @@
+//! Stateright's depth-first search of a model beside a [`Monitor`], which sees whole states and every step.
+//!
+//! A [`System`] sees one server's step at a time, which is what makes caching and reductions sound. A monitor pays
+//! for seeing more: it is called for every transition. Make the model without symmetry, unless the monitor treats all
+//! servers alike.
+
+use std::collections::HashSet;
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use stateright::{Checker as _, HasDiscoveries, Model as _, Property};
+
+use super::stateright::POLL_INTERVAL;
+use super::{Action, Model, Next, State};
+use crate::concurrent_map::ConcurrentMap;
+use crate::control::Control;
+use crate::hash::mix;
+use crate::lock::lock;
+use crate::system::{Findings, RunStep, System};
+use crate::transition_cache::Label;
+
+/// A property of states or of runs. It can remember a number, which becomes a part of the state.
+pub trait Monitor<S: System>: Send + Sync {
+    /// Returns whether a state is right. It is called once for each state.
+    fn admits(&self, _state: Seen<'_, S>) -> bool {
+        true
+    }
+
+    /// Returns the memory after a step, or none if the step is wrong. Steps that change nothing are included.
+    fn step(&self, memory: u64, _step: SeenStep<'_, S>) -> Option<u64> {
+        Some(memory)
+    }
+}
+
+/// A state, as a monitor sees it.
+pub struct Seen<'a, S: System> {
+    model: &'a Model<S>,
+    state: &'a State,
+}
+
+/// A step, as a monitor sees it.
+pub struct SeenStep<'a, S: System> {
+    /// The state before it.
+    pub before: Seen<'a, S>,
+    /// The state after it.
+    pub after: Seen<'a, S>,
+    action: Action,
+}
+
+impl<'a, S: System> Seen<'a, S> {
+    /// Returns the servers.
+    pub fn servers(&self) -> Vec<&'a S::Server> {
+        self.model.server_ids(self.state).iter().map(|id| self.model.cache.server(*id)).collect()
+    }
+
+    /// Returns the messages in flight, each copy by itself.
+    pub fn in_flight(&self) -> Vec<&'a S::Message> {
+        self.state.network.messages().iter().map(|id| self.model.cache.message(*id)).collect()
+    }
+
+    /// Returns the history.
+    pub fn history(&self) -> &'a S::History {
+        self.model.cache.history(self.state.history)
+    }
+
+    /// Returns a fingerprint of the servers and the history, which is valid within one search.
+    pub fn tuple(&self) -> u64 {
+        let State { servers, history, .. } = self.state;
+        servers.iter().fold(mix(!u64::from(*history)), |all, id| mix(all ^ u64::from(*id)))
+    }
+}
+
+impl<S: System> SeenStep<'_, S> {
+    /// Returns what happens in it.
+    pub fn action(&self) -> RunStep<S> {
+        self.before.model.step(self.action)
+    }
+}
+
+/// The outcome of a search.
+pub struct Monitored<S: System> {
+    /// The number of distinct states.
+    pub states: u64,
+    /// A run that the monitor refuses, or that breaks a property of the system; not a shortest one.
+    pub violation: Option<Vec<RunStep<S>>>,
+    /// Whether every state was visited.
+    pub complete: bool,
+    /// Runs that together contain every local transition of the search that changes a state.
+    pub covering_runs: Vec<Vec<RunStep<S>>>,
+}
+
+/// The last action of a run, and the run before it. Runs share their beginnings.
+struct Trail {
+    action: Action,
+    before: Option<Arc<Trail>>,
+}
+
+#[derive(Clone)]
+struct Node {
+    state: State,
+    /// None if the monitor has refused the step to it.
+    memory: Option<u64>,
+    /// It is no part of the node's identity.
+    trail: Option<Arc<Trail>>,
+}
+
+impl Hash for Node {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.state, self.memory).hash(hasher);
+    }
+}
+
+impl PartialEq for Node {
+    fn eq(&self, other: &Node) -> bool {
+        (&self.state, self.memory) == (&other.state, other.memory)
+    }
+}
+
+/// The product of a model and a monitor.
+struct Product<S: System> {
+    model: Arc<Model<S>>,
+    monitor: Arc<dyn Monitor<S>>,
+    memory: u64,
+    is_stopped: AtomicBool,
+    violation: OnceLock<Option<Arc<Trail>>>,
+    /// The local transitions that one of the `trails` ends with.
+    covered: ConcurrentMap,
+    trails: Mutex<Vec<Arc<Trail>>>,
+}
+
+impl<S: System> Product<S> {
+    fn seen<'a>(&'a self, state: &'a State) -> Seen<'a, S> {
+        Seen { model: &self.model, state }
+    }
+
+    /// Returns the number of the local transition of an action, if a server can take it.
+    fn local_transition(&self, state: &State, action: Action) -> Option<u32> {
+        let (place, label) = match action {
+            Action::Act { server, label, .. } => (usize::from(server), label),
+            Action::Deliver(message) => {
+                (self.model.cache.receiver(message), Label::receive(message))
+            }
+            Action::Drop(_) | Action::Duplicate(_) => return None,
+        };
+        let (number, transition) = self.model.cache.transition(state.servers[place], label);
+        transition.map(|_| number)
+    }
+
+    fn holds(&self, node: &Node) -> bool {
+        let mut findings = Findings::default();
+        let holds = node.memory.is_some()
+            && self.model.examine(&node.state, &mut findings) == 0
+            && self.monitor.admits(self.seen(&node.state));
+        self.model.note(findings);
+        if !holds {
+            self.violation.get_or_init(|| node.trail.clone());
+            self.is_stopped.store(true, Relaxed);
+        }
+        holds
+    }
+
+    fn run(&self, last: Option<&Arc<Trail>>) -> Vec<RunStep<S>> {
+        let mut steps: Vec<_> = backwards(last).map(|it| self.model.step(it.action)).collect();
+        steps.reverse();
+        steps
+    }
+
+    /// Leaves out the runs that another one begins with.
+    fn covering_runs(&self) -> Vec<Vec<RunStep<S>>> {
+        let trails = lock(&self.trails);
+        let beginnings: HashSet<_> =
+            trails.iter().flat_map(|it| backwards(it.before.as_ref())).map(Arc::as_ptr).collect();
+        let longest = trails.iter().filter(|it| !beginnings.contains(&Arc::as_ptr(it)));
+        longest.map(|it| self.run(Some(it))).collect()
+    }
+}
+
+fn backwards(last: Option<&Arc<Trail>>) -> impl Iterator<Item = &Arc<Trail>> {
+    std::iter::successors(last, |it| it.before.as_ref())
+}
+
+impl<S: System + 'static> stateright::Model for Product<S> {
+    type State = Node;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Node> {
+        vec![Node { state: self.model.init(), memory: Some(self.memory), trail: None }]
+    }
+
+    fn actions(&self, node: &Node, actions: &mut Vec<Action>) {
+        if !self.is_stopped.load(Relaxed) {
+            self.model.enabled(&node.state, actions);
+        }
+    }
+
+    fn next_state(&self, node: &Node, action: Action) -> Option<Node> {
+        let local = self.local_transition(&node.state, action);
+        let (state, is_idle) = match self.model.next(&node.state, action) {
+            Next::State(state, findings) => {
+                self.model.note(findings);
+                (state, false)
+            }
+            Next::Idle if local.is_some() => (node.state.clone(), true),
+            Next::Idle | Next::Blocked => return None,
+        };
+        let step = SeenStep { before: self.seen(&node.state), after: self.seen(&state), action };
+        let memory = self.monitor.step(node.memory?, step);
+        let trail = Arc::new(Trail { action, before: node.trail.clone() });
+        if let Some(number) = local.filter(|_| !is_idle) {
+            self.covered.get_or_insert(mix(u64::from(number)), || {
+                lock(&self.trails).push(Arc::clone(&trail));
+                0
+            });
+        }
+        Some(Node { state, memory, trail: Some(trail) })
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![Property::always("the monitor and the system agree to the run", Product::holds)]
+    }
+}
+
+/// Visits every state of a model with every memory that the monitor can have in it. The first memory is given.
+pub fn search<S: System + 'static>(
+    model: Arc<Model<S>>,
+    (monitor, memory): (Arc<dyn Monitor<S>>, u64),
+    threads: usize,
+    control: &Control,
+) -> Monitored<S> {
+    let (is_stopped, violation, trails) = Default::default();
+    let covered = ConcurrentMap::new();
+    let product = Product { model, monitor, memory, is_stopped, violation, covered, trails };
+    let builder = product.checker().threads(threads.max(1));
+    let mut checker = builder.finish_when(HasDiscoveries::AnyFailures).spawn_dfs();
+    let handles = checker.handles();
+    while handles.iter().any(|thread| !thread.is_finished()) {
+        std::thread::park_timeout(POLL_INTERVAL);
+        control.progress.distinct.store(checker.unique_state_count() as u64, Relaxed);
+        control.progress.transitions.store(checker.state_count() as u64, Relaxed);
+        if control.stopped().is_some() {
+            checker.model().is_stopped.store(true, Relaxed);
+        }
+    }
+    for handle in handles {
+        handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    }
+    let product = checker.model();
+    Monitored {
+        states: checker.unique_state_count() as u64,
+        violation: product.violation.get().map(|last| product.run(last.as_ref())),
+        complete: !product.is_stopped.load(Relaxed),
+        covering_runs: product.covering_runs(),
+    }
+}
