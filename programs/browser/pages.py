@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the page of the gate and the page of `raftcheck step-through` in Chromium.
+"""Tests the page of the gate, that of `raftcheck step-through` and stateright's Explorer in Chromium.
 
     programs/browser/pages.py [--programs DIR] [--screenshots DIR] [WORD...]
 
@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 
 INCOMPLETE = 6
 HERE = pathlib.Path(__file__).resolve().parent
@@ -748,6 +749,46 @@ def stepper_says_that_the_server_is_gone(browser):
         contains(page.locator("#problem").inner_text(), "Is raftcheck step-through still running?")
 
 
+# Stateright's Explorer, which the example `explorer` serves.
+
+
+@test
+def the_explorer_shows_named_properties_readable_states_and_the_diagram(browser):
+    command = [browser.programs / "examples/explorer", "figure-3", "0"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            url = re.match(r"http://127\.0\.0\.1:\d+/", process.stdout.readline()).group(0)
+            wait(lambda: is_served(url), bool, "is served")
+            explore(browser, browser.open(url))
+        finally:
+            process.kill()
+
+
+def is_served(url):
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url):
+            return True
+    except OSError:
+        return False
+
+
+def explore(browser, page):
+    left, right = page.locator(".main-flex-left"), page.locator(".main-flex-right")
+    wait(left.inner_text, lambda text: "Always election-safety" in text, "lists the properties")
+    contains(left.inner_text(), "Sometimes two-leaders-of-different-terms")
+    election = ("n1 election timeout", "lost n1->n3 vote? t1 log start", "n2 <- n1 vote? t1 log start", "n1 <- n2 vote t1")
+    for action in ("Init 0", *election):
+        left.locator("ul").last.get_by_text(action, exact=True).click()
+        wait(left.locator(".is-selected-state").inner_text, lambda text, action=action: text == action, "is taken")
+    contains(right.inner_text(), "n1 L1 [-1] c0")
+    contains(right.locator("svg").text_content(), "vote t1")
+    check(right.locator("svg").bounding_box()["height"] > 100, "the diagram is not visible")
+    if browser.screenshots:
+        page.screenshot(path=browser.screenshots / "explorer.png")
+    # Stateright has no icon, and says so with a 404.
+    equal([line for line in page.wrong if "404" not in line], [])
+
+
 def give_up(code, *lines):
     print(*lines, sep="\n", file=sys.stderr)
     sys.exit(code)
@@ -789,9 +830,9 @@ def main():
     parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIR", help="write a screenshot of each state")
     parser.add_argument("words", nargs="*", metavar="WORD", help="only tests with one of these in their names")
     options = parser.parse_args()
-    for program in ("raftcheck", "raftgate"):
+    for program in ("raftcheck", "raftgate", "examples/explorer"):
         if not (options.programs / program).is_file():
-            advice = "Build it: cargo build --bin raftcheck --bin raftgate"
+            advice = "Build it: cargo build --bin raftcheck --bin raftgate --example explorer"
             give_up(2, f"{options.programs / program} does not exist.", advice)
     try:
         from playwright.sync_api import Error, sync_playwright
