@@ -172,10 +172,8 @@ fn over_any_network(
         let level = Options { strategy: Strategy::Level, ..options };
         run = over_bounded_network(task, level, control, &mut |_| {}).run.or(run);
     }
-    let is_part = scale.hosts.is_some()
-        || scale.checkpoints.is_some_and(|c| c.start != any_network::Start::Beginning);
     // This process does not know the rules that were asked in other processes, or before a checkpoint.
-    let rules_asked = (!is_part).then(|| rules.asked());
+    let rules_asked = (!is_part(&scale)).then(|| rules.asked());
     Ok(Explored {
         network: Network::Any,
         counts: Counts {
@@ -196,6 +194,13 @@ fn over_any_network(
         complete: outcome.complete,
         growing_counter: system.growing_counter().map(str::to_owned),
     })
+}
+
+/// Returns whether other processes, or an earlier one with a checkpoint, do a part of a search.
+pub(super) fn is_part(scale: &Scale) -> bool {
+    let resumes =
+        scale.checkpoints.as_ref().is_some_and(|it| it.start != any_network::Start::Beginning);
+    scale.hosts.is_some() || resumes
 }
 
 fn over_bounded_network(

@@ -25,7 +25,7 @@ use crate::action_coverage::ActionCoverage;
 use crate::bounded_cluster::{broken_properties, reached_witnesses};
 use crate::config::BoundedConfig;
 pub use exploration::Look;
-use exploration::{Explored, FoundRun, explore, fresh, run_of_depth};
+use exploration::{Explored, FoundRun, explore, fresh, is_part, run_of_depth};
 pub use query_reports::QueryReport;
 pub use task::{Options, Strategy, Task};
 
@@ -72,8 +72,6 @@ pub fn check_task(
         .as_deref()
         .map(|mutant| [&Paper as &dyn Protocol, mutant].map(|it| task.config.script().start(it)));
     let (mut is_mutant_idle, mut idle_actions, mut action_counts) = (false, Vec::new(), Vec::new());
-    // A search at scale is too large to repeat for an example, and one process sees only a part of it.
-    let is_whole = scale.hosts.is_none() && scale.checkpoints.is_none();
     let mut explored = explore(task, options, scale, control, &mut |transitions| {
         let all = transitions.collect_vec();
         if let Some((mutant, [usual, own])) = task.mutant.as_deref().zip(scripts.as_ref()) {
@@ -86,7 +84,7 @@ pub fn check_task(
         let network = options.network.unwrap_or(config.network);
         let coverage = ActionCoverage { config, network, protocol, transitions: &all };
         // A configuration that lists its properties says itself what it has to exercise.
-        if is_whole && (config.properties.is_none() || !task.queries.is_empty()) {
+        if !is_part(scale) && (config.properties.is_none() || !task.queries.is_empty()) {
             idle_actions = coverage.idle_actions();
         }
         if task.counts_actions {
@@ -110,8 +108,11 @@ pub fn check_task(
     if report.verdict == Verdict::Holds && is_vacuous {
         report.verdict = Verdict::Vacuous;
     }
-    for query in queries.iter_mut().filter(|_| is_whole) {
-        query_reports::add_run(query, task, options, control);
+    // A search at scale is too large to repeat for an example.
+    if scale.hosts.is_none() && scale.checkpoints.is_none() {
+        for query in &mut queries {
+            query_reports::add_run(query, task, options, control);
+        }
     }
     Ok(Checked {
         report,

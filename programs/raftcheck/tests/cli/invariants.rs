@@ -206,6 +206,13 @@ fn a_server_that_is_never_added_makes_the_check_vacuous() {
 }
 
 #[test]
+fn a_checkpoint_does_not_hide_that_a_server_is_never_added() {
+    let line = "check --servers 2 --spares 1 --terms 1 --members 1,2 --checkpoint saved";
+    let folder = tempfile::tempdir().unwrap();
+    assert_exit(&raftcheck(&line.split(' ').collect::<Vec<_>>(), folder.path()), 5);
+}
+
+#[test]
 fn a_line_of_a_script_that_is_not_possible_is_an_error() {
     for line in ["n2 <- n1 vot t1", "n2 <- n1 vote? t2", "n9 restart"] {
         let (folder, _) = folder_with(
