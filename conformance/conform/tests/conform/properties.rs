@@ -52,7 +52,8 @@ fn many_copies_of_a_late_rejection_are_no_difference() {
         &elect(&["n2 <- n1 vote? t2", "n1 <- n2 vote t2"]),
         &["n2 <- n1 append t2"],
         &["repeated n2->n1 no"; 40],
-        &["n1 <- n2 no", "n2 <- n1 append t2", "n1 <- n2 ack"],
+        &["n1 <- n2 no"],
+        &["n2 <- n1 append t2", "n1 <- n2 ack"].repeat(2),
         &["n1 <- n2 no"; 40],
     ];
     production_node(&scripted("servers = 2\nbounds.crashes = 1", &lines.concat())).unwrap();
