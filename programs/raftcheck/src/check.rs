@@ -38,7 +38,7 @@ use crate::{
 };
 
 /// The time limit of random runs, if the user gives none.
-const SIMULATION_TIME: Duration = Duration::from_secs(10);
+const SIMULATION_TIME: Duration = Duration::from_secs(30);
 
 const NEXT: &str =
     "Next: `raftcheck list` shows all configurations, and what their bounds leave out.";

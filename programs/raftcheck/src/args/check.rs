@@ -254,6 +254,6 @@ pub(crate) enum StrategyArg {
     /// Stateright's depth-first search: fastest, and uses the least memory
     #[default]
     Dfs,
-    /// Coverage-guided random runs for any bounds, for 10 s or until --time-limit; never reports HOLDS
+    /// Coverage-guided random runs for any bounds, for 30 s or until --time-limit; never reports HOLDS
     Simulation,
 }
