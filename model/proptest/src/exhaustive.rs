@@ -27,7 +27,7 @@ use raft_trace::{Action, ClusterTrace};
 
 use crate::tally::Tally;
 
-/// The most states of a search. They take about 2 GB.
+/// The most states of a search.
 const MOST_STATES: u64 = 100_000_000;
 
 /// The time between two looks at the size of a search. Shorter searches show no progress.
@@ -120,7 +120,7 @@ impl Search {
         {
             return Err(script);
         }
-        let Monitored { violation, complete, covering_runs, .. } = self.explore(judge);
+        let Monitored { violation, complete, covering_runs } = self.explore(judge);
         if let Some(steps) = violation {
             return Err(trace(steps));
         }

@@ -351,10 +351,7 @@ impl<S: System> Model<S> {
         if !system.examines() {
             return state.broken;
         }
-        let key = state
-            .servers
-            .iter()
-            .fold(mix(!u64::from(state.history)), |key, id| mix(key ^ u64::from(*id)));
+        let key = state.tuple_key();
         let slot = usize::try_from(key % EXAMINED as u64).ok().and_then(|it| self.examined.get(it));
         if slot.is_some_and(|it| it.load(Ordering::Relaxed) == key) {
             return state.broken;

@@ -66,8 +66,7 @@ impl<'a, S: System> Seen<'a, S> {
 
     /// Returns a fingerprint of the servers and the history, which is valid within one search.
     pub fn tuple(&self) -> u64 {
-        let State { servers, history, .. } = self.state;
-        servers.iter().fold(mix(!u64::from(*history)), |all, id| mix(all ^ u64::from(*id)))
+        self.state.tuple_key()
     }
 }
 
@@ -80,8 +79,6 @@ impl<S: System> SeenStep<'_, S> {
 
 /// The outcome of a search.
 pub struct Monitored<S: System> {
-    /// The number of distinct states.
-    pub states: u64,
     /// A run that the monitor refuses, or that breaks a property of the system; not a shortest one.
     pub violation: Option<Vec<RunStep<S>>>,
     /// Whether every state was visited.
@@ -247,7 +244,6 @@ pub fn search<S: System + 'static>(
     }
     let product = checker.model();
     Monitored {
-        states: checker.unique_state_count() as u64,
         violation: product.violation.get().map(|last| product.run(last.as_ref())),
         complete: !product.is_stopped.load(Relaxed),
         covering_runs: product.covering_runs(),

@@ -2,6 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
+use crate::hash::mix;
 use crate::message_set::MessageId;
 use crate::system::MAX_SERVERS;
 use crate::transition_cache::{HistoryId, Label, ServerId, UsedId};
@@ -26,6 +27,13 @@ pub(crate) struct State {
     /// The sum of the parts' hashes, from which the fingerprint is made without symmetry.
     pub(crate) sum: u64,
     pub(crate) fingerprint: u64,
+}
+
+impl State {
+    /// Returns a fingerprint of the servers and the history, which is valid within one search.
+    pub(crate) fn tuple_key(&self) -> u64 {
+        self.servers.iter().fold(mix(!u64::from(self.history)), |key, id| mix(key ^ u64::from(*id)))
+    }
 }
 
 impl Hash for State {
