@@ -184,6 +184,33 @@ fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_need
     }
 }
 
+/// Overloads a cluster with a slow follower, and stops the other follower twice. Each period must have successful commands.
+fn assert_no_stall(seed: u64) {
+    let mut load = Load::new(3, seed, 0, 0);
+    let ([_, slow, fast], random) = (load.run.servers(), &mut load.run.random);
+    (load.clients, load.bytes) = (magnitude(random, 200, 1000), magnitude(random, 250, 1000));
+    let (usual, slowest) = (random.random_range(4..9) * MS, magnitude(random, 25, 200) * MS);
+    let periods_between_outages = [random.random_range(2..5), random.random_range(1..3)];
+    load.slow_down_all(Speeds { apply: usual, ..Speeds::default() });
+    load.run.cluster.set_speeds(slow, Speeds { apply: slowest, ..Speeds::default() });
+    for periods in periods_between_outages {
+        load.worst_of(periods);
+        load.run.cluster.crash(fast, Survives::All).unwrap();
+        assert!(load.worst_of(3) > 0, "seed {seed}: no command has succeeded for {PERIOD:?}");
+        load.run.cluster.start(fast).unwrap();
+    }
+}
+
+#[test]
+fn overload_a_slow_follower_and_outages_of_the_other_cause_no_stall() {
+    raft_testing::seeds(size(1, at_night(4, 40))).for_each(assert_no_stall);
+}
+
+#[test]
+fn zz() {
+    assert_no_stall(std::env::var("S").unwrap().parse().unwrap());
+}
+
 #[test]
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,

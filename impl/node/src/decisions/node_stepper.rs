@@ -43,7 +43,7 @@ pub enum Answer {
     /// Another entry is committed in place of the command's entry, or in place of an entry before
     /// it. The command will never be applied.
     Superseded(ProposalId),
-    /// This server can no longer tell whether the command was or will be applied.
+    /// This server can no longer tell whether the command was or will be applied, or with which answer.
     Unknown(ProposalId),
     /// The read may be served from the current state of the state machine, or from a later one.
     ReadReady(ReadId, Index),
@@ -311,6 +311,24 @@ impl NodeStepper {
     pub fn has_task(&self) -> bool {
         let durable = self.node.disk.durable;
         self.tasks.front().is_some_and(|(after, _)| after.is_none_or(|mark| mark <= durable))
+    }
+
+    /// Drops the tasks whose results a queued restore would overwrite. Their commands are committed, but this server will
+    /// never compute their answers.
+    pub fn drop_replaced_tasks(&mut self) {
+        // The server's own snapshots cover only applied entries, so a base beyond a task is that of a queued restore.
+        let base = self.node.log.base().index;
+        let is_replaced = |(_, task): &mut (_, Task)| match task {
+            Task::Apply { first, .. } => *first <= base,
+            Task::Restore(snapshot) => snapshot.last_included_index < base,
+        };
+        while let Some((_, task)) = self.tasks.pop_front_if(is_replaced) {
+            if let Task::Apply { first, entries } = task {
+                let waiting =
+                    (first.0..).take(entries.len()).filter_map(|it| self.applying.remove(it));
+                self.answers.extend(waiting.map(Answer::Unknown));
+            }
+        }
     }
 
     /// Puts back the task that was taken last and has not begun.

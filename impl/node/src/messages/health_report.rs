@@ -53,7 +53,7 @@ pub struct HealthReport {
     /// The server of whose state its own is a copy. Encoded after `order`, for the same reason.
     #[serde(skip)]
     pub(crate) copied_from: Option<NodeId>,
-    /// The schema of its commands. Only the first report with a `release` on each connection has it, at its end.
+    /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
     pub(crate) schema: Option<Bytes>,
 }
@@ -80,7 +80,7 @@ impl HealthReport {
             }
             _ => None,
         };
-        let ServerHealth { log, pace, speed, .. } = self.health.unwrap_or_default();
+        let ServerHealth { log, pace, speed, commits, .. } = self.health.unwrap_or_default();
         wire::encode_body(
             &(
                 tag::HEALTH_REPORT,
@@ -90,7 +90,7 @@ impl HealthReport {
                 self.takes_calls,
                 unordered,
                 log,
-                (pace, self.copied_from, speed, &self.schema),
+                (pace, self.copied_from, speed, &self.schema, commits),
             ),
             out,
         );
@@ -110,9 +110,12 @@ impl HealthReport {
         let (pace, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (copied_from, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (speed, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let schema: Option<Bytes> = postcard::from_bytes(rest).unwrap_or_default();
+        let (schema, rest): (Option<Bytes>, _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let commits = postcard::from_bytes(rest).unwrap_or_default();
         let schema = schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA);
-        let health = Option::map(health, |health| ServerHealth { log, pace, speed, ..health });
+        let health =
+            Option::map(health, |health| ServerHealth { log, pace, speed, commits, ..health });
         let mut report =
             HealthReport { health, release, takes_calls, copied_from, schema, ..report };
         if let Some((_, digest)) = &mut report.digest

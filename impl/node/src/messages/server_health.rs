@@ -40,9 +40,18 @@ pub struct ServerHealth {
     /// It follows `log`, for the same reason.
     #[serde(skip)]
     pub(crate) pace: PaceHealth,
-    /// It comes last, for the same reason.
+    /// It follows `pace`, for the same reason.
     #[serde(skip)]
     pub(crate) speed: SpeedHealth,
+    /// It comes last. Releases up to 0.4.0 do not send it, so it reads as zero.
+    #[serde(skip)]
+    pub(crate) commits: CommitHealth,
+}
+
+/// The progress of a leader's commits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CommitHealth {
+    pub(crate) index: Index,
 }
 
 /// How fast a server works.

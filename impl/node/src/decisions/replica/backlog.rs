@@ -3,6 +3,7 @@
 //! A follower refuses entries while its backlog is over the limit, unless the leader's commits wait for it. Then it takes
 //! what it lacks at once, as far as its log has room: at the speed of its state machine, that could take minutes. The leader
 //! [limits the commands in flight](super::backpressure::quorum_window) meanwhile, so the backlog shrinks again.
+//! If its log has no room, the leader [sends it a snapshot](blocks_commits), which replaces both the log and the backlog.
 //!
 //! # Invariants
 //!
@@ -10,7 +11,7 @@
 
 use std::time::Duration;
 
-use raft_core::{Index, LogPosition, Node, TermAt};
+use raft_core::{Index, LogPosition, Node, NodeId, TermAt};
 
 use super::context::Context;
 use super::log_size::bytes_between;
@@ -25,7 +26,7 @@ pub(super) struct Backlog {
     applied: Index,
     committed: Index,
     bytes: u64,
-    /// An index that the leader has had in its log since this time, and has not applied.
+    /// An index that the leader has had in its log since this time, and has not committed.
     pending: Option<(Duration, Index)>,
     /// Whether that takes so long that the leader may be waiting for this server.
     is_awaited: bool,
@@ -43,7 +44,8 @@ impl Backlog {
     /// Notes the leader's health. A follower that needs a snapshot gets no heartbeats, so it cannot go by those.
     pub(super) fn follow_leader(&mut self, now: Duration, cx: &Context, leader: &ServerHealth) {
         let end = leader.speed.received;
-        let is_open = |(_, index): &(Duration, Index)| leader.applied < *index && *index <= end;
+        let committed = leader.commits.index.max(leader.applied);
+        let is_open = |(_, index): &(Duration, Index)| committed < *index && *index <= end;
         self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
         self.is_awaited = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
     }
@@ -63,13 +65,12 @@ impl Backlog {
 
     /// Returns whether the disk or the state machine is too far behind for more entries from the leader.
     pub(super) fn refuses_entries(&self, cx: &Context, takes_snapshot: bool) -> bool {
-        let is_log_full = cx.log.bytes() + cx.log.replaced() >= cx.bounds.log_bytes;
         match () {
             () if cx.log.unwritten() > 2 * cx.bounds.client_bytes() as u64 => true,
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
-            () if cx.restores() => is_log_full,
+            () if cx.restores() => cx.is_log_full(),
             // Without a snapshot, a full log may need the next entry before any of it is committed.
-            () if is_log_full => takes_snapshot || self.is_long(cx),
+            () if cx.is_log_full() => takes_snapshot || self.is_long(cx),
             () => self.is_long(cx) && !self.is_awaited,
         }
     }
@@ -107,6 +108,19 @@ pub(super) fn lagging_round(cx: &Context) -> Duration {
     cx.bounds.request_timeout / 5
 }
 
+/// Returns whether a leader has no quorum without a follower whose log is full, and which would take long to make room for
+/// the entries that it lacks.
+pub(super) fn blocks_commits(now: Duration, cx: &Context, follower: NodeId) -> bool {
+    let (node, full) = (cx.node(), |id| cx.peers.of(now, id).filter(|it| it.log.is_full));
+    let has_room =
+        |id| id == node.id() || cx.peers.speed_of(now, id).is_some() && full(id).is_none();
+    full(follower).is_some_and(|it| {
+        let lacking = u32::try_from(node.last_applied.since(it.speed.received)).unwrap_or(u32::MAX);
+        it.speed.machine.per_entry.saturating_mul(lacking) > lagging_round(cx)
+            && !node.membership.has_majority(has_room)
+    })
+}
+
 pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {
     entries > cx.bounds.apply_backlog || bytes > cx.bounds.log_bytes / BACKLOG_SHARE
 }
@@ -116,13 +130,13 @@ mod tests {
     use super::*;
 
     /// Returns whether a follower over its limit refuses entries after reports of its leader: milliseconds, last index
-    /// and applied index.
+    /// and commit index. The leader applies nothing.
     fn refuses_after(reports: &[(u64, u64, u64)]) -> bool {
         let cx = Context::of_follower();
         let mut backlog = Backlog { bytes: cx.bounds.log_bytes / 4, ..Backlog::default() };
-        for &(time, last, applied) in reports {
-            let mut leader = ServerHealth { applied: Index(applied), ..ServerHealth::default() };
-            leader.speed.received = Index(last);
+        for &(time, last, committed) in reports {
+            let mut leader = ServerHealth::default();
+            (leader.speed.received, leader.commits.index) = (Index(last), Index(committed));
             backlog.follow_leader(Duration::from_millis(time), &cx, &leader);
         }
         backlog.refuses_entries(&cx, false)

@@ -15,6 +15,7 @@ use std::time::Duration;
 use raft_core::{Index, Mark, NodeId};
 use tracing::{info, warn};
 
+use super::backlog::blocks_commits;
 use super::context::Context;
 use super::disk_space::{self, DiskSpace};
 use super::effect::ReplicaEffect;
@@ -118,7 +119,7 @@ impl Compaction {
         let usual = cx.bounds.snapshot_log_bytes.min(cx.bounds.log_bytes / 2).max(of_last);
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
-        let due = if self.must_replace_snapshot(cx) {
+        let due = if self.is_urgent(cx) {
             0
         } else if node.peers().any(|id| cx.peers.of(now, id).is_some_and(|it| it.takes_snapshot)) {
             let is_slow = self.snapshot_bytes >= SLOW_SNAPSHOT;
@@ -151,7 +152,7 @@ impl Compaction {
             least > 0 && followers.catching_up().any(|(id, moves)| moves && fetches(id));
         let most = least.saturating_mul(RETENTION_FACTOR);
         let limit = match () {
-            () if self.must_replace_snapshot(cx) => 0,
+            () if self.is_urgent(cx) => 0,
             // A server that catches up from the log computes its own state, which can settle the dispute.
             () if is_disputed && has_room && !space.is_tight() => return false,
             () if !cx.leads() => return !may_resume,
@@ -299,9 +300,12 @@ impl Compaction {
         self.failures > 0 && !matches!(self.stage, Stage::Stored(_))
     }
 
-    /// Returns whether a snapshot is damaged, and the log was not compacted with a later one yet.
-    fn must_replace_snapshot(&self, cx: &Context) -> bool {
-        self.damaged >= Some(cx.base())
+    /// Returns whether the log needs a new base at once: its snapshot is damaged, or is too old to replace the full log of a
+    /// follower that blocks commits.
+    fn is_urgent(&self, cx: &Context) -> bool {
+        let needs_newer =
+            |(id, matched)| matched >= cx.base() && blocks_commits(cx.log.measured_at(), cx, id);
+        self.damaged >= Some(cx.base()) || cx.followers().any(needs_newer)
     }
 
     /// Returns whether a damaged snapshot cannot be replaced before another entry is applied.
@@ -312,7 +316,7 @@ impl Compaction {
     /// Returns how full the log is, in thousandths: as a whole, and without what could be compacted. Both are 0 while
     /// snapshots fail, because no backpressure would make room.
     pub(super) fn fullness(&self, cx: &Context) -> (u32, u32) {
-        let bytes = if self.is_failing() { 0 } else { cx.log.bytes() + cx.log.replaced() };
+        let bytes = if self.is_failing() { 0 } else { cx.log.bytes() };
         let share =
             |bytes: u64| (bytes.saturating_mul(1000) / cx.bounds.log_bytes.max(1)).min(1000) as u32;
         let pressure = match self.stage {

@@ -9,7 +9,7 @@ use super::restrictions::Verdict;
 use super::{Replica, backpressure, disk_speed};
 use crate::decisions::lifecycle::Fence;
 use crate::messages::server_health::{
-    Fitness, LogHealth, PaceHealth, ServerHealth, SpeedHealth, UrgentHealth,
+    CommitHealth, Fitness, LogHealth, PaceHealth, ServerHealth, SpeedHealth, UrgentHealth,
 };
 use crate::metrics::NodeMetrics;
 use crate::types::{self, Headroom, NodeStatus, Overview, Space};
@@ -46,6 +46,7 @@ impl Replica {
             log,
             pace: PaceHealth { needed_rate, pressure, restored_bytes },
             speed: self.speed(now),
+            commits: CommitHealth { index: self.cx.node().commit_index },
         }
     }
 

@@ -24,7 +24,6 @@ pub(super) struct LogSize {
     growth: u64,
     unmeasured: u64,
     unwritten: u64,
-    replaced: u64,
 }
 
 impl LogSize {
@@ -48,9 +47,6 @@ impl LogSize {
         self.growth = u64::try_from(recent / (MEMORY + passed).as_millis()).unwrap_or(u64::MAX);
         (self.bytes, self.unmeasured) = (self.behind(node, Index::ZERO), 0);
         self.unwritten = self.behind(node, node.durable_index());
-        if node.last_applied >= node.log.base().index {
-            self.replaced = 0;
-        }
     }
 
     pub(super) fn note_appended(&mut self, bytes: u64) {
@@ -59,9 +55,6 @@ impl LogSize {
 
     /// Notes that the last step has compacted the log, or has replaced it by a leader's snapshot.
     pub(super) fn note_new_base(&mut self, node: &Node) {
-        if node.last_applied < node.log.base().index {
-            self.replaced += self.bytes;
-        }
         self.bytes = self.behind(node, Index::ZERO);
     }
 
@@ -86,11 +79,6 @@ impl LogSize {
     /// Returns the bytes of the entries that are not durable yet.
     pub(super) fn unwritten(&self) -> u64 {
         self.unwritten
-    }
-
-    /// Returns the size of the logs that a leader's snapshots have replaced. They wait for the state machine until the restore.
-    pub(super) fn replaced(&self) -> u64 {
-        self.replaced
     }
 
     /// Returns where the log has ended [`LAG`] ago.

@@ -417,6 +417,8 @@ impl Replica {
         }
         if idle.machine {
             effects.extend(self.applying.next_task(now, &mut self.cx, self.backlog.bytes()));
+        } else {
+            self.cx.stepper.drop_replaced_tasks();
         }
         effects.extend(view);
         self.compaction.take_effects(&self.cx, &mut effects);
@@ -444,7 +446,9 @@ impl Replica {
                 if health.is_some() {
                     self.scrub.note_offer(now);
                 }
-                let is_wanted = self.may_share_state() && !is_refused;
+                // Snapshots would pile up on the disk of a follower whose state machine hangs.
+                let is_wanted = self.may_share_state()
+                    && (!is_refused || backlog::blocks_commits(now, &self.cx, to));
                 effects.extend(is_wanted.then_some(ReplicaEffect::SendSnapshot { to, offer }));
                 effects.push(ReplicaEffect::Send { to, message });
             }
