@@ -61,6 +61,9 @@ pub enum Call {
     /// As [`Command`](Call::Command). The reply is an [`IndexedAnswer`](Reply::IndexedAnswer), unless the leader runs an
     /// earlier release.
     IndexedCommand(Option<Name>, Bytes),
+    /// As [`Read`](Call::Read), without the wait until this server has applied the index.
+    #[doc(hidden)]
+    ReadIndex,
 }
 
 /// The result of a [`Call`].

@@ -168,13 +168,20 @@ impl<T, R: Consensus> Router<T, R> {
             Call::Read => {
                 // The read index must be one from after the read has arrived, so a read that was sent is closed.
                 let is_joinable = |last: &&mut OpenCall<T>| {
-                    last.is_read() && last.attempts == 0 && now < last.began + TOGETHER
+                    last.is_read()
+                        && !last.wants_index_only
+                        && last.attempts == 0
+                        && now < last.began + TOGETHER
                 };
                 if let Some(last) = self.calls.last_mut().filter(is_joinable) {
                     self.callers += 1;
                     return last.other_callers.push(Caller::Program(caller));
                 }
                 Ask::Read
+            }
+            Call::ReadIndex => {
+                let read = OpenCall::new(now, Work::Sent(Ask::Read), Caller::Program(caller));
+                return self.open(OpenCall { wants_index_only: true, ..read });
             }
             Call::ChangeMember(change) => Ask::ChangeMember(change),
         };
@@ -205,7 +212,7 @@ impl<T, R: Consensus> Router<T, R> {
                 false
             }
             Call::Snapshot => self.snapshots.is_full(),
-            Call::Read => false,
+            Call::Read | Call::ReadIndex => false,
         };
         (is_full || self.callers >= replica.bounds().unanswered).then_some(CallError::Overloaded)
     }
@@ -399,6 +406,9 @@ impl<T, R: Consensus> Router<T, R> {
                 self.close(number, &reply);
             }
             Outcome::ReadIndex(_) if !call.is_read() => self.plan(number, now),
+            Outcome::ReadIndex(index) if call.wants_index_only => {
+                self.close(number, &Ok(Reply::Index(index)));
+            }
             Outcome::ReadIndex(index) => {
                 replica.apply_without_delay(index);
                 self.read_indexes.insert((index, number));

@@ -38,6 +38,8 @@ pub(super) struct OpenCall<T> {
     pub(super) caller: Caller<T>,
     /// Reads that arrive together share one read index.
     pub(super) other_callers: Vec<Caller<T>>,
+    /// Whether a read ends as soon as its index is known, applied or not.
+    pub(super) wants_index_only: bool,
     /// The serial number of a command in the session of this server.
     pub(super) own_serial: Option<u64>,
     /// The length of its command.
@@ -71,6 +73,7 @@ impl<T> OpenCall<T> {
             work,
             caller,
             other_callers: Vec::new(),
+            wants_index_only: false,
             own_serial: None,
             bytes: 0,
             began: now,

@@ -208,7 +208,7 @@ impl NodeHandle {
         self.routing.watch.clone()
     }
 
-    async fn call_for_index(&self, call: Call) -> Result<Index, CallError> {
+    pub(super) async fn call_for_index(&self, call: Call) -> Result<Index, CallError> {
         match self.call(call, CallError::Stopped).await? {
             Reply::Index(index) => Ok(index),
             _ => Err(CallError::Unavailable),

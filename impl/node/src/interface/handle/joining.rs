@@ -6,7 +6,7 @@ use raft_core::NodeId;
 
 use super::NodeHandle;
 use crate::decisions::lifecycle::{Fence, JoinStep, Member};
-use crate::types::{Address, CallError, MemberChange, MemberChangeError};
+use crate::types::{Address, Call, CallError, MemberChange, MemberChangeError};
 
 /// The time that a join waits for the state even without patience: enough for an election.
 const SHORTEST_JOIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -183,17 +183,27 @@ impl NodeHandle {
         self.members().membership.members().contains(&server)
     }
 
-    /// Waits until this server can answer a linearizable read.
+    /// Waits until this server has applied all that is committed now. That may take longer than a read may, and under load
+    /// each new read would wait for a later index.
     async fn catch_up(&self, gives_up: impl Fn() -> bool) -> Result<(), CallError> {
-        loop {
-            tokio::select! {
-                biased;
-                read = self.follower_read_barrier() => match read {
+        let applied = async {
+            let index = loop {
+                match self.call_for_index(Call::ReadIndex).await {
+                    Err(CallError::Overloaded) => self.next_tick().await?,
                     Err(error) if may_pass(&error) && !gives_up() => {}
-                    read => return read.map(drop),
-                },
-                tick = self.tick_at_which(&gives_up) => return tick.and(Err(CallError::Unavailable)),
+                    index => break index?,
+                }
+            };
+            match self.watch().until(|it| it.applied >= index).await {
+                None => Err(CallError::Stopped),
+                Some(overview) if overview.differs => Err(CallError::Differs),
+                Some(_) => Ok(()),
             }
+        };
+        tokio::select! {
+            biased;
+            applied = applied => applied,
+            tick = self.tick_at_which(&gives_up) => tick.and(Err(CallError::Unavailable)),
         }
     }
 
