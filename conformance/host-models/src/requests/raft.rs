@@ -258,10 +258,6 @@ impl Consensus for Replica {
         Duration::from_millis(20)
     }
 
-    fn base_latency(&self) -> Duration {
-        Duration::ZERO
-    }
-
     fn is_stopping(&self) -> bool {
         false
     }

@@ -342,6 +342,22 @@ fn under_ten_times_its_capacity_a_service_stays_busy_and_rejects_the_rest_at_any
 }
 
 #[test]
+fn between_distant_servers_a_burst_takes_no_more_round_trips_than_a_single_command() {
+    for (place, round_trips) in [(0, 1), (1, 2)] {
+        let mut run = Load::new(3, 1, 0, 0).run;
+        let server = run.servers::<3>()[place];
+        run.cluster.network.delay = Span(20 * MS, 20 * MS);
+        for _ in 0..30 {
+            run.call(server, &command(0, 10, 0)).unwrap();
+        }
+        let burst: Vec<_> = (0..200).map(|_| run.begin(server, &command(0, 10, 0))).collect();
+        run.pass(40 * MS * round_trips + 35 * MS);
+        let answered = burst.iter().filter(|it| run.results.contains_key(it)).count();
+        assert_eq!(answered, burst.len(), "at {server}");
+    }
+}
+
+#[test]
 fn a_hung_disk_or_state_machine_is_named_by_an_alarm_until_it_recovers() {
     let mut load = Load::new(3, 1, 1, 10);
     let [leader, first, second] = load.run.servers();

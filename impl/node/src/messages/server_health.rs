@@ -52,6 +52,8 @@ pub struct ServerHealth {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CommitHealth {
     pub(crate) index: Index,
+    /// The part of the time of a commit that is spent in the network.
+    pub(crate) round_trip: Duration,
 }
 
 /// How fast a server works.

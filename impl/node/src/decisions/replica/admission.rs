@@ -18,10 +18,13 @@ use super::backpressure;
 use super::context::Context;
 use super::requests::Requests;
 use super::restrictions::Restrictions;
-use crate::decisions::adaptive_window::Admission;
+use crate::decisions::adaptive_window::{Admission, Baseline};
 use crate::decisions::node_stepper::ProposalId;
 use crate::messages::server_health::ServerHealth;
 use crate::types::ProposeError;
+
+/// With up to this many bytes in flight, the time of a commit says more about the network's delay than about its bandwidth.
+const LIGHT_LOAD: usize = 16 << 10;
 
 /// Commands that were proposed together, and are not all applied yet.
 #[derive(Clone, Copy, Debug)]
@@ -44,8 +47,10 @@ pub(super) struct CommandQueue {
     admission: Admission<2>,
     /// A further limit on the commands in flight, while the state machines of a quorum lag.
     quorum_window: Option<usize>,
-    /// The part of a command's latency that does not depend on the load.
-    base_latency: Duration,
+    baseline: Baseline,
+    /// The batch whose commit is being timed, and the shortest such time of this leadership.
+    timed: Option<Batch>,
+    fastest_commit: Option<Duration>,
     /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
     last_batch: Duration,
     delay: Duration,
@@ -117,9 +122,18 @@ impl CommandQueue {
         let commands: Vec<_> = self.waiting.drain(..count).collect();
         let bytes = commands.iter().map(|(_, command)| command.as_slice().len()).sum();
         let (last, in_flight) = (cx.node().log.last_index(), cx.stepper.unanswered() + count);
-        self.batches.push_back(Batch { last: last.plus(count), began: now, in_flight, bytes });
+        let batch = Batch { last: last.plus(count), began: now, in_flight, bytes };
+        self.batches.push_back(batch);
+        self.timed = self.timed.or((self.bytes <= LIGHT_LOAD).then_some(batch));
         self.last_batch = now;
         Some((commands, bytes))
+    }
+
+    pub(super) fn note_committed(&mut self, now: Duration, committed: Index) {
+        if let Some(batch) = self.timed.take_if(|batch| batch.last <= committed) {
+            let time = now.saturating_sub(batch.began);
+            self.fastest_commit = Some(self.fastest_commit.map_or(time, |it| it.min(time)));
+        }
     }
 
     /// Learns from the latency of the batches that are now applied.
@@ -127,28 +141,30 @@ impl CommandQueue {
         while let Some(batch) = self.batches.pop_front_if(|batch| batch.last <= applied) {
             self.bytes -= batch.bytes;
             let (latency, timeout) = (now.saturating_sub(batch.began), cx.bounds.request_timeout);
-            self.admission.observe(batch.in_flight, latency, self.base_latency, timeout);
+            self.admission.observe(batch.in_flight, latency, self.baseline, timeout);
         }
     }
 
     /// Forgets the batches of a leadership that has ended. Their indexes may be used again.
     pub(super) fn forget_batches(&mut self) {
         self.bytes -= self.batches.drain(..).map(|batch| batch.bytes).sum::<usize>();
+        (self.timed, self.fastest_commit) = (None, None);
     }
 
     /// Adapts the limits to the health of this server and of a quorum.
     pub(super) fn adapt(&mut self, now: Duration, cx: &Context, own: &ServerHealth) {
         self.delay = backpressure::delay(now, cx, own);
         self.quorum_window = backpressure::quorum_window(now, cx);
-        self.base_latency = backpressure::base_latency(now, cx, own);
+        self.baseline =
+            backpressure::baseline(now, cx, own, self.fastest_commit.unwrap_or_default());
     }
 
     pub(super) fn delay(&self) -> Duration {
         self.delay
     }
 
-    pub(super) fn base_latency(&self) -> Duration {
-        self.base_latency
+    pub(super) fn baseline(&self) -> Baseline {
+        self.baseline
     }
 
     pub(super) fn assert_invariants(&self, cx: &Context) {

@@ -9,6 +9,7 @@ use raft_core::NodeId;
 
 use super::backlog::{is_over_limit, lagging_round};
 use super::context::Context;
+use crate::decisions::adaptive_window::Baseline;
 use crate::messages::server_health::ServerHealth;
 use crate::types::BURST_FACTOR;
 
@@ -47,14 +48,30 @@ pub(super) fn delay(now: Duration, cx: &Context, own: &ServerHealth) -> Duration
 
 /// Returns the latency that even a light load has: at the disks of a quorum and at the leader's state machine, a command
 /// waits for the running job and then for its own.
-pub(super) fn base_latency(now: Duration, cx: &Context, own: &ServerHealth) -> Duration {
-    let of_leader = cx.node().known_leader().and_then(|id| cx.peers.speed_of(now, id));
-    if let Some(speed) = of_leader.filter(|it| it.is_known) {
-        return speed.base_latency;
+pub(super) fn baseline(
+    now: Duration,
+    cx: &Context,
+    own: &ServerHealth,
+    fastest_commit: Duration,
+) -> Baseline {
+    let is_recent = |id: &NodeId| cx.peers.speed_of(now, *id).is_some_and(|it| it.is_known);
+    if let Some(leader) =
+        cx.node().known_leader().filter(is_recent).and_then(|id| cx.peers.of(now, id))
+    {
+        return Baseline {
+            latency: leader.speed.base_latency,
+            // Forwarding takes another round trip.
+            round_trip: leader.commits.round_trip.saturating_mul(2),
+            apply: leader.speed.machine.per_entry,
+        };
     }
-    let fsync =
-        of_quorum(cx, |id| Some(in_reach(now, cx, id)?.speed.disk.overhead)).unwrap_or_default();
-    fsync.max(own.speed.disk.overhead).saturating_add(own.speed.machine.overhead).saturating_mul(2)
+    let fsync = of_quorum(cx, |id| Some(in_reach(now, cx, id)?.speed.disk.overhead));
+    let fsyncs = fsync.unwrap_or_default().max(own.speed.disk.overhead).saturating_mul(2);
+    Baseline {
+        latency: fsyncs.saturating_add(own.speed.machine.overhead.saturating_mul(2)),
+        round_trip: fastest_commit.saturating_sub(fsyncs),
+        apply: own.speed.machine.per_entry,
+    }
 }
 
 /// Returns how many commands may be in flight if commits depend on a follower that lags: as many as it applies in half of

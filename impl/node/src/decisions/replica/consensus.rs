@@ -7,6 +7,7 @@ use raft_core::{Bytes, Index, Membership, NodeId, Term, TermAt};
 use super::effect::{MemberChangeId, ReaderId};
 use super::restrictions::Verdict;
 use super::{Bounds, Replica};
+use crate::decisions::adaptive_window::Baseline;
 use crate::decisions::lifecycle::{Fence, Participation};
 use crate::decisions::node_stepper::ProposalId;
 use crate::types::{MemberChange, ProposeError};
@@ -29,8 +30,6 @@ pub trait Consensus {
 
     fn bounds(&self) -> &Bounds;
     fn election_timeout(&self) -> Duration;
-    /// Returns the part of a command's latency that does not depend on the load.
-    fn base_latency(&self) -> Duration;
     fn is_stopping(&self) -> bool;
     fn differs(&self) -> bool;
     fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool;
@@ -55,6 +54,10 @@ pub trait Consensus {
         self.led_term().is_some()
     }
 
+    fn baseline(&self) -> Baseline {
+        Baseline::default()
+    }
+
     fn participation(&self) -> Participation {
         Participation::Full
     }
@@ -73,8 +76,8 @@ impl Consensus for Replica {
         self.restrictions.fence()
     }
 
-    fn base_latency(&self) -> Duration {
-        self.commands.base_latency()
+    fn baseline(&self) -> Baseline {
+        self.commands.baseline()
     }
 
     fn id(&self) -> NodeId {

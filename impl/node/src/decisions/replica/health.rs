@@ -46,7 +46,10 @@ impl Replica {
             log,
             pace: PaceHealth { needed_rate, pressure, restored_bytes },
             speed: self.speed(now),
-            commits: CommitHealth { index: self.cx.node().commit_index },
+            commits: CommitHealth {
+                index: self.cx.node().commit_index,
+                round_trip: self.commands.baseline().round_trip,
+            },
         }
     }
 
@@ -72,7 +75,7 @@ impl Replica {
             machine: self.applying.health(now, &self.cx),
             syncs_vote: self.cx.node().disk.unsynced_vote.is_some(),
             received: self.cx.node().log.last_index(),
-            base_latency: self.commands.base_latency(),
+            base_latency: self.commands.baseline().latency,
             snapshot_pause: self.applying.snapshot_pause(),
         }
     }

@@ -249,7 +249,9 @@ impl Replica {
         }
         self.transfers.conclude(now, &self.cx);
         self.member_changes.conclude(&self.cx, self.is_handing_over());
-        if !self.leads() {
+        if self.leads() {
+            self.commands.note_committed(now, self.cx.node().commit_index);
+        } else {
             self.commands.forget_batches();
         }
         self.backlog.update(self.cx.node());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::decisions::adaptive_window::Admission;
+use crate::decisions::adaptive_window::{Admission, Baseline};
 use crate::types::QueueMap;
 
 /// The bytes of forwarded commands without an outcome, from which on further ones wait.
@@ -67,9 +67,9 @@ impl InFlight {
     }
 
     /// Learns from the latest command that has ended.
-    pub(super) fn adapt(&mut self, base_latency: Duration, timeout: Duration) {
+    pub(super) fn adapt(&mut self, baseline: Baseline, timeout: Duration) {
         if let Some((in_flight, latency)) = self.ended.take() {
-            self.admission.observe(in_flight, latency, base_latency, timeout);
+            self.admission.observe(in_flight, latency, baseline, timeout);
         }
     }
 

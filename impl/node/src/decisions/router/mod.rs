@@ -448,7 +448,7 @@ impl<T, R: Consensus> Router<T, R> {
                 self.plan(number, now);
             }
         }
-        self.in_flight.adapt(replica.base_latency(), timeout);
+        self.in_flight.adapt(replica.baseline(), timeout);
         while let Some(number) = self.in_flight.next() {
             let end = self.calls.get(number).map(|call| call.began.saturating_add(timeout));
             if end < Some(now + self.in_flight.needed_time()) {
