@@ -1,12 +1,16 @@
 //! The state machine around a state in memory.
 
 use std::io::Read;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError, announce_entry};
+use raft_node::storage::directory::Directory;
+use raft_node::{
+    EntryRef, Locked as _, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
+    announce_entry,
+};
 
-use crate::encoding::EncodingError;
+use crate::encoding::{EncodingError, ORDERED, Turn, Workspace};
 use crate::memory_view::{Content, Value, View, restore, restore_stored};
 
 /// A panic has poisoned the lock, and the state may show half a command.
@@ -25,9 +29,20 @@ pub(crate) struct Rules<S> {
 
 impl<S: Value> Rules<S> {
     /// Returns the state machine that begins with this state, and the state for queries.
-    pub(crate) fn begin_with(self, state: S) -> (Box<dyn StateMachine>, Arc<RwLock<S>>) {
+    pub(crate) fn begin_with(
+        self,
+        state: S,
+        directory: Arc<dyn Directory>,
+    ) -> (Box<dyn StateMachine>, Arc<RwLock<S>>) {
         let state = Arc::new(RwLock::new(state));
-        (Box::new(Machine { state: state.clone(), applied: Index::ZERO, rules: self }), state)
+        let machine = Machine {
+            state: state.clone(),
+            applied: Index::ZERO,
+            rules: self,
+            workspace: Workspace::in_directory(directory).into(),
+            prepared: Arc::default(),
+        };
+        (Box::new(machine), state)
     }
 }
 
@@ -35,18 +50,23 @@ struct Machine<S> {
     state: Arc<RwLock<S>>,
     applied: Index,
     rules: Rules<S>,
+    workspace: Arc<Workspace>,
+    prepared: Arc<Mutex<Prepared>>,
+}
+
+/// What the next snapshot needs, so that commands wait only for the encoding.
+#[derive(Default)]
+struct Prepared {
+    buffer: Vec<u8>,
+    turn: Option<Turn>,
 }
 
 impl<S: Value> Machine<S> {
-    /// Returns a view. Commands wait for `capture`, unless the state has a frozen view.
-    fn view(
-        &self,
-        capture: fn(&S) -> Content<S>,
-    ) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let state = self.state.read().map_err(|_| POISONED)?;
-        let content = (self.rules.frozen_view)(&state)
-            .map_or_else(|| capture(&state), |it| Content::frozen(it, capture));
-        Ok(Box::new(View::new(self.applied, self.rules.version, content)))
+    fn view(&self, content: Content<S>, turn: Option<Turn>) -> Box<dyn SnapshotView> {
+        Box::new(
+            View::new(self.applied, self.rules.version, content)
+                .sharing(self.workspace.clone(), turn),
+        )
     }
 
     fn replace(&mut self, index: Index, restored: S) -> Result<(), StateMachineError> {
@@ -85,12 +105,36 @@ impl<S: Value> StateMachine for Machine<S> {
         Ok(answers)
     }
 
+    fn prepare_snapshot(&self) -> Option<Preparation> {
+        if self.workspace.expected_length() <= ORDERED
+            || (self.rules.frozen_view)(&*self.state.read().ok()?).is_some()
+        {
+            return None;
+        }
+        let (workspace, prepared) = (self.workspace.clone(), self.prepared.clone());
+        Some(Box::new(move || {
+            let turn = workspace.await_turn();
+            *prepared.locked() = Prepared { buffer: workspace.prefaulted_buffer(), turn };
+        }))
+    }
+
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        self.view(Content::encoded)
+        let Prepared { buffer, turn } = std::mem::take(&mut *self.prepared.locked());
+        let state = self.state.read().map_err(|_| POISONED)?;
+        let content = match (self.rules.frozen_view)(&state) {
+            Some(frozen) => Content::frozen(frozen, Content::encoded),
+            None => Content::encoded_in(buffer, &*state, &self.workspace),
+        };
+        Ok(self.view(content, turn))
     }
 
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        self.view(Content::digested)
+        let state = self.state.read().map_err(|_| POISONED)?;
+        let content = match (self.rules.frozen_view)(&state) {
+            Some(frozen) => Content::frozen(frozen, Content::digested),
+            None => Content::digested(&*state, &self.workspace),
+        };
+        Ok(self.view(content, None))
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {

@@ -1,7 +1,8 @@
 //! The view of a state in memory. Its snapshot is the version in 4 bytes, and the encoded state.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::io::{self, Read, Write};
+use std::sync::Arc;
 
 use raft_core::Index;
 use raft_node::{Order, Reopen, SnapshotView, StateMachineError};
@@ -9,48 +10,53 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::encoding::{
-    EncodedState, EncodingError, Origin, StateDigest, Summary, decode_state, decode_stored,
+    EncodedState, EncodingError, ORDERED, Origin, StateDigest, Summary, Turn, Workspace,
+    decode_state, decode_stored,
 };
 
 pub(crate) trait Value: Serialize + DeserializeOwned + Send + Sync + 'static {}
 
 impl<S: Serialize + DeserializeOwned + Send + Sync + 'static> Value for S {}
 
+pub(crate) type Capture<S> = fn(&S, &Workspace) -> Content<S>;
+
 /// What a view has of its state.
 pub(crate) enum Content<S> {
     /// The state itself, how to capture it for a digest, and the result once that is asked for.
-    Frozen(S, fn(&S) -> Content<S>, OnceCell<Box<Content<S>>>),
+    Frozen(S, Capture<S>, OnceCell<Box<Content<S>>>),
     /// For a snapshot. Its digest is exact, so `check` reports any value that a restore changes.
     Encoded(EncodedState<S>),
     /// For a consistency check. Its digest is that of the normal form.
-    Compared(EncodedState<S>),
-    /// Its bytes are in a file, or nobody needs them.
+    Compared(StateDigest<S>),
+    /// Its bytes are in the file of a snapshot.
     Summarised(Summary<S>),
     /// A state without bytes is an alarm, and no reason to stop.
     Failed(EncodingError),
 }
 
 impl<S: Value> Content<S> {
-    pub(crate) fn frozen(state: S, capture: fn(&S) -> Content<S>) -> Content<S> {
+    pub(crate) fn frozen(state: S, capture: Capture<S>) -> Content<S> {
         Content::Frozen(state, capture, OnceCell::new())
     }
 
-    pub(crate) fn encoded(state: &S) -> Content<S> {
-        EncodedState::of(state).map_or_else(Content::Failed, Content::Encoded)
+    pub(crate) fn encoded(state: &S, workspace: &Workspace) -> Content<S> {
+        Content::encoded_in(Vec::new(), state, workspace)
     }
 
-    pub(crate) fn digested(state: &S) -> Content<S> {
-        match StateDigest::of(state) {
-            Ok(StateDigest::Small(encoded)) => Content::Compared(encoded),
-            Ok(StateDigest::Large(summary)) => Content::Summarised(summary),
-            Err(error) => Content::Failed(error),
-        }
+    pub(crate) fn encoded_in(buffer: Vec<u8>, state: &S, workspace: &Workspace) -> Content<S> {
+        let encoded =
+            EncodedState::in_buffer(state, buffer).inspect(|it| workspace.note_length(it.length()));
+        encoded.map_or_else(Content::Failed, Content::Encoded)
     }
 
-    fn digest(&self) -> &Content<S> {
+    pub(crate) fn digested(state: &S, workspace: &Workspace) -> Content<S> {
+        StateDigest::of(state, workspace).map_or_else(Content::Failed, Content::Compared)
+    }
+
+    fn digest(&self, workspace: &Workspace) -> &Content<S> {
         match self {
             Content::Frozen(state, capture, digest) => {
-                digest.get_or_init(|| Box::new(capture(state)))
+                digest.get_or_init(|| Box::new(capture(state, workspace)))
             }
             other => other,
         }
@@ -68,11 +74,29 @@ pub(crate) struct View<S> {
     index: Index,
     version: u32,
     content: RefCell<Content<S>>,
+    workspace: Arc<Workspace>,
+    /// The turn that a snapshot has taken before it encoded the state.
+    turn: Cell<Option<Turn>>,
 }
 
 impl<S> View<S> {
     pub(crate) fn new(index: Index, version: u32, content: Content<S>) -> View<S> {
-        View { index, version, content: content.into() }
+        View {
+            index,
+            version,
+            content: content.into(),
+            workspace: Arc::default(),
+            turn: None.into(),
+        }
+    }
+
+    pub(crate) fn sharing(self, workspace: Arc<Workspace>, turn: Option<Turn>) -> View<S> {
+        View { workspace, turn: turn.into(), ..self }
+    }
+
+    /// Waits for the turn to decode a copy, unless the state is small.
+    fn turn_for(&self, length: usize) -> Option<Turn> {
+        self.turn.take().or_else(|| (length > ORDERED).then(|| self.workspace.await_turn())?)
     }
 }
 
@@ -108,15 +132,26 @@ impl<S: Value> SnapshotView for View<S> {
 
     fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
         match &*self.content.borrow() {
-            Content::Summarised(summary) => summary.verify(&|| after_version(open()?)),
+            Content::Summarised(summary) => {
+                let _turn = self.turn_for(summary.length);
+                summary.verify(&|| after_version(open()?))
+            }
             other => Err(other.failure()),
         }
     }
 
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        let fingerprint = match self.content.borrow().digest() {
+        let fingerprint = match self.content.borrow().digest(&self.workspace) {
             Content::Encoded(encoded) => encoded.fingerprint()?,
-            Content::Compared(encoded) => encoded.normal_fingerprint()?,
+            Content::Compared(StateDigest::Encoded(encoded)) => {
+                let _turn = self.turn_for(encoded.length());
+                encoded.normal_fingerprint()?
+            }
+            Content::Compared(StateDigest::Spilled(spilled)) => {
+                let _turn = self.workspace.await_turn();
+                spilled.normal_fingerprint()?
+            }
+            Content::Compared(StateDigest::Hashed(fingerprint)) => *fingerprint,
             Content::Summarised(summary) => summary.fingerprint,
             other => return Err(other.failure()),
         };
@@ -124,8 +159,10 @@ impl<S: Value> SnapshotView for View<S> {
     }
 
     fn order(&self) -> Order {
-        match self.content.borrow().digest() {
-            Content::Encoded(encoded) | Content::Compared(encoded) => encoded.order(),
+        match self.content.borrow().digest(&self.workspace) {
+            Content::Encoded(encoded) | Content::Compared(StateDigest::Encoded(encoded)) => {
+                encoded.order()
+            }
             _ => Order::Unknown,
         }
     }

@@ -5,7 +5,9 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{CallError, EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError};
+use raft_node::{
+    CallError, EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
+};
 
 use crate::feed::Feed;
 use crate::read_gate::ReadGate;
@@ -81,6 +83,10 @@ impl<S: Replicated> StateMachine for Tied<S> {
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         self.inner.snapshot()
+    }
+
+    fn prepare_snapshot(&self) -> Option<Preparation> {
+        self.inner.prepare_snapshot()
     }
 
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {

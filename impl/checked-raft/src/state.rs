@@ -76,7 +76,7 @@ impl<S: State> Replicated for S {
     const READ_EXCLUDES_APPLY: bool = true;
 
     fn open(
-        _: Arc<dyn Directory>,
+        directory: Arc<dyn Directory>,
     ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError> {
         let rules = Rules::<S> {
             version: <S as State>::VERSION,
@@ -84,7 +84,7 @@ impl<S: State> Replicated for S {
             frozen_view: S::frozen_view,
             restored: Box::new(|_| ()),
         };
-        Ok(rules.begin_with(S::default()))
+        Ok(rules.begin_with(S::default(), directory))
     }
 
     fn read(state: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError> {

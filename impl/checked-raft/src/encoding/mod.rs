@@ -21,6 +21,7 @@ mod tests;
 mod token;
 mod trial;
 pub mod uncompared;
+mod workspace;
 mod writer;
 
 use std::mem;
@@ -35,8 +36,11 @@ use error::{Error, Problem, Result};
 use loss::check_schema;
 use reader::read;
 use stack::Budget;
-pub(crate) use state::{EncodedState, Origin, StateDigest, Summary, decode_state, decode_stored};
+pub(crate) use state::{
+    EncodedState, ORDERED, Origin, StateDigest, Summary, decode_state, decode_stored,
+};
 use trial::trial;
+pub(crate) use workspace::{Turn, Workspace};
 use writer::{ANY, Settings, write};
 
 /// The depth leaves room around the 128 levels that `serde_json` parses.

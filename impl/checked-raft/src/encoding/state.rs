@@ -3,11 +3,12 @@
 //! Each is first tried on a stream. If that fails, the bytes in memory have the last word: only they can lend a `&str`, have
 //! a header corrected, and name the place of an error.
 
-use std::io::{self, Write};
+use std::fs::File;
+use std::io::{self, Seek as _, Write};
 use std::mem::{self, Discriminant};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
-use raft_node::{Order, Reopen, StateMachineError};
+use raft_node::{Locked as _, Order, Reopen, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -19,15 +20,16 @@ use super::order::order;
 use super::reader::{Doubt, read, read_from};
 use super::stack::{Budget, with_enough_stack};
 use super::trial::trial;
-use super::writer::{ANY, KindCounts, Settings, Written, stream, write};
+use super::workspace::Workspace;
+use super::writer::{ANY, KindCounts, Settings, Written, stream, write, write_into};
 
 const WITH_ARRAYS: Settings = Settings { lists_arrays: true, ..ANY };
 const COMPARED: Settings = Settings { omits_uncompared: true, ..ANY };
 
 /// The length up to which a consistency check covers the order of lists. That takes the memory of three more states.
-const ORDERED: usize = 16 << 20;
+pub(crate) const ORDERED: usize = 16 << 20;
 
-/// The length up to which a consistency check compares normal forms. That takes the memory of the bytes and of a copy.
+/// The length up to which a consistency check compares normal forms. That takes the memory of a copy.
 const NORMALISED: usize = 128 << 20;
 
 /// The number of bytes that are streamed at a time. They fit into a processor's cache.
@@ -72,14 +74,6 @@ pub(crate) fn decode_stored<T: Serialize + DeserializeOwned + Send + Sync>(
     Ok(read.value)
 }
 
-/// Keeps a snapshot and a consistency check from each holding a copy of a large state at the same time.
-fn room_for_copy(length: usize) -> Option<MutexGuard<'static, ()>> {
-    static ROOM: Mutex<()> = Mutex::new(());
-    (ORDERED..=NORMALISED)
-        .contains(&length)
-        .then(|| ROOM.lock().unwrap_or_else(PoisonError::into_inner))
-}
-
 /// glibc merges the freed blocks of a copy at the next large allocation. That can take seconds, and should be on this thread.
 fn merge_freed_blocks() {
     drop(std::hint::black_box(Vec::<u8>::with_capacity(CHUNK)));
@@ -90,14 +84,16 @@ fn read_all(open: Reopen<'_>) -> io::Result<Vec<u8>> {
     open()?.read_to_end(&mut bytes).map(|_| bytes)
 }
 
-/// Hashes the bytes of a state whenever there are more than `buffered`. Returns those that are left.
+/// Hashes the bytes of a state whenever there are more than `buffered`, and shows them to `tee`. Returns those that are left.
 fn stream_into_hasher<T: Serialize>(
     state: &T,
     settings: Settings,
     buffered: usize,
+    tee: &mut dyn FnMut(&[u8]),
 ) -> Result<(Hasher, Written)> {
     let (mut hasher, stack) = (Hasher::default(), Budget::of_thread());
-    match stream(state, settings, stack, buffered, &mut |chunk| hasher.update(chunk)) {
+    let sink = &mut |chunk: &[u8]| hasher.update(chunk).map(|()| tee(chunk));
+    match stream(state, settings, stack, buffered, sink) {
         Err(error) if *error.problem() == Problem::WrongLength => {
             Ok((Hasher::default(), write(state, settings, stack)?))
         }
@@ -115,8 +111,20 @@ pub(crate) struct EncodedState<T> {
 
 impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     pub(crate) fn of(state: &T) -> Result<EncodedState<T>, EncodingError> {
-        with_enough_stack(|| Self::new(state, write(state, WITH_ARRAYS, Budget::of_thread())?))
-            .map_err(Error::writing::<T>)
+        Self::in_buffer(state, Vec::new())
+    }
+
+    pub(crate) fn in_buffer(state: &T, empty: Vec<u8>) -> Result<EncodedState<T>, EncodingError> {
+        let empty = Mutex::new(empty);
+        with_enough_stack(|| {
+            let buffer = mem::take(&mut *empty.locked()).into();
+            Self::new(state, write_into(buffer, state, WITH_ARRAYS, Budget::of_thread())?)
+        })
+        .map_err(Error::writing::<T>)
+    }
+
+    pub(crate) fn length(&self) -> usize {
+        self.written.bytes.len()
     }
 
     fn new(state: &T, written: Written) -> Result<EncodedState<T>> {
@@ -155,7 +163,6 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     /// Returns the fingerprint that the state would have after a restore, which another server may have been through.
     pub(crate) fn normal_fingerprint(&self) -> Result<u128, EncodingError> {
         let (exact, bytes) = (self.fingerprint()?, &self.written.bytes);
-        let _room = room_for_copy(bytes.len());
         let copy = with_enough_stack(|| {
             Summary::of(&read::<T>(bytes, Budget::of_thread())?.value, COMPARED)
         });
@@ -179,31 +186,95 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
 
 /// What a consistency check keeps of a state.
 pub(crate) enum StateDigest<T> {
-    Small(EncodedState<T>),
-    Large(Summary<T>),
+    Encoded(EncodedState<T>),
+    /// A state of a length between [`ORDERED`] and [`NORMALISED`], if the disk has room for it.
+    Spilled(SpilledState<T>),
+    /// The fingerprint of a longer one.
+    Hashed(u128),
 }
 
 impl<T: Serialize + DeserializeOwned + Sync> StateDigest<T> {
-    pub(crate) fn of(state: &T) -> Result<StateDigest<T>, EncodingError> {
-        with_enough_stack(|| StateDigest::keeping(state, NORMALISED)).map_err(Error::writing::<T>)
+    pub(crate) fn of(state: &T, workspace: &Workspace) -> Result<StateDigest<T>, EncodingError> {
+        with_enough_stack(|| StateDigest::within(state, workspace, ORDERED, NORMALISED))
+            .map_err(Error::writing::<T>)
     }
 
-    pub(super) fn keeping(state: &T, max_bytes: usize) -> Result<StateDigest<T>> {
-        let (hasher, rest) = stream_into_hasher(state, WITH_ARRAYS, max_bytes)?;
-        if rest.streamed == 0 && rest.bytes.len() <= max_bytes {
-            EncodedState::new(state, rest).map(StateDigest::Small)
-        } else if rest.has_uncompared {
-            Summary::of(state, COMPARED).map(StateDigest::Large)
-        } else {
-            Summary::new(hasher, &rest, mem::discriminant(state)).map(StateDigest::Large)
+    /// The length of a state is known only after it was written. So this keeps what the expected length calls for, and writes
+    /// the state again if that was too little.
+    pub(super) fn within(
+        state: &T,
+        workspace: &Workspace,
+        ordered: usize,
+        normalised: usize,
+    ) -> Result<StateDigest<T>> {
+        let expected = workspace.expected_length();
+        let (mut file, mut length) = (None, 0);
+        let mut spill = |chunk: &[u8]| {
+            if length == 0 && expected <= normalised {
+                file = workspace.spill_file(normalised);
+            }
+            length += chunk.len();
+            file.take_if(|file| length > normalised || file.write_all(chunk).is_err());
+        };
+        let buffered = if expected <= ordered { ordered } else { CHUNK };
+        let (hasher, rest) = stream_into_hasher(state, WITH_ARRAYS, buffered, &mut spill)?;
+        workspace.note_length(rest.streamed + rest.bytes.len());
+        if rest.streamed == 0 && rest.bytes.len() <= normalised {
+            return EncodedState::new(state, rest).map(StateDigest::Encoded);
         }
+        spill(&rest.bytes);
+        let summary = Summary::new(hasher, &rest, mem::discriminant(state))?;
+        let compared = if rest.has_uncompared {
+            Summary::of(state, COMPARED)?.fingerprint
+        } else {
+            summary.fingerprint
+        };
+        Ok(match file {
+            _ if summary.length > normalised => StateDigest::Hashed(compared),
+            Some(file) if summary.length > ordered => {
+                StateDigest::Spilled(SpilledState { file, summary, compared })
+            }
+            _ => StateDigest::Encoded(EncodedState::new(
+                state,
+                write(state, WITH_ARRAYS, Budget::of_thread())?,
+            )?),
+        })
+    }
+}
+
+/// The bytes of a state in a temporary file, so that they need not be in memory beside the copy that they become.
+pub(crate) struct SpilledState<T> {
+    file: File,
+    summary: Summary<T>,
+    /// The fingerprint without the uncompared fields.
+    compared: u128,
+}
+
+impl<T: Serialize + DeserializeOwned + Sync> SpilledState<T> {
+    /// Returns what [`EncodedState::normal_fingerprint`] would.
+    pub(crate) fn normal_fingerprint(&self) -> Result<u128, StateMachineError> {
+        let file = &self.file;
+        let open: Reopen<'_> = &|| {
+            let mut file = file.try_clone()?;
+            file.rewind()?;
+            Ok(Box::new(file))
+        };
+        let of_copy = read_from::<T>(Stream::new(&mut open()?), Budget::of_thread())
+            .and_then(|copy| Summary::of(&copy.value, COMPARED));
+        merge_freed_blocks();
+        if of_copy.is_ok_and(|it| it.fingerprint == self.compared) {
+            return Ok(self.compared);
+        }
+        let loaded =
+            self.summary.load(open)?.ok_or("a temporary file is corrupt; check the disk")?;
+        Ok(EncodedState { compared: Some(self.compared), ..loaded }.normal_fingerprint()?)
     }
 }
 
 /// What a trial needs to know of a state whose bytes are not in memory.
 pub(crate) struct Summary<T> {
     pub(crate) fingerprint: u128,
-    length: usize,
+    pub(crate) length: usize,
     depth: usize,
     types: u64,
     kinds: KindCounts,
@@ -219,14 +290,14 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
     }
 
     fn of(state: &T, settings: Settings) -> Result<Summary<T>> {
-        let (hasher, rest) = stream_into_hasher(state, settings, CHUNK)?;
+        let (hasher, rest) = stream_into_hasher(state, settings, CHUNK, &mut |_| ())?;
         Summary::new(hasher, &rest, mem::discriminant(state))
     }
 
     /// Writes a state without holding its bytes.
     pub(crate) fn write(state: &T, out: &mut dyn Write) -> Result<Summary<T>, StateMachineError> {
         // What `out` has cannot be taken back, so a first pass shows whether the state can be streamed.
-        let Ok((hasher, mut rest)) = stream_into_hasher(state, ANY, CHUNK) else {
+        let Ok((hasher, mut rest)) = stream_into_hasher(state, ANY, CHUNK, &mut |_| ()) else {
             return EncodedState::of(state)?.write_unverified(out);
         };
         let summary =
@@ -242,21 +313,22 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
 
     /// Checks that stored bytes restore the state or its normal form.
     pub(crate) fn verify(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
-        let _room = room_for_copy(self.length);
         let is_restored = self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false);
         merge_freed_blocks();
         if is_restored {
             return Ok(());
         }
+        let why = "the stored snapshot does not match the state. Does `frozen_view` share a part that changes?";
+        Ok(self.load(open)?.ok_or(why)?.verified().map(drop)?)
+    }
+
+    /// Reads stored bytes into memory. Returns none if they are not those of this state.
+    fn load(&self, open: Reopen<'_>) -> io::Result<Option<EncodedState<T>>> {
         let Summary { depth, types, kinds, variant, .. } = *self;
         let written =
             Written { bytes: read_all(open)?.into(), depth, types, kinds, ..Written::default() };
         let stored = EncodedState { written, compared: None, variant };
-        if stored.fingerprint().ok() != Some(self.fingerprint) {
-            let why = "the stored snapshot does not match the state. Does `frozen_view` share a part that changes?";
-            return Err(why.into());
-        }
-        Ok(stored.verified().map(drop)?)
+        Ok((stored.fingerprint().ok() == Some(self.fingerprint)).then_some(stored))
     }
 
     fn is_restored_by(&self, stored: Stream<'_>) -> Result<bool> {

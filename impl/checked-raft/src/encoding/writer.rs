@@ -73,7 +73,16 @@ pub(super) enum Kind {
 pub(super) type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
 
 pub(super) fn write<T: Serialize>(value: &T, settings: Settings, stack: Budget) -> Result<Written> {
-    stream(value, settings, stack, usize::MAX, &mut |_| Ok(()))
+    write_into(Scratch::default(), value, settings, stack)
+}
+
+pub(super) fn write_into<T: Serialize>(
+    empty: Scratch,
+    value: &T,
+    settings: Settings,
+    stack: Budget,
+) -> Result<Written> {
+    stream_through(empty, value, settings, stack, usize::MAX, &mut |_| Ok(()))
 }
 
 /// Gives the bytes of a value to a sink, whenever there are more than `buffered` of them. Returns those that are left.
@@ -87,7 +96,19 @@ pub(super) fn stream<T: Serialize>(
     buffered: usize,
     sink: Sink<'_>,
 ) -> Result<Written> {
-    let out = Written::default();
+    stream_through(Scratch::default(), value, settings, stack, buffered, sink)
+}
+
+fn stream_through<T: Serialize>(
+    bytes: Scratch,
+    value: &T,
+    settings: Settings,
+    stack: Budget,
+    buffered: usize,
+    sink: Sink<'_>,
+) -> Result<Written> {
+    let (streamed, depth, types, kinds, arrays, has_uncompared) = Default::default();
+    let out = Written { bytes, streamed, depth, types, kinds, arrays, has_uncompared };
     let mut writer =
         Writer { out, settings, stack, depth: 0, sink, buffered, held: 0, field: None };
     catching(|| value.serialize(&mut writer))?;

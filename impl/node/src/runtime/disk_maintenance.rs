@@ -13,6 +13,7 @@ use crate::messages::release::Announcements;
 use crate::metrics::set_gauge;
 use crate::net::SharedMonitor;
 use crate::storage::announcements_file::write_announcements;
+use crate::storage::ballast::free_bytes;
 use crate::storage::ballast::{self, Ballast};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
@@ -111,19 +112,4 @@ fn measure(
     set_gauge("raft_disk_reserve_bytes", &[], space.reserve);
     monitor.lock().measured = Some((space, applied));
     Ok(())
-}
-
-#[cfg(unix)]
-fn free_bytes(path: &Path) -> io::Result<u64> {
-    let found = rustix::fs::statvfs(path)?;
-    // Some file systems, such as ramfs, have no size.
-    if found.f_blocks == 0 {
-        return Err(io::ErrorKind::Unsupported.into());
-    }
-    Ok(found.f_bavail.saturating_mul(found.f_frsize))
-}
-
-#[cfg(not(unix))]
-fn free_bytes(_: &Path) -> io::Result<u64> {
-    Err(io::ErrorKind::Unsupported.into())
 }

@@ -78,6 +78,12 @@ pub trait StateMachine: Send + 'static {
     #[doc(hidden)]
     fn note_retry(&self, _index: Index) {}
 
+    /// Returns work that shortens the next call of [`snapshot`](StateMachine::snapshot). Entries are applied while it runs.
+    #[doc(hidden)]
+    fn prepare_snapshot(&self) -> Option<Preparation> {
+        None
+    }
+
     /// Returns a view for a consistency check. Nobody calls its [`write_to`](SnapshotView::write_to).
     #[doc(hidden)]
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
@@ -122,6 +128,10 @@ impl<'e> EntryRef<'e> {
         Entry { term: self.entry.term, payload }
     }
 }
+
+/// Work for another thread, before a snapshot.
+#[doc(hidden)]
+pub type Preparation = Box<dyn FnOnce() + Send>;
 
 /// An immutable, point-in-time view of a state, from which a snapshot is written.
 pub trait SnapshotView: Send {

@@ -36,8 +36,18 @@ struct OneWay<T: Default> {
     value: T,
 }
 
+/// Returns the digest of a state, after checking that a temporary file makes no difference.
 fn digest<T: Serialize + DeserializeOwned + Sync>(state: &T) -> u128 {
-    EncodedState::of(state).unwrap().normal_fingerprint().unwrap()
+    let digest = EncodedState::of(state).unwrap().normal_fingerprint().unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let workspace = workspace_in(&home);
+    // Only a state with parts is streamed.
+    if let StateDigest::Spilled(spilled) =
+        StateDigest::within(state, &workspace, 0, 1 << 20).unwrap()
+    {
+        assert_eq!(spilled.normal_fingerprint().unwrap(), digest);
+    }
+    digest
 }
 
 #[track_caller]
@@ -108,10 +118,14 @@ struct Local<T>(#[serde(with = "uncompared")] T);
 fn assert_only_value_counts<T: Serialize + DeserializeOwned + Sync>(wrap: fn(Memo) -> T) {
     let hashes = |value, memo: &[u8]| {
         let state = wrap(Memo { value, memo: memo.to_vec() });
-        let Ok(StateDigest::Large(large)) = StateDigest::keeping(&state, 0) else { panic!() };
+        let Ok(StateDigest::Hashed(large)) =
+            StateDigest::within(&state, &Workspace::default(), 0, 0)
+        else {
+            panic!()
+        };
         let small = EncodedState::of(&state).unwrap();
-        assert_eq!([small.fingerprint().unwrap(), digest(&state)], [large.fingerprint; 2]);
-        (large.fingerprint, small.order())
+        assert_eq!([small.fingerprint().unwrap(), digest(&state)], [large; 2]);
+        (large, small.order())
     };
     for memo in [&[][..], &[7], &[2, 1]] {
         assert_eq!(hashes(1, memo), hashes(1, &[1, 2]));

@@ -80,11 +80,33 @@ fn a_file_with_another_state_is_refused() {
     assert!(why.contains("does not match the state"), "{why}");
 }
 
-#[test]
-fn the_digest_of_a_large_state_keeps_no_bytes_and_has_their_fingerprint() {
-    let state = vec!["x".repeat(100); 17];
-    let Ok(StateDigest::Large(summary)) = StateDigest::keeping(&state, 1000) else {
-        panic!("it counts as small")
+/// Returns where a consistency check keeps states of these thousands of bytes, in this order.
+fn places(workspace: &Workspace, lengths: &[usize]) -> Vec<&'static str> {
+    let place = |length: &usize| {
+        let state = vec!["x".repeat(997); *length];
+        let (place, digest) =
+            match StateDigest::within(&state, workspace, 100_000, 300_000).unwrap() {
+                StateDigest::Encoded(it) => ("memory", it.normal_fingerprint().unwrap()),
+                StateDigest::Spilled(it) => ("file", it.normal_fingerprint().unwrap()),
+                StateDigest::Hashed(it) => ("nowhere", it),
+            };
+        assert_eq!(Ok(digest), EncodedState::of(&state).unwrap().fingerprint());
+        place
     };
-    assert_eq!(Ok(summary.fingerprint), EncodedState::of(&state).unwrap().fingerprint());
+    lengths.iter().map(place).collect()
+}
+
+#[test]
+fn a_consistency_check_keeps_what_the_length_calls_for_however_the_state_has_grown_or_shrunk() {
+    let home = tempfile::tempdir().unwrap();
+    let workspace = workspace_in(&home);
+    assert_eq!(places(&workspace, &[90, 200, 200, 90]), ["memory", "file", "file", "memory"]);
+    assert_eq!(places(&workspace, &[400, 400, 200, 200]), ["nowhere", "nowhere", "memory", "file"]);
+    assert_eq!(home.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn without_a_temporary_file_a_consistency_check_uses_memory() {
+    let removed = workspace_in(&tempfile::tempdir().unwrap());
+    assert_eq!(places(&removed, &[200]), ["memory"]);
 }

@@ -24,7 +24,7 @@ pub const APPLY_DELAY: Duration = Duration::from_millis(10);
 /// A batch should take this fraction of the request timeout, because its first command is answered only with its last.
 const BATCHES_PER_TIMEOUT: u32 = 50;
 
-/// A leader sits out an unexpected snapshot pause for this many disk timeouts.
+/// A leader sits out the pause of a snapshot or a consistency check for this many disk timeouts.
 const LONGEST_PAUSE: u32 = 3;
 
 /// Taking or restoring a snapshot raises an alarm after this many disk timeouts without progress.
@@ -57,6 +57,8 @@ pub(super) struct Applying {
     /// The time at which the running restore last made progress.
     restored_at: Option<Duration>,
     view: View,
+    /// Whether a consistency check pauses the state machine, or is about to.
+    awaits_digest: bool,
     /// How long the latest view has blocked the state machine.
     snapshot_pause: Option<Duration>,
 }
@@ -152,9 +154,25 @@ impl Applying {
         self.view = view;
     }
 
-    /// Notes how long a view has blocked the state machine. The task that has waited for it begins only now.
+    /// Notes how long a view has blocked the state machine.
     pub(super) fn note_pause(&mut self, now: Duration, time: Duration) {
         self.snapshot_pause = Some(time);
+        self.resume(now);
+    }
+
+    pub(super) fn expect_digest(&mut self) {
+        self.awaits_digest = true;
+    }
+
+    pub(super) fn end_digest(&mut self, now: Duration, has_paused: bool) {
+        self.awaits_digest = false;
+        if has_paused {
+            self.resume(now);
+        }
+    }
+
+    /// The task that has waited for a pause begins only now.
+    fn resume(&mut self, now: Duration) {
         if self.times.restart(now) {
             self.began = now;
         }
@@ -164,12 +182,13 @@ impl Applying {
         self.snapshot_pause
     }
 
-    /// Returns whether a view takes longer than an election, which needs four writes. Before its first view, a server goes
-    /// by the others.
+    /// Returns whether a view takes so long that calls could time out, and longer than an election, which needs four writes.
+    /// Before its first view, a server goes by the others.
     pub(super) fn expects_long_pause(&self, now: Duration, cx: &Context, write: Duration) -> bool {
         let of_peers =
             || cx.node().peers().filter_map(|id| cx.peers.speed_of(now, id)?.snapshot_pause).min();
-        let long = (cx.bounds.disk_timeout / 2).max(write.saturating_mul(4));
+        let tolerated = cx.bounds.disk_timeout.saturating_mul(LONGEST_PAUSE);
+        let long = (cx.bounds.request_timeout / 2).min(tolerated).max(write.saturating_mul(4));
         self.snapshot_pause.or_else(of_peers).is_some_and(|pause| pause >= long)
     }
 
@@ -208,7 +227,8 @@ impl Applying {
     /// Returns whether the state machine hangs at a task that takes a successor much less time. A successor of a
     /// release without health reports is believed to be faster.
     pub(super) fn is_outrun(&self, now: Duration, cx: &Context, successor: NodeId) -> bool {
-        let timeouts = if self.paused_for(now).is_some() { LONGEST_PAUSE } else { 1 };
+        let is_paused = self.awaits_digest || self.paused_for(now).is_some();
+        let timeouts = if is_paused { LONGEST_PAUSE } else { 1 };
         let elapsed = self.times.elapsed(now);
         let is_fast = |time: Duration| time <= elapsed / SPEED_UP;
         elapsed >= cx.bounds.disk_timeout.saturating_mul(timeouts)
@@ -277,12 +297,26 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_waits_for_a_snapshot_is_outrun_later() {
-        let mut applying = at_work();
-        applying.note_applied_elsewhere(BEGAN, Index(1));
-        applying.set_view(View::Requested(Duration::ZERO));
-        assert!(!is_outrun(&applying, 2));
-        assert!(is_outrun(&applying, 3));
+    fn a_batch_that_waits_for_a_snapshot_or_a_consistency_check_is_outrun_later() {
+        for pause in [Applying::expect_digest, |it: &mut Applying| {
+            it.set_view(View::Requested(Duration::ZERO));
+        }] {
+            let mut applying = at_work();
+            applying.note_applied_elsewhere(BEGAN, Index(1));
+            pause(&mut applying);
+            assert!(!is_outrun(&applying, 2));
+            assert!(is_outrun(&applying, 3));
+        }
+    }
+
+    #[test]
+    fn only_a_pause_that_threatens_the_request_timeout_is_worth_an_election() {
+        let is_long = |seconds| {
+            let applying =
+                Applying { snapshot_pause: Some(Duration::from_secs(seconds)), ..at_work() };
+            applying.expects_long_pause(BEGAN, &Context::of_follower(), Duration::ZERO)
+        };
+        assert_eq!([2, 3].map(is_long), [false, true]);
     }
 
     #[test]

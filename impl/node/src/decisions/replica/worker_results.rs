@@ -58,6 +58,16 @@ impl Replica {
         self.applying.note_pause(now, time);
     }
 
+    /// Reports that the state machine will pause for a consistency check.
+    pub(crate) fn digest_requested(&mut self) {
+        self.applying.expect_digest();
+    }
+
+    /// Reports that this pause is over, or has not taken place.
+    pub(crate) fn digest_captured(&mut self, now: Duration, has_paused: bool) {
+        self.applying.end_digest(now, has_paused);
+    }
+
     /// Takes a view from the state machine. Returns the effect to store it, or none if the view is
     /// obsolete.
     pub fn view(&mut self, view: Box<dyn SnapshotView>) -> Option<ReplicaEffect> {

@@ -15,7 +15,7 @@ use crate::storage::failure_note::FailureNote;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::resume_during;
 use crate::types::{
-    Reopen, SnapshotError, SnapshotName, SnapshotView, StateMachine, StateMachineError,
+    Preparation, Reopen, SnapshotError, SnapshotName, SnapshotView, StateMachine, StateMachineError,
 };
 
 /// The reason why the state machine cannot continue.
@@ -218,6 +218,10 @@ impl Applier {
     /// The state machine fails.
     pub fn view(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.snapshot()?)))
+    }
+
+    pub(crate) fn prepare_view(&self) -> Option<Preparation> {
+        self.fuse.pass(|| self.machine.prepare_snapshot()).ok()?
     }
 
     pub(crate) fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {

@@ -23,7 +23,8 @@ use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{checksummed, shortage};
 use crate::types::{
-    EntryRef, Order, QueueMap, Reopen, SnapshotName, SnapshotView, StateMachine, StateMachineError,
+    EntryRef, Order, Preparation, QueueMap, Reopen, SnapshotName, SnapshotView, StateMachine,
+    StateMachineError,
 };
 
 /// The number of [names](crate::Name) that a cluster remembers, so that it does not apply their commands again. A client
@@ -223,6 +224,10 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let (table, answers) = (checksummed::encode(&self.table)?, self.answers.by_index.clone());
         Ok(Box::new(View { table, answers, inner: self.inner.snapshot()? }))
+    }
+
+    fn prepare_snapshot(&self) -> Option<Preparation> {
+        self.inner.prepare_snapshot()
     }
 
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {

@@ -13,6 +13,8 @@ use crate::messages::wire::Purpose;
 use crate::runtime::error::NodeError;
 use crate::runtime::workers::{self, MachineJob, WorkerEvent};
 use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::system;
+use crate::types::Preparation;
 
 /// A write or a task runs as an inline job only if the previous one took at most this long.
 const QUICK: Duration = Duration::from_millis(2);
@@ -27,6 +29,10 @@ impl EventLoop {
             WorkerEvent::Applied(done) => {
                 self.idle.machine = true;
                 self.replica.applied(self.now(), done);
+            }
+            WorkerEvent::ViewNeeds(work) => self.prepare_view(work),
+            WorkerEvent::ViewPrepared => {
+                self.workers.machine.submit(MachineJob::View { is_prepared: true });
             }
             WorkerEvent::View(view, pause) => {
                 self.replica.view_taken_in(self.now(), pause);
@@ -56,6 +62,17 @@ impl EventLoop {
             WorkerEvent::Failed(error) => return Err(error),
         }
         Ok(())
+    }
+
+    fn prepare_view(&self, work: Preparation) {
+        let events = self.workers.events.clone();
+        let thread = self.workers.supervisor.thread("raft-snapshot", move || {
+            work();
+            system::report(&events, WorkerEvent::ViewPrepared);
+        });
+        if thread.is_err() {
+            self.workers.machine.submit(MachineJob::View { is_prepared: true });
+        }
     }
 
     fn snapshot_failed(&mut self, error: String) {
@@ -105,7 +122,9 @@ impl EventLoop {
             }
             ReplicaEffect::Commit { mark, writes } => self.commit(mark, writes),
             ReplicaEffect::Apply { task, alone } => self.apply(task, alone),
-            ReplicaEffect::TakeView => self.workers.machine.submit(MachineJob::View),
+            ReplicaEffect::TakeView => {
+                self.workers.machine.submit(MachineJob::View { is_prepared: false });
+            }
             ReplicaEffect::SyncState => self.workers.machine.submit(MachineJob::Sync),
             ReplicaEffect::StoreSnapshot { view, term } => {
                 let Workers { snapshots, supervisor, events, .. } = &self.workers;

@@ -28,7 +28,10 @@ impl EventLoop {
         self.overview.send_if_modified(|shown| std::mem::replace(shown, overview) != *shown);
         for effect in effects {
             match effect {
-                MonitorEffect::Digest(round) => self.workers.machine.view_for(round),
+                MonitorEffect::Digest(round) => {
+                    self.replica.digest_requested();
+                    self.workers.machine.view_for(round);
+                }
                 MonitorEffect::GiveUpDigest => {
                     if let Some(round) = self.workers.machine.give_up_view() {
                         self.digest(round, None);
@@ -65,7 +68,8 @@ impl EventLoop {
     }
 
     /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
-    pub(super) fn digest(&self, round: ComparisonId, view: Option<Box<dyn SnapshotView>>) {
+    pub(super) fn digest(&mut self, round: ComparisonId, view: Option<Box<dyn SnapshotView>>) {
+        self.replica.digest_captured(self.now(), view.is_some());
         let (monitor, rate) = (self.lifecycle.monitor.clone(), self.replica.bounds().snapshot_rate);
         let thread = view.map(|view| {
             self.workers.supervisor.thread("raft-digest", move || {
