@@ -2,7 +2,7 @@
 //!
 //! They begin with an *outline*: what release 0.3.0 would announce for the type. That release ignores the bytes behind it. If the
 //! outline does not say everything, the full [`Schema`] follows, then whether values were invented to derive it, and its hash
-//! before it was cut to size.
+//! before it was cut to size. [`LISTS_WRITES`] comes last.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -13,11 +13,16 @@ use serde::{Deserialize, Serialize};
 use super::blind_spot::{BlindSpots, Cause};
 use super::derive::{Derived, derive};
 use super::inspector::Inspector;
-use super::schema::{Members, Name, Schema, Type, TypeId};
+use super::schema::{Members, Name, Schema, Type, TypeId, WRITE_ONLY};
+use super::value::Value;
+use super::write_only::add_write_only_parts;
 use crate::encoding::{decode_known_fields, encode};
 
 /// An upper bound on the bytes of the two lengths, the flag and the hash.
 const FRAMING: usize = 20;
+
+/// Says that the schema includes the write-only parts. Release 0.4.0 ignores these bytes, because no schema begins with them.
+pub(super) const LISTS_WRITES: &[u8] = b"\x01writes";
 
 /// A type in the outline. Its names are fixed.
 #[derive(Clone, Serialize, Deserialize)]
@@ -74,6 +79,8 @@ pub(super) struct Announced {
     pub(super) schema: Schema,
     /// Whether the member has announced more than an outline.
     pub(super) is_extended: bool,
+    /// Otherwise the member may accept parts that its schema does not list.
+    lists_writes: bool,
 }
 
 impl Announced {
@@ -86,15 +93,34 @@ impl Announced {
             return Announced::default();
         };
         let rest = bytes.get(named(&outline).len()..).unwrap_or_default();
+        let lists_writes = rest.ends_with(LISTS_WRITES);
         match postcard::from_bytes::<(Schema, bool)>(rest) {
             Ok((schema, has_invented)) if may_invent || !has_invented => {
-                Announced { schema, is_extended: true }
+                Announced { schema, is_extended: true, lists_writes }
             }
             _ => Announced {
                 schema: Schema(outline.iter().map(Outlined::to_type).collect()),
                 is_extended: false,
+                lists_writes,
             },
         }
+    }
+
+    /// Returns what this member lacks to read a command of a `writer`.
+    pub(super) fn lacks(&self, command: &Value, writer: &Announced) -> Option<String> {
+        // Otherwise an upgrade of this library alone would block every command that has a write-only part.
+        let listed = if self.lists_writes {
+            &writer.schema
+        } else {
+            &writer.schema.clone().without_write_only_parts()
+        };
+        self.schema.lacks(command, listed).map(|it| it.to_string())
+    }
+
+    pub(super) fn says_less_than(&self, other: &Announced) -> bool {
+        self.schema.0.is_empty()
+            || other.is_extended && !self.is_extended
+            || !self.lists_writes && other.schema.clone().without_write_only_parts() != other.schema
     }
 }
 
@@ -104,7 +130,14 @@ pub(super) fn announce<T: Serialize + DeserializeOwned>(
     may_invent: bool,
 ) -> (Bytes, BlindSpots) {
     let plain = derive(&Inspector::of::<T>(false));
-    encode_within(limit, may_invent, &plain, derive(&Inspector::of::<T>(may_invent)))
+    let mut full = derive(&Inspector::of::<T>(may_invent));
+    if !may_invent {
+        return encode_within(limit, may_invent, &plain, full);
+    }
+    add_write_only_parts(&mut full, &Inspector::of::<T>(true));
+    let (bytes, blind_spots) =
+        encode_within(limit.saturating_sub(LISTS_WRITES.len()), may_invent, &plain, full);
+    ([bytes.as_slice(), LISTS_WRITES].concat().into(), blind_spots)
 }
 
 fn encode_within(
@@ -143,7 +176,8 @@ fn merge_equal_types(derived: &mut Derived) -> bool {
             derived.paths.len() - 1
         }));
     }
-    for id in derived.schema.0.iter_mut().flat_map(Type::inner_ids) {
+    for id in derived.schema.0.iter_mut().flat_map(Type::inner_ids).filter(|id| **id != WRITE_ONLY)
+    {
         *id = new_ids[*id];
     }
     distinct.len() < new_ids.len()

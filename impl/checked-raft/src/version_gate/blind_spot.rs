@@ -16,6 +16,7 @@ pub(super) enum Cause {
     Untagged,
     Flatten,
     CustomCode,
+    NotWritten,
 }
 
 impl Cause {
@@ -42,6 +43,9 @@ impl Cause {
             }
             Cause::Flatten => {
                 "`flatten` hides the fields that `skip_serializing_if` omits. Use a named field instead of `flatten`"
+            }
+            Cause::NotWritten => {
+                "no sample command with this part could be written, which hides the fields that it writes and does not read. Use `skip` instead of `skip_deserializing`"
             }
             Cause::CustomCode => {
                 "custom code (`from`, `try_from`, `with` or a hand-written `Deserialize`) decides which values are valid. Use a derived enum or struct"

@@ -28,6 +28,8 @@ pub(super) struct Derived {
     pub(super) texts: HashMap<Name, String>,
     /// The first place of each type.
     pub(super) paths: Vec<String>,
+    /// Every place that was inspected, outer ones first, and whether it has a scalar.
+    pub(super) places: Vec<(Place, bool)>,
     pub(super) blind_spots: BlindSpots,
 }
 
@@ -120,6 +122,9 @@ impl Derivation<'_> {
             return self.blind_id(&place, Cause::TooDeep);
         }
         let shape = self.inspector.shape(&place);
+        self.result
+            .places
+            .push((place.clone(), matches!(shape, Shape::Plain | Shape::Scalar | Shape::Unknown)));
         match shape {
             Shape::Unknown => return self.blind_id(&place, Cause::CustomCode),
             Shape::Scalar if self.is_restricted(&place) || self.has_default_case(&place) => {

@@ -246,7 +246,22 @@ impl Inspector {
         (fits && self.ask(place, value.clone()).is_accepted()).then_some(value)
     }
 
+    /// Returns a sample in which an `Option` at that place is `Some`.
+    pub(super) fn present_sample(&self, place: &Place) -> Option<Value> {
+        SAMPLE_DEPTHS
+            .into_iter()
+            .find_map(|depth| self.sample_of_shape(place, depth))
+            .or_else(|| self.accepted(place, Value::Nil))
+    }
+
     fn sample_within(&self, place: &Place, depth: usize) -> Option<Value> {
+        if depth == 0 {
+            return None;
+        }
+        self.accepted(place, Value::Nil).or_else(|| self.sample_of_shape(place, depth))
+    }
+
+    fn sample_of_shape(&self, place: &Place, depth: usize) -> Option<Value> {
         let depth = depth.checked_sub(1)?;
         let accepted = |value| self.accepted(place, value);
         let through = |step| {
@@ -257,7 +272,7 @@ impl Inspector {
         let keys = |variants: Option<Names>| {
             variants.unwrap_or(&[UNKNOWN]).iter().map(|it| Value::text(it))
         };
-        accepted(Value::Nil).or_else(|| match self.shape(place) {
+        match self.shape(place) {
             Shape::Scalar => self.scalar_sample(place),
             Shape::Struct(_) | Shape::Record(_) | Shape::Map | Shape::Plain => {
                 with_fields(Vec::new())
@@ -277,7 +292,7 @@ impl Inspector {
                 accepted(Value::Sequence(Vec::new())).or_else(|| through(Step::Item(Vec::new())))
             }
             Shape::Unknown => None,
-        })
+        }
     }
 
     /// Returns a sample other than nil.
@@ -325,21 +340,16 @@ impl Inspector {
         Some(Value::Sequence(items))
     }
 
-    /// Returns how the type at a place writes a value that it has read. Only the whole command can be serialized, so this
-    /// needs samples of all required fields on the way.
-    pub(super) fn written(&self, place: &Place, value: Value) -> Option<Value> {
-        let Some((step, outer)) = place.0.split_last() else {
-            return probe::run(&value, self.may_invent, self.round_trip).0?;
-        };
-        let outer = Place(outer.to_vec());
-        let complete = |depth| match (&**step, step.wrap(value.clone())) {
+    /// Returns a value of the type at `outer` that has `value` one step inside, and samples of its other required parts.
+    fn completed(&self, outer: &Place, step: &Step, value: &Value) -> Option<Value> {
+        let complete = |depth| match (step, step.wrap(value.clone())) {
             (Step::Field(..), Value::Map(entries)) => {
-                self.with_required_fields(&outer, entries, depth)
+                self.with_required_fields(outer, entries, depth)
             }
             (Step::Item(_), Value::Sequence(items))
-                if let Shape::Tuple(length) = self.shape(&outer) =>
+                if let Shape::Tuple(length) = self.shape(outer) =>
             {
-                self.with_items(&outer, items, length, depth)
+                self.with_items(outer, items, length, depth)
             }
             (Step::Key, _) => {
                 let sample = self.sample_within(&outer.then(Step::Value(value.clone())), depth)?;
@@ -347,7 +357,26 @@ impl Inspector {
             }
             (_, whole) => Some(whole),
         };
-        let whole = self.written(&outer, SAMPLE_DEPTHS.into_iter().find_map(complete)?)?;
+        SAMPLE_DEPTHS.into_iter().find_map(complete)
+    }
+
+    /// Returns how the program writes a whole command that has a value at a place.
+    pub(super) fn written_command(&self, place: &Place, mut value: Value) -> Option<Value> {
+        let mut outer = place.clone();
+        while let Some(step) = outer.0.pop() {
+            value = self.completed(&outer, &step, &value)?;
+        }
+        self.written(&outer, value)
+    }
+
+    /// Returns how the type at a place writes a value that it has read. Only the whole command can be serialized, so this
+    /// needs samples of all required fields on the way.
+    pub(super) fn written(&self, place: &Place, value: Value) -> Option<Value> {
+        let Some((step, outer)) = place.0.split_last() else {
+            return probe::run(&value, self.may_invent, self.round_trip).0?;
+        };
+        let outer = Place(outer.to_vec());
+        let whole = self.written(&outer, self.completed(&outer, step, &value)?)?;
         match (&**step, &whole) {
             // The key of the step may be an alias.
             (Step::Field(..), _) => match self.ask(place, value) {

@@ -4,7 +4,8 @@
 //! comparison. It goes by what a member announced last, so one that is down blocks only what it could not read.
 //!
 //! The schema comes from the type's serde code: [`derive`](mod@derive) walks the type, and asks the [`inspector`] about each [`place`], which
-//! runs [probes](probe). Whatever serde hides is a [blind spot](blind_spot), about which each start and `check` warn.
+//! runs [probes](probe). Samples then show the [write-only](write_only) parts.
+//! Whatever serde hides is a [blind spot](blind_spot), about which each start and `check` warn.
 
 mod announcement;
 mod blind_spot;
@@ -16,6 +17,7 @@ mod schema;
 #[cfg(test)]
 mod tests;
 mod value;
+mod write_only;
 
 use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -136,18 +138,17 @@ impl VersionGate {
         command: &Value,
     ) -> Option<String> {
         let theirs = Announced::decode(announcement.schema.as_slice(), MAY_INVENT);
-        let says_less = theirs.schema.0.is_empty() || self.own.is_extended && !theirs.is_extended;
-        if says_less && !self.has_warned.swap(true, Ordering::Relaxed) {
+        if theirs.says_less_than(&self.own) && !self.has_warned.swap(true, Ordering::Relaxed) {
             self.scope.clone().run(|| {
                 tracing::warn!(
                     %member,
                     "a member describes its commands in less detail than this server. If it runs \
-                     checked-raft 0.3.0 or earlier, the version gate can miss a change: upgrade it \
+                     checked-raft 0.4.0 or earlier, the version gate can miss a change: upgrade it \
                      before you use new commands, or declare them with `command_version`"
                 );
             });
         }
-        theirs.schema.lacks(command, &self.own.schema).map(|it| it.to_string())
+        theirs.lacks(command, &self.own)
     }
 }
 

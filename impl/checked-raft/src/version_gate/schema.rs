@@ -13,6 +13,9 @@ const MAX_INLINE: usize = 32;
 /// The place of a type in its [`Schema`]. A type whose id is not in the schema may accept any value.
 pub(super) type TypeId = usize;
 
+/// The type of a part that a program writes and does not read. The program accepts that part with any content.
+pub(super) const WRITE_ONLY: TypeId = 1 << 20;
+
 /// The hash of the name of a field or variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Name([u8; 4]);
@@ -47,6 +50,13 @@ pub(super) enum Type {
 }
 
 impl Type {
+    fn names(&mut self) -> Option<&mut Members> {
+        match self {
+            Type::Struct(names, _) | Type::Enum(names) | Type::Tagged(_, names) => Some(names),
+            _ => None,
+        }
+    }
+
     pub(super) fn inner_ids(&mut self) -> Vec<&mut TypeId> {
         match self {
             Type::Any => Vec::new(),
@@ -83,12 +93,33 @@ impl fmt::Display for Lack<'_> {
 impl Schema {
     /// Returns what this schema lacks to read a value that a program with the schema `writer` has written.
     ///
-    /// The writer can read its value, so a part that its own schema lacks proves nothing. Serde reads some names that it does
-    /// not list, such as the tag of a struct. It follows that equal schemas never reject a value.
+    /// The writer can read its value, so a part that its own schema lacks proves nothing: the inspection has missed it, and
+    /// may have missed it in both programs. It follows that equal schemas never reject a value.
     pub(super) fn lacks<'v>(&self, value: &'v Value, writer: &Schema) -> Option<Lack<'v>> {
         let unlisted = Search::run(writer, value, HashMap::new());
         let unlisted = unlisted.iter().map(|it| (it.part, it.has_fallback)).collect();
         Search::run(self, value, unlisted).first().map(|it| it.lack)
+    }
+
+    /// Adds the parts of a value that the program has written, as far as they are not listed.
+    pub(super) fn add_write_only_parts(&mut self, written: &Value) {
+        // A fallback takes a name for data.
+        for unknown in
+            Search::run(self, written, HashMap::new()).iter().filter(|it| !it.has_fallback)
+        {
+            if let (Some(names), Lack::Field(name) | Lack::Variant(name)) =
+                (self.0[unknown.within].names(), unknown.lack)
+            {
+                names.insert(Name::of(name), WRITE_ONLY);
+            }
+        }
+    }
+
+    pub(super) fn without_write_only_parts(mut self) -> Schema {
+        for names in self.0.iter_mut().filter_map(Type::names) {
+            names.retain(|_, id| *id != WRITE_ONLY);
+        }
+        self
     }
 }
 
@@ -96,6 +127,7 @@ impl Schema {
 struct Unknown<'v> {
     /// Parts are told apart by address: the same name may be known in one place and new in another.
     part: *const Value,
+    within: TypeId,
     lack: Lack<'v>,
     has_fallback: bool,
 }
@@ -138,16 +170,17 @@ impl<'s, 'v> Search<'s, 'v> {
         search.unknown
     }
 
-    fn report(&mut self, part: &Value, lack: Lack<'v>, has_fallback: bool) {
+    fn report(&mut self, within: TypeId, part: &Value, lack: Lack<'v>, has_fallback: bool) {
         let part = ptr::from_ref(part);
         // What only the writer's fallback reads needs a fallback here too.
         if self.unlisted.get(&part).is_none_or(|by_fallback| *by_fallback && !has_fallback) {
-            self.unknown.push(Unknown { part, lack, has_fallback });
+            self.unknown.push(Unknown { part, within, lack, has_fallback });
         }
     }
 
     fn variant(
         &mut self,
+        within: TypeId,
         variants: &Members,
         key: &'v Value,
         has_fallback: bool,
@@ -155,7 +188,7 @@ impl<'s, 'v> Search<'s, 'v> {
         let name = key.as_text()?;
         let id = variants.get(&Name::of(name)).copied();
         if id.is_none() {
-            self.report(key, Lack::Variant(name), has_fallback);
+            self.report(within, key, Lack::Variant(name), has_fallback);
         }
         id
     }
@@ -174,7 +207,7 @@ impl<'s, 'v> Search<'s, 'v> {
                     match fields.get(&Name::of(name)) {
                         Some(id) => self.visit(*id, inner(value)),
                         None if rest.is_some() => visit.entries.push(entry),
-                        None => self.report(key, Lack::Field(name), has_fallback),
+                        None => self.report(id, key, Lack::Field(name), has_fallback),
                     }
                 }
                 if let Some(rest) = rest {
@@ -182,9 +215,9 @@ impl<'s, 'v> Search<'s, 'v> {
                 }
             }
             (Type::Enum(variants), _) => {
-                self.variant(variants, value, has_fallback);
+                self.variant(id, variants, value, has_fallback);
                 for (key, content) in visit.entries {
-                    if let Some(id) = self.variant(variants, key, has_fallback) {
+                    if let Some(id) = self.variant(id, variants, key, has_fallback) {
                         self.visit(id, inner(content));
                     }
                 }
@@ -192,7 +225,7 @@ impl<'s, 'v> Search<'s, 'v> {
             (Type::Tagged(tag, variants), _) => {
                 if let Some(position) = position_of(*tag, &visit)
                     && let Some(id) =
-                        self.variant(variants, &visit.entries.remove(position).1, has_fallback)
+                        self.variant(id, variants, &visit.entries.remove(position).1, has_fallback)
                 {
                     self.visit(id, visit);
                 }
@@ -200,12 +233,12 @@ impl<'s, 'v> Search<'s, 'v> {
             (Type::Untagged(variants), _) => {
                 let key = (id, ptr::from_ref(value), has_fallback);
                 let cached = self.untagged.get(&key).cloned();
-                let unknown = cached.unwrap_or_else(|| self.closest_variant(variants, visit));
+                let unknown = cached.unwrap_or_else(|| self.closest_variant(id, variants, visit));
                 self.unknown.extend(&unknown);
                 self.untagged.insert(key, unknown);
             }
             (Type::Tuple(ids), Value::Sequence(items)) if items.len() > ids.len() => {
-                self.report(value, Lack::Tuple(items.len()), has_fallback);
+                self.report(id, value, Lack::Tuple(items.len()), has_fallback);
             }
             (Type::Tuple(ids), Value::Sequence(items)) => {
                 ids.iter().zip(items).for_each(|(id, item)| self.visit(*id, inner(item)));
@@ -229,6 +262,7 @@ impl<'s, 'v> Search<'s, 'v> {
     /// variant as data, and the servers would diverge.
     fn closest_variant(
         &mut self,
+        id: TypeId,
         variants: &[(TypeId, Vec<Kind>)],
         mut visit: Visit<'v>,
     ) -> Vec<Unknown<'v>> {
@@ -245,7 +279,7 @@ impl<'s, 'v> Search<'s, 'v> {
             .map(|(id, _)| *id)
             .partition(|id| matches!(types.get(*id), None | Some(Type::Any)));
         if fallbacks.is_empty() && described.is_empty() {
-            self.report(visit.value, Lack::UntaggedVariant, visit.has_fallback);
+            self.report(id, visit.value, Lack::UntaggedVariant, visit.has_fallback);
             return self.unknown.split_off(start);
         }
         visit.has_fallback |= !fallbacks.is_empty();

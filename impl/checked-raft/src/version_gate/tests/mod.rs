@@ -1,5 +1,6 @@
 mod blind_spots;
 mod patterns;
+mod write_only;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,7 +9,7 @@ use raft_node::{Announcement, large_stack};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::announcement::{Announced, announce};
+use super::announcement::{Announced, LISTS_WRITES, announce};
 use super::blind_spot::{BlindSpots, Cause};
 use super::schema::Schema;
 use crate::encoding::{decode_known_fields, encode};
@@ -184,8 +185,9 @@ fn a_new_variant_is_found_32_types_deep() {
 #[test]
 fn a_plain_type_is_announced_as_by_release_0_3_0() {
     let released = serde_json::json!([{ "Tuple": [1, 2] }, "Any", { "Sequence": 3 }, { "Enum": { "Known": 1 } }]);
-    for may_invent in [false, true] {
-        assert_eq!(announce::<(u8, Vec<Old>)>(1000, may_invent).0, encode(&released).unwrap());
+    for (may_invent, end) in [(false, &[][..]), (true, LISTS_WRITES)] {
+        let expected = [encode(&released).unwrap().as_slice(), end].concat();
+        assert_eq!(announce::<(u8, Vec<Old>)>(1000, may_invent).0.as_slice(), expected);
     }
 }
 

@@ -93,13 +93,13 @@ fn changes() -> Vec<new::Change> {
 }
 
 types! {
-    struct Holder<T> { id: NonZeroU32, inner: T }
-    struct Flattened<T> { #[serde(flatten)] all: T }
+    pub(super) struct Holder<T> { id: NonZeroU32, inner: T }
+    pub(super) struct Flattened<T> { #[serde(flatten)] all: T }
     #[serde(tag = "kind")]
-    enum Tree<T> { Branch { children: Vec<Tree<T>> }, Leaf { inner: Holder<Holder<T>> }, Pair { pair: (NonZeroU32, T) } }
+    pub(super) enum Tree<T> { Branch { children: Vec<Tree<T>> }, Leaf { inner: Holder<Holder<T>> }, Pair { pair: (NonZeroU32, T) } }
     #[serde(untagged)]
-    enum Either<T> { Number(u8), Holder(Holder<T>), Text(String) }
-    enum Within<T: Ord> {
+    pub(super) enum Either<T> { Number(u8), Holder(Holder<T>), Text(String) }
+    pub(super) enum Within<T: Ord> {
         Plain(T),
         BehindValidated(NonZeroU32, std::net::SocketAddr, T),
         Key(BTreeMap<T, u8>),
@@ -111,7 +111,7 @@ types! {
     }
 }
 
-fn everywhere<T: Clone + Ord>(value: &T) -> Vec<Within<T>> {
+pub(super) fn everywhere<T: Clone + Ord>(value: &T) -> Vec<Within<T>> {
     let (id, it) = (NonZeroU32::MIN, || value.clone());
     let leaf = Tree::Leaf { inner: Holder { id, inner: Holder { id, inner: it() } } };
     vec![
