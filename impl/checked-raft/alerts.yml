@@ -3,6 +3,16 @@
 groups:
   - name: raft
     rules:
+      # Without any server there are no series, so no other rule fires. A cluster that was retired alerts for a day.
+      - alert: RaftAllServersDown
+        expr: >-
+          max by (job, service) (max_over_time(raft_is_leader[1d])) unless on (job, service) raft_is_leader
+          or on () absent(raft_is_leader)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No server of {{ $labels.job }} {{ $labels.service }} reports metrics. Check that they are running."
       - alert: RaftNoLeader
         expr: max by (job, service) (raft_is_leader) == 0
         for: 1m

@@ -211,6 +211,10 @@ impl Config {
         self
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.options.cluster
+    }
+
     pub(crate) fn options(&self) -> Result<Options, NodeError> {
         let Options { cluster, id, address, .. } = &self.options;
         let longest = MAX_CLUSTER_NAME - PREFIX.len();

@@ -8,6 +8,8 @@ use std::io;
 pub use raft_core::{Bytes, Entry, Index, Payload};
 pub use raft_node::storage::directory::{Directory, File};
 pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
+/// The version of redb that [`redb_backend`] fits.
+pub use redb;
 use redb::StorageBackend;
 
 /// Wraps a file from a [`Directory`] for use with `redb::Builder::create_with_backend`.

@@ -81,7 +81,7 @@
 //!
 //! - `check`: the `check` function, a property-based test of your state under crashes, partitions and snapshots.
 //! - `tls`: mutual TLS between servers, with `Config::tls_files`.
-//! - `metrics`: metrics, reported through the `metrics` crate.
+//! - `metrics`: metrics, reported through versions 0.24 and 0.25 of the `metrics` crate, which it re-exports.
 //!
 //! # Further reading
 //!
@@ -127,6 +127,8 @@ pub use raft_core::{Index, LogPosition, NodeId};
 pub use raft_node as node;
 #[cfg(feature = "tls")]
 pub use raft_node::Security;
+#[cfg(feature = "metrics")]
+pub use raft_node::metrics::{metrics_0_24, metrics_0_25};
 pub use raft_node::{
     Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress, Role, Salvage,
     Transport, Watch,

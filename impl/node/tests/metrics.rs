@@ -66,6 +66,16 @@ fn two_services_have_series_of_their_own_and_a_node_outside_any_has_no_such_labe
 }
 
 #[test]
+fn a_counter_returns_after_the_exporter_has_forgotten_it() {
+    let mut server = Server::leads();
+    let series = series_of(|| {
+        server.replica.propose(Duration::from_secs(1), "command".into()).unwrap();
+        server.advance(Duration::from_secs(2));
+    });
+    assert!(series.contains("raft_proposals_total 1\n"), "{series}");
+}
+
+#[test]
 fn a_member_that_is_added_later_has_a_lag_gauge() {
     let series = series_of(|| {
         let (mut server, now) = (Server::leads(), Duration::from_secs(2));

@@ -108,7 +108,7 @@ impl<S: Replicated> Service<S> {
         has_context: bool,
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
-        ServiceScope::new(&config.options()?.cluster)
+        ServiceScope::new(config.name())
             .run(|| Service::launch_in_scope(config, is_cancelled, has_context, open))
     }
 

@@ -110,9 +110,11 @@ pub fn page() -> String {
     text
 }
 
-/// The upper bounds of the histogram buckets for latencies, in seconds.
-const LATENCIES: [f64; 12] =
-    [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 2.0];
+/// The upper bounds of the histogram buckets for latencies, in seconds. They go well beyond the default request timeout.
+const LATENCIES: [f64; 17] = [
+    0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1.0, 2.0, 5.0, 10.0,
+    30.0, 60.0,
+];
 
 /// The upper bounds of the histogram buckets for durations of snapshots, in seconds.
 const LONG_TIMES: [f64; 8] = [0.01, 0.1, 0.5, 1.0, 5.0, 20.0, 60.0, 300.0];

@@ -1,10 +1,5 @@
 //! The metrics of a node. With the feature `metrics`, they go to the recorder that the program has installed.
 
-#![cfg_attr(
-    not(feature = "metrics"),
-    expect(clippy::drop_non_drop, reason = "metrics are empty without the feature")
-)]
-
 #[cfg(feature = "metrics")]
 mod catalog;
 #[cfg_attr(not(feature = "metrics"), path = "no_recorder.rs")]
@@ -23,6 +18,8 @@ pub use catalog::*;
 use recorder::{Counter, Gauge};
 #[doc(hidden)]
 pub use service_scope::ServiceScope;
+#[cfg(feature = "metrics")]
+pub use {metrics as metrics_0_24, metrics_0_25};
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +43,7 @@ impl SnapshotOperation {
     /// Records a success of the operation, with a snapshot of `length` bytes.
     #[expect(clippy::cast_precision_loss, reason = "a histogram's values are floating point")]
     pub(crate) fn done(self, time: Duration, length: u64) {
-        self.duration().record(time);
+        self.duration().record(time.as_secs_f64());
         self.size().record(length as f64);
     }
 
@@ -74,7 +71,7 @@ impl OpenConnection {
 
 impl Drop for OpenConnection {
     fn drop(&mut self) {
-        self.0.decrement(1);
+        self.0.increment(-1);
     }
 }
 
@@ -180,7 +177,7 @@ pub(crate) fn disk_commits() -> recorder::Histogram {
     recorder::histogram("raft_disk_commit_seconds", &[])
 }
 
-/// The metrics of one node. Only the counters of frequent events are looked up in advance.
+/// The metrics of one node. Only the counters of frequent events keep their keys.
 #[derive(Clone)]
 pub(crate) struct NodeMetrics {
     proposals: Counter,
@@ -199,24 +196,6 @@ const LEADER_CHANGES: &str = "raft_leader_changes_total";
 impl NodeMetrics {
     /// Registers all metrics, so that each one exists before its first event.
     pub(crate) fn new(node: &Node) -> NodeMetrics {
-        for operation in SnapshotOperation::ALL {
-            drop((operation.duration(), operation.size()));
-        }
-        drop((SnapshotOperation::SEND.failures(), SnapshotOperation::RECEIVE.failures()));
-        drop(["incoming", "outgoing"].map(peer_connections));
-        for rejection in [
-            Rejection::OwnMessage,
-            Rejection::Malformed,
-            Rejection::SecondLeader,
-            Rejection::ContradictsCommitted,
-            Rejection::AcknowledgesUnsent,
-        ] {
-            drop(rejected_message(rejection));
-        }
-        drop(rejected_frame("refused"));
-        drop(StepDown::ALL.map(StepDown::counter));
-        drop(TRANSFER_OUTCOMES.map(transfers));
-        drop([PRE_VOTES, ELECTIONS, LEADER_CHANGES].map(|name| recorder::counter(name, &[])));
         let mut metrics = NodeMetrics {
             proposals: recorder::counter("raft_proposals_total", &[]),
             received: recorder::counter("raft_messages_received_total", &[]),
@@ -224,9 +203,43 @@ impl NodeMetrics {
             leader: None,
             peers: BTreeSet::new(),
         };
+        metrics.keep_alive();
         metrics.publish(node, 0, |_| 0);
         NodeMetrics::publish_pace(Duration::ZERO, RestoreProgress::default());
         metrics
+    }
+
+    /// Adds zero to the series that change only at an event, so that an exporter's idle timeout does not reset them. A histogram
+    /// has no such update: an expired one returns empty.
+    pub(crate) fn keep_alive(&self) {
+        let rejections = [
+            Rejection::OwnMessage,
+            Rejection::Malformed,
+            Rejection::SecondLeader,
+            Rejection::ContradictsCommitted,
+            Rejection::AcknowledgesUnsent,
+        ];
+        let counters = [&self.proposals, &self.received, &self.overloaded]
+            .into_iter()
+            .cloned()
+            .chain(
+                [SnapshotOperation::SEND, SnapshotOperation::RECEIVE]
+                    .map(SnapshotOperation::failures),
+            )
+            .chain(rejections.map(rejected_message))
+            .chain([rejected_frame("refused")])
+            .chain(StepDown::ALL.map(StepDown::counter))
+            .chain(TRANSFER_OUTCOMES.map(transfers))
+            .chain([PRE_VOTES, ELECTIONS, LEADER_CHANGES].map(|name| recorder::counter(name, &[])));
+        counters.for_each(|counter| counter.increment(0));
+        for direction in ["incoming", "outgoing"] {
+            peer_connections(direction).increment(0);
+        }
+        for operation in SnapshotOperation::ALL {
+            operation.duration().register();
+            operation.size().register();
+        }
+        disk_commits().register();
     }
 
     pub(crate) fn proposed(&self, commands: usize) {

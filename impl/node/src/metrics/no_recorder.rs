@@ -8,7 +8,7 @@ pub(crate) struct Unrecorded;
 impl Unrecorded {
     pub(crate) fn increment<T>(&self, _: T) {}
 
-    pub(crate) fn decrement<T>(&self, _: T) {}
+    pub(crate) fn register(&self) {}
 
     pub(crate) fn set<T>(&self, _: T) {}
 

@@ -13,7 +13,7 @@ use crate::storage::digest::digest;
 use crate::threads::lock::Locked as _;
 use crate::types::{NodeStatus, Role, SnapshotView};
 
-/// The time between two updates of the alarms' gauges.
+/// The time between two updates of the alarms' gauges, and of the series that have not changed.
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);
 
 impl EventLoop {
@@ -57,6 +57,8 @@ impl EventLoop {
         if cfg!(feature = "metrics") && now >= self.next_alarms {
             self.next_alarms = now + ALARM_INTERVAL;
             self.status();
+            self.replica.metrics.keep_alive();
+            self.peers.all.values().for_each(|peer| peer.link.keep_metrics_alive());
         }
     }
 
