@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
 use raft_node::lifecycle::Mode;
 use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
-use raft_node::{Bounds, Network, NodeError, Options, Transport};
+use raft_node::{Bounds, HostPort, Network, NodeError, Options, Transport};
 
 /// Comes before the name of a service in that of its cluster. So a node without sessions neither opens its data nor
 /// talks to its servers.
@@ -17,6 +17,9 @@ const PREFIX: &str = "service ";
 
 /// The name of the directory that the state gets, inside the server's directory.
 pub(crate) const STATE_DIRECTORY: &str = "state";
+
+/// The time between two lookups of the server's own name.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The configuration of one server: its identity, its peers and its data directory.
 #[derive(Clone, Debug)]
@@ -143,7 +146,7 @@ impl Config {
     }
 
     /// Sets how long a server without data tries to [discover](Config::discover) its cluster before startup fails. The
-    /// default is five minutes.
+    /// default is five minutes. A server that has data or uses discovery waits as long for its own host name to resolve.
     pub fn discovery_timeout(self, discovery_timeout: Duration) -> Config {
         Config { discovery_timeout, ..self }
     }
@@ -239,16 +242,7 @@ impl Config {
         if let Some(why) = self.complaint() {
             return Err(NodeError::Config(why));
         }
-        let resolved = || match self.transport {
-            Some(_) => Some(self.options.listen),
-            None => address.to_socket_addrs().ok()?.next(),
-        };
-        let listen = self.listen.or_else(resolved).ok_or_else(|| {
-            NodeError::Config(format!(
-                "cannot resolve the host of {address:?}; correct the address, or set \
-                 `Config::listen`"
-            ))
-        })?;
+        let listen = self.listen_address()?;
         let data = self.resolve(&self.options.data);
         let trace_log = self.options.trace_log.as_deref().map(|path| self.resolve(path));
         Ok(Options {
@@ -258,6 +252,69 @@ impl Config {
             trace_log,
             ..self.options.clone()
         })
+    }
+
+    fn listen_address(&self) -> Result<SocketAddr, NodeError> {
+        let address = &self.options.address;
+        if let Some(listen) = self.listen.or(self.transport.as_ref().map(|_| self.options.listen)) {
+            return Ok(listen);
+        }
+        HostPort::parse(address).map_err(|error| NodeError::Config(error.to_string()))?;
+        address.to_socket_addrs().ok().and_then(|mut all| all.next()).ok_or_else(|| {
+NodeError::Config(format!("cannot resolve the host of {address:?}; correct the address, or set `Config::listen`"))
+})
+    }
+
+    /// Returns this configuration with the address to listen on, and warns of suspect addresses.
+    ///
+    /// The server's name may resolve only a while after its machine has started, so this waits for it. Only at the first start with
+    /// fixed ids is a typo more likely.
+    pub(crate) fn resolved(&self, is_cancelled: &dyn Fn() -> bool) -> Result<Config, NodeError> {
+        // No other error is worth a wait.
+        self.clone().listen(self.options.listen).options()?;
+        let (own, began) = (HostPort::parse(&self.options.address), Instant::now());
+        let may_wait = own.is_ok() && (self.seeds.is_some() || self.has_data());
+        let listen = loop {
+            match self.listen_address() {
+                Err(error)
+                    if may_wait && began.elapsed() < self.discovery_timeout && !is_cancelled() =>
+                {
+                    tracing::warn!("{error}. Retrying");
+                    std::thread::sleep(LOOKUP_INTERVAL);
+                }
+                listen => break listen?,
+            }
+        };
+        if self.transport.is_none() {
+            let warning = |it| {
+                HostPort::parse(it).map_or_else(|error| Some(error.to_string()), HostPort::warning)
+            };
+            let of_loopback = own
+                .ok()
+                .filter(|_| self.listen.is_none())
+                .and_then(|it| it.loopback_warning(listen, self.addresses()));
+            let of_loopback =
+                of_loopback.map(|it| it + ". Correct the address, or set `Config::listen`");
+            for warning in self
+                .addresses()
+                .into_iter()
+                .map(String::as_str)
+                .filter_map(warning)
+                .chain(of_loopback)
+            {
+                tracing::warn!("{warning}");
+            }
+        }
+        Ok(self.clone().listen(listen))
+    }
+
+    fn addresses(&self) -> BTreeSet<&String> {
+        let Options { founders, address, .. } = &self.options;
+        founders.values().chain([address]).chain(self.seeds.iter().flatten()).collect()
+    }
+
+    fn has_data(&self) -> bool {
+        self.resolve(&self.options.data).is_dir()
     }
 
     pub(crate) fn network(&self) -> Network {
@@ -272,7 +329,6 @@ impl Config {
 
     /// Says what is wrong with the addresses, or with the way to them.
     fn complaint(&self) -> Option<String> {
-        let Options { founders, address, security, .. } = &self.options;
         if self.seeds.as_ref().is_some_and(|it| !(1..=MAX_VOTERS).contains(&it.len())) {
             return Some(format!("discovery needs 1 to {MAX_VOTERS} seeds"));
         }
@@ -286,17 +342,16 @@ impl Config {
                     .to_owned(),
             );
         }
-        if security.is_some() && self.transport.is_some() {
+        if self.options.security.is_some() && self.transport.is_some() {
             let why = "`Config::tls` and `tls_files` apply only to the built-in listener; a `Transport` \
                  provides its own TLS. Remove one of the two";
             return Some(why.to_owned());
         }
-        let mut addresses = founders.values().chain([address]).chain(self.seeds.iter().flatten());
-        addresses.find_map(|address| {
-            let has_port =
-                address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-            if !has_port && self.transport.is_none() {
-                return Some(format!("the address {address:?} is not `host:port`"));
+        self.addresses().into_iter().find_map(|address| {
+            if let (Err(error), None) = (HostPort::parse(address), &self.transport)
+                && !(error.was_tolerated() && self.has_data())
+            {
+                return Some(error.to_string());
             }
             (!(1..=MAX_ADDRESS).contains(&address.len()) || address.contains(char::is_control))
                 .then(|| {

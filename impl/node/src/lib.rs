@@ -184,7 +184,7 @@ pub use {
     interface::handle::LogReader,
     interface::options::{Network, Storage},
     messages::release::Announcement,
-    net::host,
+    net::{AddressError, HostPort, host},
     offline::disaster_recovery::{
         backup, first_index_at, poison, recover_with_gap_at_start, salvage_behind_gap,
         salvage_preview, salvage_with_gap_at_start,

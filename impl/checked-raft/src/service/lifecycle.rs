@@ -118,6 +118,7 @@ impl<S: Replicated> Service<S> {
         has_context: bool,
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
+        let config = &config.resolved(is_cancelled)?;
         let ballast = Ballast::new(&config.options()?.data);
         // Self-healing has to open the state before the node does.
         let (mut open, mut opened) = (Some(open), None);
@@ -132,7 +133,7 @@ impl<S: Replicated> Service<S> {
         let damage = healing::heal(config, is_cancelled, &mut is_state_empty)?;
         let Identity { options, network } =
             Identity::for_start(&healing::afterwards(config), is_cancelled)?;
-        let uses_discovery = network.seat.is_some();
+        let (uses_discovery, uses_tcp) = (network.seat.is_some(), network.transport.is_none());
         let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
         let initial = (!config.tolerates_divergence)
             .then_some(InitialStateCheck { version: S::VERSION, has_context });
@@ -161,6 +162,7 @@ impl<S: Replicated> Service<S> {
         Ok(Service(Arc::new(Shared {
             options,
             uses_discovery,
+            uses_tcp,
             handle,
             validating,
             watch,

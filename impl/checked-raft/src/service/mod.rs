@@ -12,8 +12,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, NodeId};
+use raft_node::protocol::wire::MAX_ADDRESS;
 use raft_node::{
-    Address, Alarm, CallError, Name, NodeError, NodeHandle, Options, Role, RunningNode, Watch,
+    Address, Alarm, CallError, HostPort, Name, NodeError, NodeHandle, Options, Role, RunningNode,
+    Watch,
 };
 
 use crate::encoding::{decode_known_fields, encode_command};
@@ -36,6 +38,8 @@ struct Shared<S: Replicated> {
     /// They are only read. Their certificates would keep a service out of `catch_unwind`.
     options: AssertUnwindSafe<Options>,
     uses_discovery: bool,
+    /// Otherwise the program has a transport, whose addresses are any text.
+    uses_tcp: bool,
     handle: NodeHandle,
     /// The same for the program, which could give it any bytes as a command.
     validating: NodeHandle,
@@ -307,7 +311,7 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// Fails if the id was used before, or the timeout `patience` expires. After [`CallError::Unknown`], the server may
+    /// Fails if the address is invalid, the id was used before, or the timeout `patience` expires. After [`CallError::Unknown`], the server may
     /// remain a learner until it is added again or removed.
     pub async fn add_server(
         &self,
@@ -315,6 +319,15 @@ impl<S: Replicated> Service<S> {
         address: &str,
         patience: Duration,
     ) -> Result<(), CallError> {
+        // Excessive length has an error of its own.
+        if self.0.uses_tcp && address.len() <= MAX_ADDRESS {
+            let parsed = HostPort::parse(address).and_then(HostPort::dialable);
+            if let Some(warning) =
+                parsed.map_err(|it| CallError::InvalidAddress(it.to_string()))?.warning()
+            {
+                tracing::warn!("{warning}");
+            }
+        }
         let address = Address { peer: address.to_owned(), client: String::new() };
         self.0.handle.add_voter(NodeId(id), address, patience).await
     }

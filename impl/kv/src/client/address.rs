@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use hyper::Uri;
+use raft_node::HostPort;
 
 /// The address at which a server serves clients: `http://host:port` or `https://host:port`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -15,10 +16,15 @@ pub struct Address {
 
 /// The error for a text that is not the address of a server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid server address {text:?}: {reason}, as in http://127.0.0.1:7101")]
+#[error("invalid server address {text:?}: {reason}, as in http://{}", example(text))]
 pub struct AddressError {
     text: String,
     reason: &'static str,
+}
+
+/// Returns the text if it only lacks its scheme.
+fn example(text: &str) -> &str {
+    if HostPort::parse_authority(text).is_ok() { text } else { "127.0.0.1:7101" }
 }
 
 impl Address {
@@ -73,7 +79,9 @@ fn parse(text: &str) -> Result<Address, &'static str> {
     }
     let host = uri.host().filter(|host| !host.is_empty()).ok_or("the URL must contain a host")?;
     let port = uri.port_u16().ok_or("the URL must end with the port")?;
-    Ok(Address { secure, host: host.to_owned(), port })
+    let address = Address { secure, host: host.to_owned(), port };
+    HostPort::parse_authority(&address.authority()).map_err(|error| error.reason())?;
+    Ok(address)
 }
 
 impl fmt::Display for Address {

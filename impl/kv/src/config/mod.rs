@@ -15,6 +15,7 @@
 //! [`KEYS`] describes every key. `raftd run --help` and the page `CONFIGURATION.md` are generated
 //! from it. A new key needs a field in [`ServingConfig`] and a line in [`KEYS`].
 
+mod addresses;
 mod error;
 mod host;
 mod keys;
@@ -26,7 +27,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft_core::{LeaderStability, NodeId};
-use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME};
+use raft_node::protocol::wire::MAX_CLUSTER_NAME;
 use raft_node::replica::timers::Timing;
 use raft_node::{Bounds, Options};
 use serde::{Deserialize, Serialize};
@@ -261,21 +262,6 @@ impl TimingConfig {
     }
 }
 
-pub(crate) fn check_address(key: &str, address: &str) -> Result<(), KeyError> {
-    if address.len() > MAX_ADDRESS {
-        return KeyError::refuse(
-            key,
-            format!("an address must be at most {MAX_ADDRESS} bytes long"),
-        );
-    }
-    let is_host = |host: &str| !host.is_empty() && !host.contains(char::is_whitespace);
-    let port = address.rsplit_once(':').filter(|(host, _)| is_host(host));
-    if port.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
-        return Ok(());
-    }
-    KeyError::refuse(key, format!("invalid address \"{address}\"; expected host:port"))
-}
-
 /// Serde takes a default only from a function.
 fn number<const N: usize>() -> usize {
     N
@@ -337,15 +323,7 @@ impl Config {
             );
         }
         self.check_members()?;
-        for (key, address) in [
-            ("listen_peers", &self.listen_peers),
-            ("listen_clients", &self.listen_clients),
-            ("listen_health", &self.listen_health),
-        ] {
-            if let Some(address) = address {
-                check_address(key, address)?;
-            }
-        }
+        self.check_addresses()?;
         let above_0 = [
             ("threads", self.threads as u64),
             ("max_connections", self.max_connections as u64),
@@ -398,18 +376,13 @@ impl Config {
                 return KeyError::refuse(key("id"), format!("two members have id {}", member.id));
             }
             for (name, address) in [("peer", &member.peer), ("client", &member.client)] {
-                check_address(&key(name), address)?;
                 if !addresses.insert(address) {
                     return KeyError::refuse(key(name), format!("duplicate address {address}"));
                 }
             }
         }
         match (&self.join, ids.contains(&self.id)) {
-            (None, true) => Ok(()),
-            (Some(join), false) => {
-                check_address("join.peer", &join.peer)?;
-                check_address("join.client", &join.client)
-            }
+            (None, true) | (Some(_), false) => Ok(()),
             (Some(_), true) => {
                 let message = format!(
                     "{} is an initial member in [[members]]; [join] is only for new members",

@@ -33,10 +33,12 @@ pub use run::{Phase, Server};
 /// [`KeyError`] with the key whose value cannot be used.
 pub fn check(config: &Config) -> Result<(), KeyError> {
     config.timing.check_units()?;
+    config.check_strictly()?;
     config.client_address()?;
     config.health_address()?;
     config.peer_address()?;
     config.resolve_members()?;
+    config.warn_of_addresses();
     config.tls.as_ref().map_or(Ok(()), |files| tls::check(files, NodeId(config.id)))
 }
 
@@ -47,7 +49,9 @@ pub fn check(config: &Config) -> Result<(), KeyError> {
 ///
 /// There is data already, or it cannot be created, or the backup is damaged.
 pub fn create_data(config: &Config, backup: Option<&Path>) -> Result<(), ServerError> {
+    config.check_strictly()?;
     let options = config.node_options()?;
+    config.warn_of_addresses();
     match backup {
         None => RunningNode::create_data(&options)?,
         Some(backup) => RunningNode::create_data_behind_gap(&options, backup, renumber)?,

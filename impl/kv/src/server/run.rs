@@ -26,7 +26,7 @@ use super::http::{bodies, health};
 use super::start::{self, Started};
 use super::tls;
 use crate::client::Tls;
-use crate::config::Settings;
+use crate::config::{Config, KeyError, Settings};
 
 /// The connections at the address for health checks. Only the operators of the server should be able to reach it.
 const HEALTH_LIMITS: Limits = Limits { connections: 64, per_address: 64 };
@@ -36,6 +36,9 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The time between two reports of a start.
 const REPORT: Duration = Duration::from_secs(1);
+
+/// The time between two lookups of the server's own names.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What a server is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +65,22 @@ pub struct Server {
     pub reload: Arc<AtomicBool>,
     /// Is told what the server is doing.
     pub report: fn(Phase<'_>),
+}
+
+/// The addresses on which a server listens. That for its peers is in the options.
+struct Resolved {
+    options: Options,
+    clients: SocketAddr,
+    health: Option<SocketAddr>,
+}
+
+impl Resolved {
+    fn of(config: &Config) -> Result<Resolved, KeyError> {
+        let (options, clients, health) =
+            (config.node_options()?, config.client_address()?, config.health_address()?);
+        config.warn_of_addresses();
+        Ok(Resolved { options, clients, health })
+    }
 }
 
 /// Where a server is reached.
@@ -109,27 +128,51 @@ impl Server {
         runtime.spawn(upkeep(metrics.clone()));
         let end = runtime.block_on(async {
             let (mut stop, volume) = (pin!(stop), Volume::new(&config.data));
-            let mut options = config.node_options()?;
-            options.trace_log.clone_from(&self.trace_log);
-            let ports = self.listen(&volume, metrics)?;
-            options.security = ports.certificates.as_ref().map(Certificates::for_peers);
-            let started = tokio::select! {
-                            started = self.start(options, volume) => started?,
-                            () = &mut stop => {
-            tracing::info!(reason = "shutdown requested during startup", "stopped");
-                                (self.report)(Phase::Stopping);
-                                return Ok(());
-                            }
-                        };
+            let starting = async {
+                let Resolved { mut options, clients, health } = self.resolve().await?;
+                options.trace_log.clone_from(&self.trace_log);
+                let ports = self.listen(clients, health, &volume, metrics)?;
+                options.security = ports.certificates.as_ref().map(Certificates::for_peers);
+                Ok::<_, ServerError>((self.start(options, volume).await?, ports))
+            };
+            let (started, ports) = tokio::select! {
+                started = starting => started?,
+                () = &mut stop => {
+                    tracing::info!(reason = "shutdown requested during startup", "stopped");
+                    (self.report)(Phase::Stopping);
+                    return Ok(());
+                }
+            };
             self.serve(started, ports, metrics, stop).await
         });
         runtime.shutdown_timeout(STOP_TIMEOUT);
         end
     }
 
+    /// Waits until the server's own names resolve. DNS may be late at boot, and no supervisor restarts a server that has blamed its
+    /// configuration.
+    async fn resolve(&self) -> Result<Resolved, ServerError> {
+        self.settings.config.check_addresses()?;
+        loop {
+            let config = self.settings.config.clone();
+            match spawn_blocking(move || Resolved::of(&config)).await.map_err(lost)? {
+                Ok(resolved) => return Ok(resolved),
+                Err(error) => {
+                    tracing::warn!(
+                        "{error}. Retrying; if the name is wrong, correct it and restart"
+                    );
+                    (self.report)(Phase::Starting(&error.to_string()));
+                }
+            }
+            tokio::time::sleep(LOOKUP_INTERVAL).await;
+        }
+    }
+
     /// Begins to answer at all addresses for HTTP, before the data is touched.
     fn listen(
         &self,
+        clients: SocketAddr,
+        health: Option<SocketAddr>,
         volume: &Arc<Volume>,
         metrics: &PrometheusHandle,
     ) -> Result<Ports, ServerError> {
@@ -149,9 +192,8 @@ impl Server {
         };
         let is_mutual = config.tls.as_ref().is_some_and(|it| it.clients_need_certificates);
         let tls = certificates.as_ref().map(|it| it.for_clients(is_mutual).into());
-        let clients = open("clients", config.client_address()?, tls, limits)?;
-        let health =
-            config.health_address()?.map(|address| open("health", address, None, HEALTH_LIMITS));
+        let clients = open("clients", clients, tls, limits)?;
+        let health = health.map(|address| open("health", address, None, HEALTH_LIMITS));
         Ok(Ports { clients, health: health.transpose()?, certificates })
     }
 

@@ -9,9 +9,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tracing::warn;
 
+use super::address::host;
 use super::incoming::{Credentials, Incoming, Places, greeting};
 use super::resolver::{self, OnLookupError};
-use super::stream::{Naming, Peer, Stream, certificate_name, host};
+use super::stream::{Naming, Peer, Stream, certificate_name};
 use super::transport::Transport;
 use super::{Connection, GREETING, NetError, Security};
 use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};

@@ -15,9 +15,10 @@ use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
 use super::SharedMonitor;
+use super::address::host;
 use super::incoming::{Credentials, Incoming, Opening};
 use super::refusals::Origin;
-use super::stream::{Naming, certificate_name, host};
+use super::stream::{Naming, certificate_name};
 use super::{
     By, Connection, Connector, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle,
     blocking,

@@ -5,6 +5,7 @@
 //! *greeting*: the [handshake] in which both ends learn who the other is. A snapshot is
 //! sent on a separate connection, so that it does not delay messages.
 
+mod address;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub mod certificates;
@@ -35,6 +36,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 
+pub use address::{AddressError, HostPort, host};
 pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
 pub(crate) use handshake::greet_unidentified;
@@ -49,7 +51,7 @@ use snapshot::Reception;
 pub(crate) use snapshot::SnapshotLink;
 pub(crate) use stream::Naming;
 use stream::Stream;
-pub use stream::{Peer, certificate_name, host};
+pub use stream::{Peer, certificate_name};
 pub use tls::Security;
 pub use transport::Transport;
 

@@ -17,11 +17,6 @@ pub(crate) enum Naming {
     Host,
 }
 
-/// Returns the name or the IP address in `host:port`.
-pub fn host(address: &str) -> &str {
-    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
-}
-
 /// The identity of the remote end of an accepted stream. A handshake that claims another identity is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

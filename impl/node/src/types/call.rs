@@ -184,6 +184,9 @@ pub enum CallError {
         /// The variant, field or version that it lacks.
         lacks: String,
     },
+    /// The address of a new member cannot work. Contains the reason and the right spelling.
+    #[error("{0}. Nothing was changed")]
+    InvalidAddress(String),
 }
 
 impl CallError {

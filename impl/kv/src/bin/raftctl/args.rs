@@ -8,6 +8,7 @@ use clap::{Parser, Subcommand};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{duration, positive_duration};
 use raft_kv::client::Address;
+use raft_node::{AddressError, HostPort};
 
 /// Command-line client for raftd: read and write keys, and inspect, manage and benchmark a cluster.
 #[derive(Debug, Parser)]
@@ -324,11 +325,12 @@ pub(crate) enum MemberCommand {
 #[derive(Debug, clap::Args)]
 pub(crate) struct AddressArgs {
     /// Address at which peers reach the server
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = |it: &str| address(it, HostPort::parse(it)))]
     pub(crate) peer: String,
 
     /// Address at which clients reach the server
     #[arg(long, value_name = "HOST:PORT")]
+    #[arg(value_parser = |it: &str| address(it, HostPort::parse_authority(it)))]
     pub(crate) client: String,
 }
 
@@ -410,6 +412,14 @@ pub(crate) struct BenchArgs {
 
     #[command(flatten)]
     pub(crate) json: JsonArgs,
+}
+
+/// Accepts the address of a member, and prints a warning if it is suspect.
+fn address(text: &str, parsed: Result<HostPort<'_>, AddressError>) -> Result<String, AddressError> {
+    if let Some(warning) = parsed?.dialable()?.warning() {
+        raft_cli::output::complain(format_args!("warning: {warning}"));
+    }
+    Ok(text.to_owned())
 }
 
 /// Parses a number of bytes, such as `4096`, `100MB` or `64KiB`.

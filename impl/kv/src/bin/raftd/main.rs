@@ -5,6 +5,7 @@
 
 mod dev;
 mod fatal;
+mod log_filter;
 mod stderr;
 mod supervision;
 
@@ -16,9 +17,7 @@ use raft_cli::output::{Output, complain};
 use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError, Settings};
 use raft_kv::server::{self, Server, ServerError};
-use raft_node::protocol::wire::MAX_ADDRESS;
-use raft_node::{AddressBook, Recovery};
-use tracing_subscriber::EnvFilter;
+use raft_node::{AddressBook, HostPort, Recovery};
 
 /// The server often allocates and frees memory for entries and for pages of the store. The system's
 /// allocator returns this memory to the operating system each time. With it, a start after a kill
@@ -143,20 +142,19 @@ struct RunArgs {
     until_stdin_ends: bool,
 }
 
-fn peer(text: &str) -> Result<(NodeId, String), &'static str> {
+fn peer(text: &str) -> Result<(NodeId, String), String> {
     let parsed = text.split_once('=').and_then(|(id, address)| {
-        let id = id.strip_prefix(['n', 'N']).unwrap_or(id).parse().ok()?;
-        let (host, port) = address.rsplit_once(':')?;
-        let is_sound =
-            !host.is_empty() && port.parse::<u16>().is_ok() && address.len() <= MAX_ADDRESS;
-        is_sound.then(|| (NodeId(id), address.to_owned()))
+        Some((id.strip_prefix(['n', 'N']).unwrap_or(id).parse().ok()?, address))
     });
-    parsed.ok_or("expected ID=HOST:PORT, such as 5=10.0.0.5:7201")
+    let (id, address) = parsed.ok_or("expected ID=HOST:PORT, such as 5=10.0.0.5:7201")?;
+    HostPort::parse(address).and_then(HostPort::dialable).map_err(|error| error.to_string())?;
+    Ok((NodeId(id), address.to_owned()))
 }
 
 fn main() -> ExitCode {
     let args = raft_cli::options::parse::<Args>();
-    let filter = EnvFilter::try_from_env("RAFTD_LOG").unwrap_or_else(|_| EnvFilter::new("info"));
+    let variable = std::env::var_os("RAFTD_LOG").unwrap_or_default();
+    let (filter, unknown) = log_filter::parse(&variable.to_string_lossy());
     // A log that cannot be written must not stop a server.
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -167,6 +165,11 @@ fn main() -> ExitCode {
         LogFormat::Json => log.json().init(),
     }
     let format = args.log_format;
+    for directive in unknown {
+        tracing::error!(
+            "RAFTD_LOG: {directive:?} names no log level; expected off, error, warn, info, debug, trace or TARGET=LEVEL"
+        );
+    }
     let ended = match args.command {
         Command::Dev(mut dev) => {
             dev.log_format = format;

@@ -16,7 +16,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Bytes, NodeId};
 use raft_node::storage::directory::absolute;
 use raft_node::{
-    Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, Role,
+    Address, HostPort, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, Role,
     TransferError,
 };
 use tokio::time::{Instant as Deadline, timeout_at};
@@ -36,7 +36,7 @@ use crate::api::{
 };
 use crate::client::Tls;
 use crate::command::{Answer, Command, MAX_KEY, Operation};
-use crate::config::{Config, check_address};
+use crate::config::Config;
 use crate::server::{comparison, metrics};
 use crate::store::KvReader;
 
@@ -347,10 +347,16 @@ async fn add_member(State(service): Shared, request: Request) -> Reply {
     let body = service.body(&head.headers, body).await?;
     let new: NewMember = serde_json::from_slice(body.as_slice())
         .map_err(|error| Refusal::bad_request(format!("invalid request body: {error}")))?;
-    for (name, address) in
-        [("peer_address", &new.peer_address), ("client_address", &new.client_address)]
-    {
-        check_address(name, address).map_err(|error| Refusal::bad_request(error.to_string()))?;
+    for (name, parsed) in [
+        ("peer_address", HostPort::parse(&new.peer_address)),
+        ("client_address", HostPort::parse_authority(&new.client_address)),
+    ] {
+        let parsed = parsed
+            .and_then(HostPort::dialable)
+            .map_err(|error| Refusal::bad_request(format!("{name}: {error}")))?;
+        if let Some(warning) = parsed.warning() {
+            tracing::warn!(%server, "{warning}");
+        }
     }
     let address = Address { peer: new.peer_address, client: new.client_address };
     let is_taken = |other: &NodeId| {
