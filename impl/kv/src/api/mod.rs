@@ -34,7 +34,8 @@
 //! last changed it.
 //!
 //! A server that is not the leader answers requests for keys, sessions, transfers and members with 307 and
-//! the leader's address in `Location`. If it knows no leader, it answers 503 with `Retry-After`. Every
+//! the leader's address in `Location`, and forwards a write with a chunked body.
+//! If it knows no leader, it answers 503 with `Retry-After`. Every
 //! request needs a `Host` header with a name of the server; any other name is answered with 421. An
 //! `Origin` header must name an allowed origin; any other origin is answered with 403. All other
 //! answers are a [`Failure`].
@@ -55,6 +56,9 @@ pub const CLIENT_HEADER: &str = "raft-client";
 /// The request header with the serial number of a request in its session: 1, 2, 3, and so on. A
 /// retry has the number of the request that it repeats.
 pub const SERIAL_HEADER: &str = "raft-serial";
+
+/// The request header with the id of the server for which a request is meant. Any other server answers 421.
+pub(crate) const SERVER_HEADER: &str = "raft-server";
 
 /// The answer to a request that wrote a value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

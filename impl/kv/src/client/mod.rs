@@ -107,6 +107,8 @@ pub struct Client {
     session: Option<Session>,
     /// Whether members are changed even if too few servers answer for it.
     force: bool,
+    /// The cluster and the id of the only server that may get requests.
+    pinned: Option<(String, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -130,7 +132,15 @@ impl Client {
         if let (Some(server), None) = (secure, &options.tls) {
             return Err(Error::NoAuthority(server.clone()));
         }
-        Ok(Client { servers, options, target, connection: None, session: None, force: false })
+        Ok(Client {
+            servers,
+            options,
+            target,
+            connection: None,
+            session: None,
+            force: false,
+            pinned: None,
+        })
     }
 
     /// Sets the maximum time for each further request with all its attempts.
@@ -142,6 +152,13 @@ impl Client {
     /// or the member does not answer at its new address.
     pub fn force_member_changes(&mut self, force: bool) {
         self.force = force;
+    }
+
+    /// Sends further requests only to this server, and tries all addresses until one leads to it. An address may be a load
+    /// balancer's.
+    #[doc(hidden)]
+    pub fn pin(&mut self, cluster: &str, id: u64) {
+        (self.pinned, self.connection) = (Some((cluster.to_owned(), id)), None);
     }
 
     /// Returns the server to ask next: the leader, as far as the client knows.

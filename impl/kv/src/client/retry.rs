@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::connection::{Connection, NoReply, Reply};
 use super::{Address, Client, Error};
-use crate::api::{Failure, Outcome};
+use crate::api::{Failure, Outcome, SERVER_HEADER, Status};
 
 /// The first pause, after every server was asked once. Each further pause is twice as long, up to
 /// [`LONGEST_PAUSE`].
@@ -194,20 +194,48 @@ impl Client {
         let kept = kept.filter(|kept| kept.server == self.target && kept.is_usable());
         if let Some(mut kept) = kept {
             match kept.exchange(self.request(call)?, end).await {
-                Ok(reply) => return Ok(self.keep(kept, reply)),
+                Ok(reply) => return self.keep(kept, reply),
                 Err(NoReply::Sent(reason)) => return Err(NoReply::Sent(reason)),
                 Err(NoReply::NotSent(_) | NoReply::NotTls) => {}
             }
         }
         let tls = self.options.tls.as_ref();
         let mut fresh = Connection::open(&self.target, tls, end).await?;
+        self.identify(&mut fresh, end).await?;
         let reply = fresh.exchange(self.request(call)?, end).await?;
-        Ok(self.keep(fresh, reply))
+        self.keep(fresh, reply)
     }
 
-    fn keep(&mut self, connection: Connection, reply: Reply) -> Reply {
+    /// Checks that a new connection leads to the pinned server. The header of each request is not enough: it does not name the
+    /// cluster, and releases up to 0.4.0 ignore it.
+    async fn identify(&self, connection: &mut Connection, end: Instant) -> Result<(), NoReply> {
+        let Some((cluster, id)) = &self.pinned else { return Ok(()) };
+        let request = self.request(&Call::read(Method::GET, "/v1/status".to_owned()))?;
+        let reply = match connection.exchange(request, end).await {
+            Err(NoReply::Sent(reason)) => return Err(NoReply::NotSent(reason)),
+            reply => reply?,
+        };
+        match serde_json::from_slice::<Status>(&reply.body) {
+            Ok(status) if (&status.cluster, status.id) == (cluster, *id) => Ok(()),
+            _ => Err(self.misdirected(&reply)),
+        }
+    }
+
+    fn misdirected(&self, reply: &Reply) -> NoReply {
+        let said = serde_json::from_slice::<Failure>(&reply.body).map(|it| it.message);
+        NoReply::NotSent(format!(
+            "{}: {}",
+            self.target,
+            said.as_deref().unwrap_or("another server answers")
+        ))
+    }
+
+    fn keep(&mut self, connection: Connection, reply: Reply) -> Result<Reply, NoReply> {
+        if self.pinned.is_some() && reply.status == StatusCode::MISDIRECTED_REQUEST {
+            return Err(self.misdirected(&reply));
+        }
         self.connection = Some(connection);
-        reply
+        Ok(reply)
     }
 
     fn request(&self, call: &Call) -> Result<Request<Full<bytes::Bytes>>, NoReply> {
@@ -218,6 +246,9 @@ impl Client {
         *request.uri_mut() = call.path.parse().map_err(|_| impossible("path"))?;
         let host = HeaderValue::try_from(self.target.authority());
         request.headers_mut().insert(HOST, host.map_err(|_| impossible("host"))?);
+        if let Some((_, id)) = self.pinned {
+            request.headers_mut().insert(SERVER_HEADER, id.into());
+        }
         for (name, value) in &call.headers {
             request.headers_mut().insert(name, value.clone());
         }

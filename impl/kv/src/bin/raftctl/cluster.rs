@@ -54,18 +54,38 @@ impl Cluster {
         Ok(client)
     }
 
-    /// Returns a client of one server only.
-    pub(crate) fn client_of(&self, server: &Address) -> Result<Client, Failure> {
-        Ok(Client::new(vec![server.clone()], self.options.clone())?)
+    /// Returns a client of one server only, at the addresses where it was `seen`, at its advertised address, or behind any of
+    /// the given ones.
+    pub(crate) fn client_of(&self, seen: &[ServerReply], id: u64) -> Result<Client, Failure> {
+        let answered = seen.iter().filter(|it| it.id == Some(id) && it.status.is_ok());
+        let advertised = seen.iter().filter_map(|server| {
+            let member = server.status.as_ref().ok()?.members.iter().find(|it| it.id == id)?;
+            as_address(&member.client_address, &server.address)
+        });
+        let mut addresses: Vec<_> =
+            answered.map(|it| it.address.clone()).chain(advertised).collect();
+        let status = statuses(seen)
+            .next()
+            .filter(|_| !addresses.is_empty())
+            .ok_or(Failure::NoServer { id })?;
+        addresses.extend_from_slice(&self.servers);
+        let mut distinct = BTreeSet::new();
+        addresses.retain(|it| distinct.insert(it.clone()));
+        let mut client = Client::new(addresses, self.options.clone())?;
+        client.pin(&status.cluster, id);
+        Ok(client)
     }
 
-    /// Asks all servers, including those that only other servers list. Takes at most twice
-    /// `patience`, and not longer than the timeout.
+    /// Asks all servers, including those that only other servers list. Each of up to three looks takes at most
+    /// `patience`, and half of the timeout.
     pub(crate) async fn survey(&self, patience: Duration) -> Vec<ServerReply> {
         let mut poller = StatusPoller::new(self, patience.min(self.options.deadline / 2));
         let mut seen = poller.look().await;
-        if poller.add_members(&seen) {
-            seen = poller.look().await;
+        // Behind a load balancer, the second look can miss the server that has answered the first.
+        for _ in 0..2 {
+            if poller.add_members(&seen) {
+                seen = poller.look().await;
+            }
         }
         seen
     }
@@ -144,6 +164,8 @@ impl ServerReply {
 pub(crate) struct StatusPoller {
     clients: Vec<(Address, Client)>,
     options: Options,
+    /// The servers that have answered at each address. An address with several is a load balancer.
+    ids: BTreeMap<Address, BTreeSet<u64>>,
 }
 
 impl StatusPoller {
@@ -152,7 +174,7 @@ impl StatusPoller {
         let tls = cluster.options.tls.clone();
         // There is only one attempt, because the poller must show that a server is unreachable.
         let options = Options { request_timeout, deadline: Duration::ZERO, tls };
-        let mut poller = StatusPoller { clients: Vec::new(), options };
+        let mut poller = StatusPoller { clients: Vec::new(), options, ids: BTreeMap::new() };
         for server in &cluster.servers {
             poller.add(server.clone());
         }
@@ -202,9 +224,20 @@ impl StatusPoller {
             seen.push(ServerReply::new(address, status));
         }
         set_other_clusters_aside(&mut seen);
+        self.drop_balanced_duplicates(&mut seen);
         name_the_silent(&mut seen);
         seen.sort_by_key(|server| (server.id.is_none(), server.id));
         seen
+    }
+
+    fn drop_balanced_duplicates(&mut self, seen: &mut Vec<ServerReply>) {
+        for server in &*seen {
+            self.ids.entry(server.address.clone()).or_default().extend(server.id);
+        }
+        let is_direct = |server: &ServerReply| self.ids[&server.address].len() <= 1;
+        let direct: Vec<u64> =
+            seen.iter().filter(|it| is_direct(it)).filter_map(|it| it.id).collect();
+        seen.retain(|it| is_direct(it) || it.id.is_none_or(|id| !direct.contains(&id)));
     }
 }
 

@@ -42,6 +42,8 @@ pub(crate) enum Failure {
     Exists { path: PathBuf },
     #[error("cannot read {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
+    #[error("a value must be at most {} bytes long; nothing was sent", raft_kv::command::MAX_VALUE)]
+    TooLarge,
     #[error("cannot write {}: {source}", path.display())]
     Write { path: PathBuf, source: std::io::Error },
     #[error("{} is corrupt; take another backup", path.display())]

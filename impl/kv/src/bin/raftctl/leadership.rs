@@ -22,9 +22,7 @@ pub(crate) async fn drain(cluster: &Cluster, args: &DrainArgs) -> Result<Exit, F
     let began = Instant::now();
     let seen = cluster.survey(Duration::from_secs(2)).await;
     let id = args.server;
-    let server = seen.iter().find(|server| server.id == Some(id));
-    let server = server.ok_or(Failure::NoServer { id })?;
-    let mut client = cluster.client_of(&server.address)?;
+    let mut client = cluster.client_of(&seen, id)?;
     client.set_deadline(rest(cluster.options.deadline, began));
     let drained = client.drain(!args.undo).await;
     let leader = drained.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?.leader;

@@ -21,16 +21,19 @@ pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, 
         return Err(Failure::NoLeader);
     }
     for server in servers {
-        if let Err(error) = &server.status {
-            complain(format_args!(
-                "cannot request a snapshot from {}: {}",
-                server.name(),
-                reason(server, error)
-            ));
-            exit = Exit::Unavailable;
-            continue;
-        }
-        let mut client = cluster.client_of(&server.address)?;
+        let id = match &server.status {
+            Ok(status) => status.id,
+            Err(error) => {
+                complain(format_args!(
+                    "cannot request a snapshot from {}: {}",
+                    server.name(),
+                    reason(server, error)
+                ));
+                exit = Exit::Unavailable;
+                continue;
+            }
+        };
+        let mut client = cluster.client_of(&seen, id)?;
         client.set_deadline(rest(cluster.options.deadline, began));
         let started =
             client.snapshot().await.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?;

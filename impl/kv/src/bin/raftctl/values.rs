@@ -1,10 +1,12 @@
 //! `raftctl get`, `put`, `append`, `delete` and `cas`.
 
 use std::ffi::OsString;
-use std::io::{IsTerminal as _, Read as _};
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
 
 use raft_kv::client::{Expected, Swapped};
+use raft_kv::command::MAX_VALUE;
 
 use crate::args::{CasArgs, DeleteArgs, GetArgs, PutArgs, ValueArgs};
 use crate::cluster::Cluster;
@@ -20,7 +22,7 @@ pub(crate) async fn get(cluster: &Cluster, args: GetArgs) -> Result<Exit, Failur
         output::print(&format!("{}\n", found.version))?;
     } else {
         output::print_bytes(&found.value)?;
-        if needs_newline(&found.value, std::io::stdout().is_terminal()) {
+        if needs_newline(&found.value, io::stdout().is_terminal()) {
             output::print("\n")?;
         }
     }
@@ -77,17 +79,22 @@ fn needs_newline(value: &[u8], is_terminal: bool) -> bool {
 
 impl ValueArgs {
     fn read(self) -> Result<Vec<u8>, Failure> {
-        match (self.file, self.value.map(bytes)) {
-            (Some(path), _) if path != Path::new("-") => {
-                return std::fs::read(&path).map_err(|source| Failure::Read { path, source });
-            }
-            (None, Some(value)) if value != b"-" => return Ok(value),
-            _ => {}
-        }
-        let mut input = Vec::new();
-        std::io::stdin().lock().read_to_end(&mut input).map_err(Failure::Input)?;
-        Ok(input)
+        let value =
+            match (self.file, self.value.map(bytes)) {
+                (Some(path), _) if path != Path::new("-") => File::open(&path)
+                    .and_then(read_limited)
+                    .map_err(|source| Failure::Read { path, source })?,
+                (None, Some(value)) if value != b"-" => value,
+                _ => read_limited(io::stdin().lock()).map_err(Failure::Input)?,
+            };
+        if value.len() > MAX_VALUE { Err(Failure::TooLarge) } else { Ok(value) }
     }
+}
+
+/// Reads at most one byte more than a value may have. A pipe or a device does not tell its size in advance.
+fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
+    let mut value = Vec::new();
+    source.take(MAX_VALUE as u64 + 1).read_to_end(&mut value).map(|_| value)
 }
 
 fn bytes(text: OsString) -> Vec<u8> {

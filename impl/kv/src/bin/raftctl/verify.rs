@@ -7,7 +7,7 @@ use raft_kv::api::{Comparison, StateDigest, StatusReport};
 use raft_kv::client::Error;
 
 use crate::args::VerifyArgs;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, ServerReply};
 use crate::failure::{Exit, Failure};
 use crate::output;
 
@@ -64,7 +64,10 @@ async fn compare(
             }
             error => error.into(),
         })?;
-        let mut leader = cluster.client_of(client.target())?;
+        let report = client.report().await?;
+        let Some(id) = report.status.leader else { continue };
+        let mut leader =
+            cluster.client_of(&[ServerReply::new(client.target().clone(), Ok(report))], id)?;
         loop {
             tokio::time::sleep(PAUSE).await;
             let StatusReport { status, comparison, .. } = leader.report().await?;

@@ -1,7 +1,9 @@
-//! Requests of web pages, which a server passes on to the leader.
+//! The requests that a server passes on to the leader, because their clients could not follow a redirect.
 //!
-//! A browser that follows a redirection to another server sends `Origin: null`. Any page can make it send that, so
-//! the leader has to refuse it. Therefore the server follows its own redirection in the place of the page.
+//! - A browser that is redirected to another server sends `Origin: null`. Any page can make it send that, so the leader has to
+//!   refuse it.
+//! - A client that streams its body may have used the stream up. Some then repeat the request with an empty body, which the leader
+//!   would store. That cannot happen with a `Content-Length`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +25,7 @@ use crate::api::Failure;
 use crate::client::connection::{Connection, NoReply};
 use crate::client::{Address, Tls};
 
-/// The headers that say what a request means. Without `Origin`, the next server passes nothing on.
+/// The headers that say what a request means. Without `Origin` and `Transfer-Encoding`, the next server passes nothing on.
 const MEANINGFUL: [&str; 4] = ["if-match", "if-none-match", "raft-client", "raft-serial"];
 
 /// The number of redirections that are followed. The leader may have changed just now.
@@ -39,13 +41,15 @@ pub(crate) struct Forwarder {
     pub(crate) timeout: Duration,
 }
 
-/// Answers a request with an `Origin`, which has been found allowed, without a redirection.
-pub(crate) async fn for_pages(
+/// Answers these requests without a redirect. An `Origin` has been found allowed.
+pub(crate) async fn instead_of_redirect(
     State(forwarder): State<Arc<Forwarder>>,
     request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
-    if !request.headers().contains_key(ORIGIN) {
+    let is_streamed =
+        request.headers().contains_key(TRANSFER_ENCODING) && !request.method().is_safe();
+    if !is_streamed && !request.headers().contains_key(ORIGIN) {
         return Ok(next.run(request).await);
     }
     let (head, body) = request.into_parts();

@@ -1,7 +1,9 @@
 //! The headers of requests that change what a write does: conditions, and the ids of sessions.
 
 use hyper::HeaderMap;
-use hyper::header::{HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use hyper::header::{
+    CONTENT_RANGE, HeaderValue, IF_MATCH, IF_NONE_MATCH, RANGE, TRANSFER_ENCODING,
+};
 
 use super::reply::Refusal;
 use crate::api::{CLIENT_HEADER, SERIAL_HEADER};
@@ -13,6 +15,23 @@ pub(crate) fn unconditional(headers: &HeaderMap) -> Result<(), Refusal> {
     if headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH) {
         let message = "If-Match and If-None-Match are only supported by POST /v1/kv/{key}/cas";
         return Err(Refusal::bad_request(message));
+    }
+    Ok(())
+}
+
+/// Refuses a write whose body of `length` bytes is not the whole value (RFC 9110, section 14.5), as that of a resumed upload.
+pub(crate) fn whole_value(headers: &HeaderMap, length: usize) -> Result<(), Refusal> {
+    let is_whole = |range: &str| length > 0 && range == format!("bytes 0-{}/{length}", length - 1);
+    if headers.contains_key(RANGE) || !header(headers, CONTENT_RANGE.as_str())?.is_none_or(is_whole)
+    {
+        return Err(Refusal::bad_request(
+            "partial writes are not supported; send the whole value, without Content-Range or Range",
+        ));
+    }
+    if header(headers, TRANSFER_ENCODING.as_str())?
+        .is_some_and(|it| !it.eq_ignore_ascii_case("chunked"))
+    {
+        return Err(Refusal::bad_request("the only supported Transfer-Encoding is chunked"));
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ use hyper::header::{
 use hyper::{HeaderMap, Method, StatusCode};
 
 use super::reply::Refusal;
+use crate::api::SERVER_HEADER;
 use crate::command::Owner;
 use crate::config::{Config, Host};
 
@@ -36,16 +37,21 @@ pub struct Requester {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionOwner(pub(crate) Owner);
 
-/// The accepted values of `Host` and of `Origin`.
+/// The accepted values of `Host`, `Origin` and `Raft-Server`.
 #[derive(Debug)]
 pub(crate) struct Allowlist {
+    id: String,
     hosts: BTreeSet<Host>,
     origins: Vec<String>,
 }
 
 impl Allowlist {
     pub(crate) fn new(config: &Config) -> Arc<Allowlist> {
-        Arc::new(Allowlist { hosts: config.hosts(), origins: config.allowed_origins.clone() })
+        Arc::new(Allowlist {
+            id: config.id.to_string(),
+            hosts: config.hosts(),
+            origins: config.allowed_origins.clone(),
+        })
     }
 
     fn check(&self, request: &Request) -> Result<(), Refusal> {
@@ -58,6 +64,11 @@ impl Allowlist {
         }
         if let Some(foreign) = hosts.into_iter().find(|host| !self.is_own(host, requester)) {
             return Err(Refusal::misdirected(foreign));
+        }
+        if request.headers().get_all(SERVER_HEADER).iter().any(|id| *id != self.id) {
+            let message =
+                format!("the request is for another server, and has reached n{}", self.id);
+            return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, "not_this_server", message));
         }
         let mut origins = request.headers().get_all(ORIGIN).iter();
         match origins.find(|origin| !self.is_allowed(origin)) {

@@ -23,7 +23,7 @@ use tokio::time::{Instant as Deadline, timeout_at};
 
 use super::bodies::Bodies;
 use super::forward::{self, Forwarder};
-use super::headers::{expected_version, request_id, unconditional};
+use super::headers::{expected_version, request_id, unconditional, whole_value};
 use super::health::Health;
 use super::origin_check::{self, Allowlist, SessionOwner};
 use super::read_pool::ReadPool;
@@ -99,7 +99,7 @@ impl Service {
 
     /// Returns all routes of a server that reaches the leader with `tls`.
     pub(crate) fn router_with(self: &Arc<Service>, tls: Option<Tls>) -> Router {
-        let mut routes = Router::new()
+        let routes = Router::new()
             .route("/v1/kv/{key}", get(read).put(put).delete(delete))
             .route("/v1/kv/{key}/append", post(append))
             .route("/v1/kv/{key}/cas", post(compare_and_set))
@@ -115,12 +115,10 @@ impl Service {
             .route("/v1/verify", post(verify))
             .route("/v1/status", get(status))
             .with_state(self.clone());
-        if !self.config.allowed_origins.is_empty() {
-            let (bodies, timeout) =
-                (self.bodies.clone(), self.config.request_timeout.min(LONGEST_WAIT));
-            let forwarder = Arc::new(Forwarder { bodies, tls, timeout });
-            routes = routes.route_layer(from_fn_with_state(forwarder, forward::for_pages));
-        }
+        let timeout = self.config.request_timeout.min(LONGEST_WAIT);
+        let forwarder = Arc::new(Forwarder { bodies: self.bodies.clone(), tls, timeout });
+        let routes =
+            routes.route_layer(from_fn_with_state(forwarder, forward::instead_of_redirect));
         guarded(routes.merge(self.health.routes()).fallback(nothing_here), &self.config)
     }
 
@@ -186,7 +184,8 @@ impl Service {
     }
 
     async fn body(&self, headers: &HeaderMap, body: Body) -> Result<Bytes, Refusal> {
-        self.bodies.read(headers, body).await.map(Bytes::from)
+        let body = self.bodies.read(headers, body).await?;
+        whole_value(headers, body.len()).map(|()| body.into())
     }
 
     /// Reads the disk on another thread, and waits for that until `end`.
@@ -247,6 +246,7 @@ async fn put(State(service): Shared, request: Request) -> Reply {
 
 async fn delete(State(service): Shared, uri: Uri, headers: HeaderMap) -> Reply {
     unconditional(&headers)?;
+    whole_value(&headers, 0)?;
     service.submit(&uri, &headers, Operation::Delete { key: key(&uri)? }).await
 }
 
@@ -467,7 +467,8 @@ async fn verify(State(service): Shared, uri: Uri) -> Reply {
 }
 
 async fn nothing_here(uri: Uri) -> Refusal {
-    let message = format!("no such endpoint: {}", uri.path());
+    let hint = if uri.path().starts_with("/v1/kv/") { "; write a / in a key as %2F" } else { "" };
+    let message = format!("no such endpoint: {}{hint}", uri.path());
     Refusal::new(StatusCode::NOT_FOUND, "no_such_path", message)
 }
 

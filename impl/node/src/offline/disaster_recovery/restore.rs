@@ -44,7 +44,11 @@ pub(crate) fn create_from(
     let name: SnapshotName = text.parse().map_err(bad_name)?;
     startup::refuse_existing(&**directory)?;
     // Otherwise a damaged backup would leave a directory in which the next attempt is refused. A pipe can be read only once.
-    if backup.is_file() && measure(backup).map_err(io)? != (name.length, name.checksum) {
+    let found = source.metadata().map_err(io)?;
+    if found.is_file()
+        && (found.len() != name.length
+            || measure(backup).map_err(io)? != (name.length, name.checksum))
+    {
         let reason =
             "its length or checksum is not the one in its name. Use another copy".to_owned();
         return Err(SnapshotError::Damaged { path: backup.to_owned(), reason }.into());
