@@ -184,7 +184,8 @@ fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_need
     }
 }
 
-/// Overloads a cluster with a slow follower, and stops the other follower twice. Each period must have successful commands.
+/// Overloads a cluster with a slow follower, and stops the other follower twice. In each period, commands
+/// must succeed at a quarter of the slow follower's speed or more.
 fn assert_no_stall(seed: u64) {
     let mut load = Load::new(3, seed, 0, 0);
     let ([_, slow, fast], random) = (load.run.servers(), &mut load.run.random);
@@ -196,7 +197,7 @@ fn assert_no_stall(seed: u64) {
     for periods in periods_between_outages {
         load.worst_of(periods);
         load.run.cluster.crash(fast, Survives::All).unwrap();
-        assert!(load.worst_of(3) > 0, "seed {seed}: no command has succeeded for {PERIOD:?}");
+        assert!(slowest * load.worst_of(3) >= PERIOD / 4, "seed {seed}: the service stalls");
         load.run.cluster.start(fast).unwrap();
     }
 }
@@ -204,11 +205,6 @@ fn assert_no_stall(seed: u64) {
 #[test]
 fn overload_a_slow_follower_and_outages_of_the_other_cause_no_stall() {
     raft_testing::seeds(size(1, at_night(4, 40))).for_each(assert_no_stall);
-}
-
-#[test]
-fn zz() {
-    assert_no_stall(std::env::var("S").unwrap().parse().unwrap());
 }
 
 #[test]

@@ -52,6 +52,8 @@ pub struct ServerHealth {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CommitHealth {
     pub(crate) index: Index,
+    /// Whether they depend on a follower that lags, and keep to its speed.
+    pub(crate) are_paced: bool,
     /// The part of the time of a commit that is spent in the network.
     pub(crate) round_trip: Duration,
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use raft_core::{Bytes, Index};
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, lagging_round};
 use super::backpressure;
 use super::context::Context;
 use super::requests::Requests;
@@ -25,6 +25,9 @@ use crate::types::ProposeError;
 
 /// With up to this many bytes in flight, the time of a commit says more about the network's delay than about its bandwidth.
 const LIGHT_LOAD: usize = 16 << 10;
+
+/// The time that a lagging follower should take to apply one batch of paced commands.
+const PACED_BATCH: Duration = Duration::from_millis(100);
 
 /// Commands that were proposed together, and are not all applied yet.
 #[derive(Clone, Copy, Debug)]
@@ -45,8 +48,8 @@ pub(super) struct CommandQueue {
     /// Twice as generous as that of a router, so forwarded commands rarely wait here: their sender could not promise that a
     /// rejection had no effect.
     admission: Admission<2>,
-    /// A further limit on the commands in flight, while the state machines of a quorum lag.
-    quorum_window: Option<usize>,
+    /// The least time per command while the state machines of a quorum lag, or zero.
+    quorum_pace: Duration,
     baseline: Baseline,
     /// The batch whose commit is being timed, and the shortest such time of this leadership.
     timed: Option<Batch>,
@@ -54,6 +57,8 @@ pub(super) struct CommandQueue {
     /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
     last_batch: Duration,
     delay: Duration,
+    /// The number of those commands.
+    last_count: u32,
 }
 
 impl CommandQueue {
@@ -102,14 +107,17 @@ impl CommandQueue {
 
     /// Returns how many of the waiting commands may be proposed. A server that does not lead redirects them all.
     fn admissible(&self, cx: &Context) -> usize {
-        let (in_flight, most) = (cx.stepper.unanswered(), self.quorum_window.unwrap_or(usize::MAX));
-        let room = self.admission.room(in_flight).min(most.saturating_sub(in_flight));
+        let paced = self.delay.max(PACED_BATCH).as_nanos().checked_div(self.quorum_pace.as_nanos());
+        let most = paced.and_then(|it| usize::try_from(it + 1).ok()).unwrap_or(usize::MAX);
+        let room = self.admission.room(cx.stepper.unanswered()).min(most);
         if cx.leads() { room.min(self.waiting.len()) } else { self.waiting.len() }
     }
 
     /// Returns the time at which the commands that backpressure holds may be proposed.
     pub(super) fn held_until(&self, cx: &Context) -> Option<Duration> {
-        (!self.delay.is_zero() && self.admissible(cx) > 0).then(|| self.last_batch + self.delay)
+        let delay =
+            self.quorum_pace.saturating_mul(self.last_count).min(lagging_round(cx)).max(self.delay);
+        (!delay.is_zero() && self.admissible(cx) > 0).then(|| self.last_batch + delay)
     }
 
     /// Takes the commands that may be proposed, which the caller has to do at once. Also returns their bytes.
@@ -125,7 +133,7 @@ impl CommandQueue {
         let batch = Batch { last: last.plus(count), began: now, in_flight, bytes };
         self.batches.push_back(batch);
         self.timed = self.timed.or((self.bytes <= LIGHT_LOAD).then_some(batch));
-        self.last_batch = now;
+        (self.last_batch, self.last_count) = (now, u32::try_from(count).unwrap_or(u32::MAX));
         Some((commands, bytes))
     }
 
@@ -154,9 +162,13 @@ impl CommandQueue {
     /// Adapts the limits to the health of this server and of a quorum.
     pub(super) fn adapt(&mut self, now: Duration, cx: &Context, own: &ServerHealth) {
         self.delay = backpressure::delay(now, cx, own);
-        self.quorum_window = backpressure::quorum_window(now, cx);
+        self.quorum_pace = backpressure::quorum_pace(now, cx);
         self.baseline =
             backpressure::baseline(now, cx, own, self.fastest_commit.unwrap_or_default());
+    }
+
+    pub(super) fn is_paced(&self) -> bool {
+        !self.quorum_pace.is_zero()
     }
 
     pub(super) fn delay(&self) -> Duration {

@@ -2,8 +2,9 @@
 //!
 //! A follower refuses entries while its backlog is over the limit, unless the leader's commits wait for it. Then it takes
 //! what it lacks at once, as far as its log has room: at the speed of its state machine, that could take minutes. The leader
-//! [limits the commands in flight](super::backpressure::quorum_window) meanwhile, so the backlog shrinks again.
+//! [keeps to its speed](super::backpressure::quorum_pace) from then on, so the backlog shrinks again.
 //! If its log has no room, the leader [sends it a snapshot](blocks_commits), which replaces both the log and the backlog.
+//! No snapshot has the commands in flight, so a follower that lacks little else takes them beyond the limit of its log.
 //!
 //! # Invariants
 //!
@@ -15,7 +16,7 @@ use raft_core::{Index, LogPosition, Node, NodeId, TermAt};
 
 use super::context::Context;
 use super::log_size::bytes_between;
-use crate::messages::server_health::ServerHealth;
+use crate::messages::server_health::{ServerHealth, SpeedHealth};
 
 /// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by this.
 const BACKLOG_SHARE: u64 = 8;
@@ -28,8 +29,10 @@ pub(super) struct Backlog {
     bytes: u64,
     /// An index that the leader has had in its log since this time, and has not committed.
     pending: Option<(Duration, Index)>,
-    /// Whether that takes so long that the leader may be waiting for this server.
+    /// Whether the leader may depend on this server: that takes long, or it keeps to the speed of a lagging follower.
     is_awaited: bool,
+    /// Whether the leader would replace this server's log if it were full.
+    is_far_behind: bool,
     /// The term of the first leader that was heard after the start, and its commit index then.
     goal: Option<LogPosition>,
     has_caught_up: bool,
@@ -42,12 +45,20 @@ impl Backlog {
     }
 
     /// Notes the leader's health. A follower that needs a snapshot gets no heartbeats, so it cannot go by those.
-    pub(super) fn follow_leader(&mut self, now: Duration, cx: &Context, leader: &ServerHealth) {
+    pub(super) fn follow_leader(
+        &mut self,
+        now: Duration,
+        cx: &Context,
+        leader: &ServerHealth,
+        own: &SpeedHealth,
+    ) {
+        self.is_far_behind = is_far_behind(cx, leader.applied, own);
         let end = leader.speed.received;
         let committed = leader.commits.index.max(leader.applied);
         let is_open = |(_, index): &(Duration, Index)| committed < *index && *index <= end;
         self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
-        self.is_awaited = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
+        let is_late = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
+        self.is_awaited = is_late || leader.commits.are_paced;
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -69,6 +80,9 @@ impl Backlog {
             () if cx.log.unwritten() > 2 * cx.bounds.client_bytes() as u64 => true,
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
             () if cx.restores() => cx.is_log_full(),
+            () if self.is_long(cx) && self.is_awaited && !self.is_far_behind => {
+                cx.log.bytes() / 3 >= cx.bounds.log_bytes / 2
+            }
             // Without a snapshot, a full log may need the next entry before any of it is committed.
             () if cx.is_log_full() => takes_snapshot || self.is_long(cx),
             () => self.is_long(cx) && !self.is_awaited,
@@ -114,11 +128,14 @@ pub(super) fn blocks_commits(now: Duration, cx: &Context, follower: NodeId) -> b
     let (node, full) = (cx.node(), |id| cx.peers.of(now, id).filter(|it| it.log.is_full));
     let has_room =
         |id| id == node.id() || cx.peers.speed_of(now, id).is_some() && full(id).is_none();
-    full(follower).is_some_and(|it| {
-        let lacking = u32::try_from(node.last_applied.since(it.speed.received)).unwrap_or(u32::MAX);
-        it.speed.machine.per_entry.saturating_mul(lacking) > lagging_round(cx)
-            && !node.membership.has_majority(has_room)
-    })
+    full(follower).is_some_and(|it| is_far_behind(cx, node.last_applied, &it.speed))
+        && !node.membership.has_majority(has_room)
+}
+
+/// Returns whether a follower lacks more of what its leader has `applied` than it can apply in a [`lagging_round`].
+fn is_far_behind(cx: &Context, applied: Index, follower: &SpeedHealth) -> bool {
+    let lacking = u32::try_from(applied.since(follower.received)).unwrap_or(u32::MAX);
+    follower.machine.per_entry.saturating_mul(lacking) > lagging_round(cx)
 }
 
 pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {
@@ -137,7 +154,12 @@ mod tests {
         for &(time, last, committed) in reports {
             let mut leader = ServerHealth::default();
             (leader.speed.received, leader.commits.index) = (Index(last), Index(committed));
-            backlog.follow_leader(Duration::from_millis(time), &cx, &leader);
+            backlog.follow_leader(
+                Duration::from_millis(time),
+                &cx,
+                &leader,
+                &SpeedHealth::default(),
+            );
         }
         backlog.refuses_entries(&cx, false)
     }

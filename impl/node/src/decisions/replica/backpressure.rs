@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 
-use super::backlog::{is_over_limit, lagging_round};
+use super::backlog::is_over_limit;
 use super::context::Context;
 use crate::decisions::adaptive_window::Baseline;
 use crate::messages::server_health::ServerHealth;
@@ -74,15 +74,14 @@ pub(super) fn baseline(
     }
 }
 
-/// Returns how many commands may be in flight if commits depend on a follower that lags: as many as it applies in half of
-/// a [`lagging_round`].
-pub(super) fn quorum_window(now: Duration, cx: &Context) -> Option<usize> {
+/// Returns the time between two commands if commits depend on a follower that lags. That is a little longer than the follower
+/// takes to apply one, so its backlog shrinks.
+pub(super) fn quorum_pace(now: Duration, cx: &Context) -> Duration {
     let per_entry = of_quorum(cx, |id| {
         let health = in_reach(now, cx, id)?;
         Some(if lags(cx, health) { health.speed.machine.per_entry } else { Duration::ZERO })
-    })?;
-    let fitting = (lagging_round(cx) / 2).as_nanos().checked_div(per_entry.as_nanos())?;
-    usize::try_from(fitting + 1).ok()
+    });
+    per_entry.filter(|_| cx.leads()).map_or(Duration::ZERO, |it| it.saturating_add(it / 8))
 }
 
 /// Returns the lowest value within which enough followers stay to make a quorum with this server.

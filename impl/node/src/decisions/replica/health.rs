@@ -48,6 +48,7 @@ impl Replica {
             speed: self.speed(now),
             commits: CommitHealth {
                 index: self.cx.node().commit_index,
+                are_paced: self.commands.is_paced(),
                 round_trip: self.commands.baseline().round_trip,
             },
         }
@@ -107,7 +108,7 @@ impl Replica {
         self.applying.note_applied_elsewhere(now, health.applied);
         self.cx.peers.note(now, from, &health);
         if self.cx.node().known_leader() == Some(from) {
-            self.backlog.follow_leader(now, &self.cx, &health);
+            self.backlog.follow_leader(now, &self.cx, &health, &self.speed(now));
         }
     }
 
