@@ -279,6 +279,35 @@ fn nobody_knows_what_became_of_the_commands_in_a_log_that_a_snapshot_replaces() 
 }
 
 #[test]
+fn only_the_latest_restore_is_left_of_the_waiting_tasks_and_every_client_gets_an_answer() {
+    let mut stepper = leader();
+    for id in 2..=3 {
+        propose(&mut stepper, id, "x");
+        sync(&mut stepper);
+        acknowledge(&mut stepper, id);
+    }
+    stepper.drop_replaced_tasks();
+    assert!(matches!(stepper.take_task(), Some(Task::Apply { first: Index(2), .. })));
+    let at = |index| Snapshot {
+        last_included_index: Index(index),
+        last_included_term: Term(2),
+        ..Snapshot::none()
+    };
+    for snapshot in [at(8), at(9)] {
+        let install = InstallSnapshot { term: Term(2), snapshot, read_round: ReadRound(0) };
+        receive(&mut stepper, THREE, Message::InstallSnapshot(install));
+    }
+    sync(&mut stepper);
+    stepper.drop_replaced_tasks();
+    stepper.answer_applied(Index(2), vec!["done".into()]);
+    assert_eq!(
+        stepper.take_answers(),
+        [Answer::Unknown(ProposalId(3)), Answer::Applied(ProposalId(2), "done".into())]
+    );
+    assert_eq!([stepper.take_task(), stepper.take_task()], [Some(Task::Restore(at(9))), None]);
+}
+
+#[test]
 fn a_message_that_makes_no_sense_is_counted_and_changes_nothing() {
     let mut stepper = leader();
     let before = stepper.node().clone();

@@ -1,6 +1,7 @@
 //! The calls of `EMBEDDING.md` and `OPERATING.md`, in the order of those pages.
 
 use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::time::Duration;
 
 use checked_raft::{Config, Event, Peer, Service, Transport};
@@ -54,7 +55,8 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     }
     assert_eq!(subscription.position(), index);
 
-    let (_last_index, file) = service.backup(File::create_new(&path)?).await?;
+    let private = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+    let (_last_index, file) = service.backup(private).await?;
     file.sync_all()?;
     service.shutdown().await?;
     std::fs::remove_dir_all(&directory)?;

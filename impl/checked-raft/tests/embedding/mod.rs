@@ -1,5 +1,6 @@
 //! A service within another program: with its context, on its streams, and under its operators.
 
+mod addresses;
 mod backups;
 mod context;
 mod discovery;

@@ -1,9 +1,12 @@
 //! What the simulation of speeds cannot show: snapshots that pause a state machine, and the settings.
 
+use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use checked_raft::{Role, Service, State, Watch, block_on};
+use raft_testing::{PATIENCE, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::support::{Site, Sum, leader};
@@ -20,7 +23,7 @@ impl Serialize for SlowToEncode {
             && roles.is_empty()
         {
             roles.push(watch.now().role);
-            std::thread::sleep(Duration::from_millis(600));
+            std::thread::sleep(Duration::from_millis(1600));
         }
         out.serialize_unit()
     }
@@ -40,7 +43,10 @@ impl State for SlowToEncode {
 #[test]
 fn a_leader_that_expects_a_long_snapshot_pause_transfers_its_leadership_first() {
     let site = Site::of(3);
-    let servers = site.start_all::<SlowToEncode>();
+    let config =
+        |id| site.config(id).tune(|it| it.bounds.disk_timeout = Duration::from_millis(500));
+    let servers: BTreeMap<_, _> =
+        (1..=3).map(|id| (id, Service::<SlowToEncode>::start(config(id)).unwrap())).collect();
     let role_during_a_snapshot = || {
         let server = &servers[&leader(&servers)];
         block_on(server.submit(())).unwrap();
@@ -50,6 +56,50 @@ fn a_leader_that_expects_a_long_snapshot_pause_transfers_its_leadership_first() 
     };
     // The first pause is unexpected, and a transfer can fail on a busy machine.
     assert!((0..10).any(|_| role_during_a_snapshot() == Some(Role::Follower)));
+}
+
+/// Applies a command only once its number is released.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Held(u64);
+
+static RELEASED: AtomicU64 = AtomicU64::new(0);
+
+impl State for Held {
+    type Command = u64;
+    type Answer = u64;
+    type Query = ();
+    type Reply = ();
+
+    fn apply(&mut self, number: u64) -> u64 {
+        wait_for("the release", || (RELEASED.load(SeqCst) >= number).then_some(0))
+    }
+
+    fn query(&self, (): ()) {}
+}
+
+#[test]
+fn join_does_not_wait_for_commands_that_are_committed_after_it_has_begun() {
+    let (site, timeout) = (Site::of(3), Duration::from_millis(500));
+    let fast: BTreeMap<_, _> = [1, 2].map(|id| (id, site.start::<Sum>(id))).into();
+    block_on(fast[&1].submit(1)).unwrap();
+    let slow =
+        Service::<Held>::start(site.config(3).tune(|it| it.bounds.request_timeout = timeout))
+            .unwrap();
+    block_on(slow.node().drain(true));
+    std::thread::scope(|scope| {
+        let joining = scope.spawn(|| block_on(slow.join(PATIENCE)));
+        // The server stays one command behind, for longer than a read may take.
+        let has_joined = (1..20).any(|number| {
+            block_on(fast[&1].submit(number + 1)).unwrap();
+            for _ in 0..2 {
+                block_on(slow.query(())).unwrap_err();
+            }
+            RELEASED.store(number, SeqCst);
+            joining.is_finished()
+        });
+        RELEASED.store(u64::MAX, SeqCst);
+        assert_eq!((has_joined, joining.join().unwrap()), (true, Ok(())));
+    });
 }
 
 #[test]

@@ -90,7 +90,45 @@ fn a_mistake_is_shown_with_its_key_its_file_and_its_line() {
     std::fs::write(cluster.config(1), unknown).unwrap();
     let words = ["members[1].client: cannot resolve \"no.such.host.invalid:", "node-1.toml:9"];
     refused(&check(&cluster.config(1)), &words);
-    refused(&failing(&cluster.config(1)), &words);
+}
+
+#[test]
+fn a_server_waits_for_its_name_to_resolve_and_can_be_stopped_meanwhile() {
+    let mut cluster = Cluster::single("");
+    let text = cluster.config_text(1, "test").replace("127.0.0.1", "no.such.host.invalid");
+    std::fs::write(cluster.config(1), text).unwrap();
+    cluster.start(1);
+    wait_for("a second lookup", || {
+        (cluster.log(1).matches("cannot resolve").count() > 1).then_some(())
+    });
+    assert_eq!(cluster.terminate(1), Some(0));
+}
+
+#[test]
+fn a_url_as_an_address_is_refused_when_it_is_entered_and_keeps_no_existing_server_down() {
+    let mut cluster = Cluster::new("");
+    let address = format!("127.0.0.1:{}", cluster.client_ports[1]);
+    let (url, spelling) = (format!("http://{address}"), format!("\"{address}\""));
+    std::fs::write(cluster.config(1), cluster.config_text(1, "test").replace(&address, &url))
+        .unwrap();
+    refused(&check(&cluster.config(1)), &["members[2].client", "it is a URL", &spelling]);
+    refused(&run(&["init", cluster.config(1).to_str().unwrap()]), &[&spelling]);
+    refused(
+        &cluster.raftctl(&["member", "add", "4", "--peer", "a:1", "--client", &url]),
+        &[&spelling],
+    );
+    cluster.start(1);
+    wait_for("a start with a warning", || {
+        cluster.status(1).filter(|_| cluster.log(1).contains("it is a URL"))
+    });
+}
+
+#[test]
+fn a_tilde_is_not_taken_for_the_name_of_a_directory() {
+    let cluster = Cluster::single("");
+    std::fs::write(cluster.config(1), cluster.config_text(1, "test").replace("node-1", "~/raft"))
+        .unwrap();
+    refused(&run(&["init", cluster.config(1).to_str().unwrap()]), &["only a shell expands"]);
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod moves;
 mod outcomes;
 mod programs;
 mod released;
+mod requests;
 mod restores;
 mod starts;
 mod tls;

@@ -13,6 +13,10 @@ use serde::{Deserialize, Serialize};
 
 use super::*;
 
+fn workspace_in(home: &tempfile::TempDir) -> Workspace {
+    Workspace::in_directory(raft_node::storage::directory::OsDirectory::at(home.path()).unwrap())
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type")]
 enum Tagged<T> {

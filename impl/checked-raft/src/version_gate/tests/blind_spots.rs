@@ -117,6 +117,7 @@ fn each_pattern_that_hides_names_is_reported_at_its_place() {
         (Cause::CustomCode, "::Tuple[0]"),
         (Cause::NoSample, "::Tuple[0]"),
         (Cause::Other, "::Tagged"),
+        (Cause::NotWritten, "::Parsed"),
     ];
     assert_blind::<All>(true, &expected);
 }
