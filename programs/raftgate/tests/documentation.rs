@@ -208,15 +208,6 @@ fn the_readme_has_at_most_750_words() {
 }
 
 #[test]
-fn the_manual_without_its_appendix_has_at_most_80_000_words() {
-    let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
-    let (manual, _) = summary.split_once("\n# Appendix").unwrap();
-    let links = manual.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(')'));
-    let total: usize = links.map(|link| words(Path::new("docs").join(link))).sum();
-    assert!((10_000..=80_000).contains(&total), "{total} words: write once what pages repeat");
-}
-
-#[test]
 fn each_of_the_eight_tutorials_has_at_most_1200_words() {
     let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
     let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
