@@ -1,0 +1,229 @@
+//! The exhaustive searches of a hunt, from small to large. They prove what long runs cannot, and propose runs to the
+//! same judge.
+
+use std::time::{Duration, Instant};
+
+use itertools::Itertools as _;
+use raft_core::{Index, Membership};
+use raft_driver::parts::{check_suspecting, counts_when_applied};
+use raft_driver::{
+    ANY, Action, Bounds, Control, Driver, DriverError, Input, Members, Obstacle, Property,
+    PropertySet, Recovery, Report, StopReason, Verdict,
+};
+use raft_support::watchdog::watched;
+use raft_view::history::History;
+use raft_view::obligations::whole_log::{last, up_to};
+use raft_view::{Role, View};
+
+use crate::cluster::capabilities::{Capabilities, Feature};
+use crate::fuzzer::connection_pool::Lender;
+use crate::fuzzer::shared_state::Board;
+use crate::fuzzer::worker::Hunter;
+use crate::safety_oracle::ledger::agreement;
+use crate::safety_oracle::members::{changes, fault};
+use crate::script::Script;
+
+/// A search is stopped when this process holds so many bytes. The drivers need the rest of 2 GB.
+const MOST_MEMORY: usize = 1_200_000_000;
+
+/// An exhaustive search of a hunt.
+#[derive(Clone, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct Search {
+    /// Its runs, in words.
+    pub claim: String,
+    /// Its bounds.
+    pub bounds: Bounds,
+    /// How it has ended.
+    pub end: End,
+    /// The properties that it left out, because an earlier search had ended at them.
+    pub except: Vec<Property>,
+}
+
+/// How a search has ended.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum End {
+    /// It has explored all runs within its bounds, and none breaks a property.
+    Complete,
+    /// It has come to a run that is among the findings.
+    Finding,
+    /// It has no result, for this reason.
+    Incomplete(String),
+}
+
+/// Returns the bounds of the searches, in their order.
+fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
+    let has = |feature| u8::from(capabilities.has(feature));
+    let small = |servers, terms, commands| Bounds {
+        servers,
+        terms,
+        commands,
+        recovery: Recovery::Sample,
+        check_quorum: capabilities.has(Feature::CheckQuorum)
+            || capabilities.has(Feature::LeaderSilent),
+        ..Bounds::default()
+    };
+    let with_features = |bounds: Bounds| Bounds {
+        snapshots: has(Feature::Snapshots) * ANY,
+        // A search fires timers by hand, which voids a lease.
+        reads: has(Feature::Reads) * (1 - has(Feature::Leases)),
+        transfers: has(Feature::Transfers) * u8::from(bounds.terms > 1),
+        changes: has(Feature::Members),
+        members: Vec::from_iter(
+            capabilities
+                .has(Feature::Members)
+                .then(|| Members { voters: (1..bounds.servers).collect(), learners: Vec::new() }),
+        ),
+        ..bounds
+    };
+    let everywhere = |bounds| Bounds { recovery: Recovery::All, ..bounds };
+    let all = [
+        everywhere(small(2, 1, 1)),
+        small(3, 1, 1),
+        everywhere(with_features(small(2, 1, 1))),
+        small(3, 2, 0),
+        small(4, 1, 0),
+        small(3, 1, 2),
+        small(3, 2, 1),
+        with_features(small(3, 1, 1)),
+        small(3, 3, 0),
+        with_features(small(2, 2, 1)),
+        everywhere(small(3, 2, 1)),
+        small(3, 2, 2),
+        with_features(small(3, 2, 1)),
+        small(3, 3, 1),
+        small(5, 2, 0),
+    ];
+    all.into_iter().unique().filter(|it| capabilities.sizes.contains(&it.servers)).collect()
+}
+
+/// Searches until the hunt ends, or all searches have.
+pub(crate) fn run<'h>(
+    driver: &'h dyn Driver,
+    hunter: &mut Hunter<'h>,
+    capabilities: &Capabilities,
+    board: &Board<'_>,
+    searches: &mut Vec<Search>,
+) -> Result<(), DriverError> {
+    let threads = board.options.threads.div_ceil(3);
+    let mut options = raft_driver::Options { threads, ..raft_driver::Options::default() };
+    let mut suspicion = Some(breaks_an_obligation as raft_driver::parts::Suspicion);
+    let mut plan = board.options.shard.take(plan(capabilities)).peekable();
+    while let Some(bounds) = plan.peek().filter(|_| board.is_open()).cloned() {
+        let (control, began) = (Control::default(), Instant::now());
+        let look = || stop_at_limit(&control, board, began.elapsed());
+        let lender = Lender::new(driver, board, hunter.hosts.exchange([]));
+        let search = || check_suspecting(&lender, &bounds, &options, &control, suspicion);
+        let result = watched(Duration::from_millis(50), look, search);
+        hunter.hosts.exchange(lender.end());
+        let Ok((report, suspect)) = result else { break };
+        hunter.hosts.requests += report.requests;
+        let except = options.except.iter().collect();
+        let was_suspect = suspect.is_some();
+        let run = suspect.or_else(|| {
+            Some(report.run.as_ref()?.steps.iter().map(|it| it.action.clone()).collect())
+        });
+        let end = match run {
+            Some(actions) => examine(hunter, &report, actions)?,
+            None => end(&report),
+        };
+        // Whatever has ended a search would end the next one too.
+        suspicion = suspicion.filter(|_| !was_suspect);
+        if was_suspect && end != End::Finding {
+            continue;
+        }
+        plan.next();
+        options
+            .except
+            .extend(report.run.iter().flat_map(raft_driver::Run::broken).collect::<PropertySet>());
+        searches.push(Search { claim: report.claim(), bounds, end, except });
+        // What stands in the way of one search stands in the way of the larger ones.
+        if report.obstacle.is_some() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// One search may take a sixth of the time.
+fn stop_at_limit(control: &Control, board: &Board<'_>, taken: Duration) {
+    if !board.is_open() || taken > board.options.time / 6 {
+        control.stop(StopReason::TimeLimit);
+    } else if memory_stats::memory_stats().is_some_and(|it| it.physical_mem > MOST_MEMORY) {
+        control.stop(StopReason::MemoryLimit);
+    }
+}
+
+fn end(report: &Report) -> End {
+    let reason = match (&report.obstacle, report.summary.verdict) {
+        (None, Verdict::Holds) => return End::Complete,
+        (None, Verdict::Vacuous) => {
+            "vacuous, because something that the bounds allow never happens"
+        }
+        (Some(Obstacle::Driver(error)), _) => error.problem.lines().next().unwrap_or_default(),
+        _ => report.summary.incomplete_because.unwrap_or("not every state was visited"),
+    };
+    End::Incomplete(reason.to_owned())
+}
+
+/// Gives the run of a search to the judge. A search sees the disks, so all servers restart at its end.
+fn examine(
+    hunter: &mut Hunter<'_>,
+    report: &Report,
+    mut actions: Vec<Action>,
+) -> Result<End, DriverError> {
+    let servers = report.bounds.servers;
+    let mut is_finding = hunter.examine(&Script::of_actions(servers, &actions))?;
+    if !is_finding {
+        actions.extend(
+            (1..=servers).map(|server| Action { server, input: Input::Restart { writes: None } }),
+        );
+        is_finding = hunter.examine(&Script::of_actions(servers, &actions))?;
+    }
+    hunter.pursue_eagerly()?;
+    let broken = report.summary.property.map_or("an obligation", Property::name);
+    let reason =
+        format!("stopped at a suspected violation of {broken}, which the hunt did not confirm");
+    Ok(if is_finding { End::Finding } else { End::Incomplete(reason) })
+}
+
+/// Returns whether one state of a cluster shows a broken obligation. Those that only steps show are properties of the
+/// search already. The judge decides afterwards, on the whole run.
+fn breaks_an_obligation(servers: &[View<'_>], history: &History) -> bool {
+    let founders = Membership::of_voters(servers.iter().map(|it| it.id).collect());
+    let is_up = |server: &&View<'_>| server.role != Role::Stopped;
+    let pairs = itertools::iproduct!(servers.iter().filter(is_up), servers.iter().filter(is_up));
+    let mut pairs = pairs.filter(|(one, other)| one.term == other.term && one.id != other.id);
+    let has_leader = |term| history.terms_won.contains(&term);
+    pairs.any(|(one, other)| {
+        believes_wrongly(one, other) || (!has_leader(one.term) && votes_for_older_log(one, other))
+    }) || servers.iter().any(|leader| changes_too_early(leader, &founders))
+}
+
+fn believes_wrongly(leader: &View<'_>, follower: &View<'_>) -> bool {
+    let has = agreement(&leader.log.entries, &follower.log.entries).max(leader.commit);
+    !leader.log.entries.is_empty()
+        && leader.progress(follower.id).is_some_and(|it| it.match_index > has)
+}
+
+fn votes_for_older_log(voter: &View<'_>, candidate: &View<'_>) -> bool {
+    let end = |server: &View<'_>| (server.log.last().term, server.log.last().index);
+    voter.voted_for == Some(candidate.id)
+        && candidate.role == Role::Candidate
+        && end(candidate) < end(voter)
+}
+
+fn changes_too_early(leader: &View<'_>, founders: &Membership) -> bool {
+    let (entries, Some(term)) = (&*leader.log.entries, leader.leads()) else { return false };
+    let has_own_commit = last(up_to(entries, leader.commit)).term == term;
+    let mut former = Index::ZERO;
+    changes(founders, entries).iter().any(|change| {
+        let is_committed = std::mem::replace(&mut former, change.index) <= leader.commit;
+        let is_own = last(up_to(entries, change.index)).term == term;
+        is_own
+            && fault(change, is_committed, has_own_commit || counts_when_applied(change.to))
+                .is_some()
+    })
+}

@@ -1,0 +1,121 @@
+//! The options of a hunt.
+
+use std::time::Duration;
+
+use raft_support::shard::Shard;
+
+use crate::breach::Breach;
+use crate::script::Script;
+use crate::target::path::MOST_SERVERS;
+
+/// Findings that a known one stands for too. A bug that stops all progress in one run mostly stops it until the next
+/// command in another, and files of known findings that are older than the milder name have to keep working.
+const MILDER: [(&str, &str); 1] = [("can-recover: only by a command", "can-recover: no progress")];
+
+/// The options of a hunt. Begin with the [default](Options::default), and set fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub struct Options {
+    /// The time of the hunt, from the moment at which all drivers have started; 60 s by default. The confirmation of a
+    /// finding may take a tenth more, or 2 s.
+    pub time: Duration,
+    /// The most steps of the long runs of each thread. With this limit, a slow machine takes the same runs as a fast one.
+    /// The searches of [`Method::Whole`] then have the rest of the time.
+    pub most_steps: Option<u64>,
+    /// With one seed and one number of threads, each thread looks for causes in the same runs every time.
+    pub seed: u64,
+    /// The number of threads; one for each processor by default. Each has five connections to the driver.
+    pub threads: usize,
+    /// Its part of a hunt that several machines share: some of the sizes and features, and some of the searches.
+    pub shard: Shard,
+    /// The numbers of servers that clusters may have; 1 to 5 by default.
+    pub servers: Vec<u64>,
+    /// The [names](Breach::name) of findings that do not count. The name of a check stands for all its varieties.
+    /// Capital letters make no difference, and a comment may follow after a blank and `#`.
+    pub known: Vec<String>,
+    /// The runs of earlier findings. They are taken first, as far as they are still possible.
+    pub stored: Vec<Script>,
+    /// A run at whose end all long runs begin. There is no search then.
+    pub from: Option<Script>,
+    /// Whether the hunt ends as soon as it has explained one finding that is not known.
+    pub until_first: bool,
+    /// How it looks.
+    pub method: Method,
+    /// Whether servers crash in long runs. A Raft that stores nothing yet is hunted without.
+    pub crashes: bool,
+    /// Whether a message may arrive twice in long runs, where the network is not ordered.
+    pub repeats: bool,
+    /// Whether heartbeats alone have to bring all members up to date, before some recoveries propose their command.
+    pub quiet_recovery: bool,
+}
+
+/// How a hunt looks for bugs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// Long runs, and in the last third also exhaustive searches.
+    #[default]
+    Whole,
+    /// Long runs alone.
+    LongRuns,
+    /// For comparisons: single random steps from the first start on, with one mix of faults, and no obligation.
+    PlainSteps,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            time: Duration::from_mins(1),
+            most_steps: None,
+            seed: 1,
+            threads: std::thread::available_parallelism().map_or(1, usize::from),
+            shard: Shard::default(),
+            servers: (1..=MOST_SERVERS as u64).collect(),
+            known: Vec::new(),
+            stored: Vec::new(),
+            from: None,
+            until_first: false,
+            method: Method::default(),
+            crashes: true,
+            repeats: true,
+            quiet_recovery: true,
+        }
+    }
+}
+
+impl Options {
+    pub(crate) fn knows(&self, cause: &Breach) -> bool {
+        self.known.iter().any(|line| names(line, cause))
+    }
+}
+
+/// Returns whether a line of [`Options::known`] stands for a cause.
+pub(crate) fn names(line: &str, cause: &Breach) -> bool {
+    let is_named = |name: &str| {
+        line.split_at_checked(name.len()).is_some_and(|(head, rest)| {
+            let is_comment = rest.starts_with([' ', '\t']) && rest.trim_start().starts_with('#');
+            head.eq_ignore_ascii_case(name) && (rest.is_empty() || is_comment)
+        })
+    };
+    let name = cause.name();
+    let worse = MILDER.iter().filter(|(milder, _)| *milder == name).map(|(_, worse)| *worse);
+    worse.chain([cause.check.name(), &name]).any(is_named)
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_driver::Property;
+    use raft_driver::parts::Stall;
+
+    use super::*;
+
+    #[test]
+    fn a_known_stall_covers_its_milder_form_and_no_other() {
+        let breach = |it: &Stall| Breach::new(Property::CanRecover, String::new()).by(it.name());
+        let milder = breach(&Stall::OnlyByCommand { leader: 1, index: 1, lacking: vec![2] });
+        let worse = breach(&Stall::NoProgress { leader: 1, term: 1, lacking: vec![2] });
+        assert!(names(&worse.name(), &milder));
+        assert!(!names(&milder.name(), &worse) && !names(&worse.name(), &breach(&Stall::NoLeader)));
+    }
+}

@@ -1,0 +1,330 @@
+//! The moves of a long run: a whole election, or a spell of replication, in a group of servers.
+//!
+//! Single random steps seldom get to a third leader with entries of its own. A few moves do.
+
+use itertools::Itertools as _;
+use raft_core::NodeId;
+use raft_driver::{Input, Role};
+
+use crate::cluster::capabilities::Feature;
+use crate::generator::walk::{Group, Stop, Walk};
+use crate::safety_oracle::ledger::log;
+use crate::target::path::place;
+
+/// The most messages of one exchange.
+pub(crate) const MOST_MESSAGES: usize = 40;
+
+impl Walk<'_, '_> {
+    pub(crate) fn any_move(&mut self) -> Result<(), Stop> {
+        let leaders = self.cluster.ids().filter(|id| self.cluster.leads(*id));
+        let leaders = leaders.sorted_by_key(|id| self.cluster.view(*id).term).collect_vec();
+        let decided = self.cluster.ledger.decided().0;
+        let stale = leaders.iter().find(|id| self.cluster.view(**id).commit < decided);
+        if let Some(&stale) = stale
+            .filter(|_| self.capabilities.has(Feature::Reads) && self.chance(10 + self.mix.read))
+        {
+            self.stale_read(stale)?;
+        }
+        match (self.rng.u8(..100), leaders.last()) {
+            (0..8, _) => (0..self.rng.u8(4..30)).try_for_each(|_| self.single_step()),
+            (8..12, _) | (50..70, None) => self.split_vote(),
+            (12..38, _) | (_, None) => self.election(leaders.last().copied()),
+            (38..50, _) => {
+                let leader = self.pick(&leaders);
+                self.spell(leader)
+            }
+            (_, Some(&newest)) => self.spell(newest),
+        }
+    }
+
+    /// Makes a move that shows what a rare step has done to a server.
+    pub(crate) fn move_after(&mut self, server: u64) -> Result<(), Stop> {
+        match self.rng.u8(..15) {
+            0..3 => {
+                let group = self.group(server, |walk, most| walk.pick(&[2, most, 5]));
+                self.talk(group, MOST_MESSAGES, None)
+            }
+            3..7 if self.cluster.leads(server) => self.spell(server),
+            3..7 => self.election_of(server).map(drop),
+            7 | 8 => {
+                self.give(server, Input::Restart { writes: None })?;
+                self.election_of(server).map(drop)
+            }
+            9 | 10 => self.barrage(server),
+            13 => self.give(server, Input::Restart { writes: None }),
+            11 | 12 => self.rival_of(server),
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets another server ask this one for its vote, in the term that it has now.
+    pub(crate) fn rival_of(&mut self, server: u64) -> Result<(), Stop> {
+        let (term, vote) = (self.cluster.view(server).term, self.cluster.view(server).voted_for);
+        let rival = vote.filter(|_| self.rng.bool()).unwrap_or_else(|| self.any_server());
+        let behind = term.saturating_sub(self.cluster.view(rival).term);
+        if behind > 0 {
+            self.depose(rival, Group::of([rival]))?;
+        }
+        (0..behind.clamp(1, 3)).try_for_each(|_| self.give(rival, Input::ElectionTimeout))?;
+        self.talk(Group::of([server, rival]), MOST_MESSAGES, None)
+    }
+
+    /// Lets a server that has gone on after an error restart, and meet a rival.
+    pub(crate) fn rival_after_restart(&mut self, server: u64) -> Result<(), Stop> {
+        self.give(server, Input::Restart { writes: None })?;
+        self.rival_of(server)
+    }
+
+    pub(crate) fn newest_leader(&self, group: Group) -> Option<u64> {
+        let leaders = self.cluster.ids().filter(|id| group.has(*id) && self.cluster.leads(*id));
+        leaders.max_by_key(|id| self.cluster.view(*id).term)
+    }
+
+    /// Lets a deposed leader read, and hear from those who still follow it.
+    pub(crate) fn stale_read(&mut self, leader: u64) -> Result<(), Stop> {
+        if !self.cluster.leads(leader) {
+            return Ok(());
+        }
+        self.read(leader)?;
+        let term = self.cluster.view(leader).term;
+        let loyal = Group::of(self.cluster.ids().filter(|id| self.cluster.view(*id).term <= term));
+        if self.rng.bool() {
+            // An answer of one who has left since may still be under way.
+            self.talk(Group::ALL.only_to(leader), MOST_MESSAGES, None)?;
+        }
+        (0..self.pick(&[0, 2, 2])).try_for_each(|_| self.exchange(leader, loyal, MOST_MESSAGES))?;
+        let late = if self.cluster.network.is_ordered { 0 } else { self.pick(&[0, 6, 6]) };
+        (0..late).try_for_each(|_| self.deliver_late(Some(leader)))
+    }
+
+    /// Returns a server with so many others: mostly voters of its own configuration.
+    fn group(&mut self, server: u64, size: impl FnOnce(&mut Self, usize) -> usize) -> Group {
+        let members = self.cluster.members(server);
+        let mut others = self.cluster.ids().filter(|id| *id != server).collect_vec();
+        // At first, all servers are alike.
+        if !self.cluster.events.is_empty() {
+            self.rng.shuffle(&mut others);
+        }
+        if self.rng.u8(..4) > 0 {
+            others.sort_by_key(|id| !members.is_voter(NodeId(*id)));
+        }
+        let is_enough = |size: &usize| {
+            members.has_majority(|id| id.0 == server || others[..size - 1].contains(&id.0))
+        };
+        let majority = (1..=others.len()).find(is_enough).unwrap_or(others.len() + 1);
+        let size = size(self, majority);
+        Group::of(others.into_iter().take(size.saturating_sub(1)).chain([server]))
+    }
+
+    /// Lets messages within a group arrive, until none is left or a server leads.
+    pub(crate) fn talk(
+        &mut self,
+        group: Group,
+        most: usize,
+        until_leader: Option<u64>,
+    ) -> Result<(), Stop> {
+        for _ in 0..most {
+            if until_leader.is_some_and(|id| self.cluster.leads(id)) || !self.deliver(group)? {
+                break;
+            }
+            self.disturb()?;
+        }
+        Ok(())
+    }
+
+    /// Lets the messages arrive that are under way. Candidates may get their votes first, also lost ones.
+    pub(crate) fn flush(&mut self) -> Result<(), Stop> {
+        for id in self.cluster.ids() {
+            if self.cluster.view(id).role == Role::Candidate && self.chance(80) {
+                self.talk(Group::ALL.only_to(id), MOST_MESSAGES, Some(id))?;
+                if !self.cluster.network.is_ordered {
+                    (0..3).try_for_each(|_| self.deliver_late(Some(id)))?;
+                }
+            }
+        }
+        self.talk(Group::ALL, MOST_MESSAGES, None)
+    }
+
+    fn election(&mut self, leader: Option<u64>) -> Result<(), Stop> {
+        let mut candidate = if self.cluster.events.is_empty() { 1 } else { self.any_server() };
+        if Some(candidate) == leader {
+            candidate = self.any_server();
+        }
+        self.election_of(candidate).map(drop)
+    }
+
+    /// Lets two servers ask for votes in one term. A voter may restart between their requests.
+    ///
+    /// With pre-votes, both have to be candidates before any voter knows the term. Random steps seldom manage that.
+    fn split_vote(&mut self) -> Result<(), Stop> {
+        let mut servers = self.cluster.ids().collect_vec();
+        self.rng.shuffle(&mut servers);
+        let term = self.cluster.view(servers[0]).term;
+        servers.sort_by_key(|id| self.cluster.view(*id).term != term);
+        let [first, second, ..] = servers[..] else { return self.election(None) };
+        self.lose_within(Group::ALL)?;
+        for &server in &servers {
+            self.depose(server, Group::ALL)?;
+            self.let_vote(server)?;
+        }
+        [first, second].into_iter().try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
+        for _ in 0..MOST_MESSAGES {
+            let network = &self.cluster.network;
+            let next = network.under_way().find(|it| {
+                network.packet(*it).candidate.is_none() && network.first_beside(*it) == *it
+            });
+            match next {
+                Some(letter) => self.hand_in(letter)?,
+                None if self.finish_job(Group::ALL)? => {}
+                None => break,
+            }
+        }
+        for &voter in servers[2..].iter().chain([&first]) {
+            self.talk(Group::of([first]).only_to(voter), MOST_MESSAGES, None)?;
+            if self.chance(if voter == first { 25 } else { 60 }) {
+                self.give(voter, Input::Restart { writes: None })?;
+                self.let_vote(voter)?;
+            }
+            self.talk(Group::of([second]).only_to(voter), MOST_MESSAGES, None)?;
+        }
+        self.talk(Group::ALL, MOST_MESSAGES, None)
+    }
+
+    /// Lets a server campaign. Returns the group in which it has done so.
+    pub(crate) fn election_of(&mut self, candidate: u64) -> Result<Group, Stop> {
+        // A server that counts by stale members wins with those who have no vote any more.
+        let members = self.cluster.members(candidate);
+        let is_outsider = |id: &u64| *id != candidate && !members.is_voter(NodeId(*id));
+        let outsiders = self.cluster.ids().filter(is_outsider).collect_vec();
+        if !outsiders.is_empty() && self.chance(60) {
+            let group = Group::of(outsiders.into_iter().chain([candidate]));
+            self.campaign(candidate, group, 1)?;
+            if self.cluster.leads(candidate) {
+                return Ok(group);
+            }
+        }
+        let group = self
+            .group(candidate, |walk, most| walk.pick(&[most, most, most, most, most, 5, most - 1]));
+        // A server that lacks a decided entry must not win, however often it tries.
+        let ledger = &self.cluster.ledger;
+        let lacks = ledger.decided_in(log(&ledger.servers[place(candidate)])) < ledger.decided();
+        let timeouts = self.pick(if lacks { &[1, 1, 2, 3] } else { &[1, 3, 3, 4] });
+        self.campaign(candidate, group, timeouts)?;
+        if self.cluster.leads(candidate) && self.chance(self.mix.late) {
+            (0..4).try_for_each(|_| self.deliver_late(Some(candidate)))?;
+        }
+        Ok(group)
+    }
+
+    /// Lets a server campaign in a group, until it leads or has had so many timeouts.
+    pub(crate) fn campaign(
+        &mut self,
+        candidate: u64,
+        group: Group,
+        timeouts: u8,
+    ) -> Result<(), Stop> {
+        if !self.chance(self.mix.delay) {
+            self.lose_within(group)?;
+        }
+        self.depose(candidate, group)?;
+        for _ in 0..timeouts {
+            if self.cluster.leads(candidate) {
+                break;
+            }
+            if self.capabilities.has(Feature::LeaderSilent) {
+                let voters = self.cluster.ids().filter(|id| group.has(*id) && *id != candidate);
+                voters.collect_vec().into_iter().try_for_each(|id| self.let_vote(id))?;
+            }
+            self.give(candidate, Input::ElectionTimeout)?;
+            if self.chance(self.mix.rival) {
+                let rival = self.any_server();
+                self.give(rival, Input::ElectionTimeout)?;
+                let all = Group::of(self.cluster.ids().filter(|id| group.has(*id)).chain([rival]));
+                self.talk(all, MOST_MESSAGES, None)?;
+            }
+            self.talk(group, MOST_MESSAGES, Some(candidate))?;
+        }
+        Ok(())
+    }
+
+    /// Ends the contact of a voter with its leader, which would keep it from voting.
+    pub(crate) fn let_vote(&mut self, voter: u64) -> Result<(), Stop> {
+        self.give(voter, Input::LeaderSilent)?;
+        if self.capabilities.has(Feature::CheckQuorum) {
+            (0..2).try_for_each(|_| self.give(voter, Input::CheckQuorum))?;
+        }
+        Ok(())
+    }
+
+    /// Makes a server ready to campaign. A leader mostly keeps its memory, because some of that may be stale.
+    pub(crate) fn depose(&mut self, server: u64, group: Group) -> Result<(), Stop> {
+        let term = self.cluster.view(server).term;
+        let newer =
+            self.cluster.ids().find(|id| group.has(*id) && self.cluster.view(*id).term > term);
+        if let Some(newer) = newer.filter(|_| self.cluster.leads(server) && self.rng.u8(..5) > 0) {
+            let pair = Group::of([server, newer]);
+            self.fail_calls(server, pair)?;
+            let speaker = if self.cluster.leads(newer) && self.chance(50) { newer } else { server };
+            self.give(speaker, Input::Heartbeat)?;
+            let most = self.pick(&[2, MOST_MESSAGES]);
+            self.talk(pair, most, None)?;
+        }
+        if matches!(self.cluster.view(server).role, Role::Leader | Role::Stopped) {
+            self.give(server, Input::Restart { writes: None })?;
+        }
+        Ok(())
+    }
+
+    /// Gives a leader some work, and lets it talk to a group for a while.
+    fn spell(&mut self, leader: u64) -> Result<(), Stop> {
+        if self.chance(20) {
+            self.give(leader, Input::Heartbeat)?;
+        }
+        self.work(leader)?;
+        let group = if self.chance(self.mix.mute) {
+            let mute = self.any_server();
+            if mute == leader { Group::ALL } else { Group::ALL.with_mute(mute) }
+        } else {
+            self.group(leader, |walk, most| walk.pick(&[1, 2, 2, most, most, most, 5]))
+        };
+        if !self.chance(self.mix.delay) && self.chance(25) {
+            self.lose_within(group)?;
+        }
+        for _ in 0..self.pick(&[1, 1, 2, 3]) {
+            let most = self.pick(&[1, 2, 4, 8, MOST_MESSAGES, MOST_MESSAGES]);
+            self.exchange(leader, group, most)?;
+        }
+        self.disturb()
+    }
+
+    /// Lets clients and the operator ask things of a leader.
+    fn work(&mut self, leader: u64) -> Result<(), Stop> {
+        if self.cluster.roster.has_joiners() && self.chance(30) {
+            self.admit(leader)?;
+        }
+        let changes_first = self.rng.bool();
+        if changes_first && self.chance(self.mix.change) {
+            self.change(leader, None)?;
+        }
+        (0..self.pick(&[0, 0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
+        if !changes_first && self.chance(self.mix.change) {
+            self.change(leader, None)?;
+        }
+        if self.chance(self.mix.read) {
+            self.read(leader)?;
+        }
+        if self.chance(self.mix.transfer) { self.transfer(leader) } else { Ok(()) }
+    }
+
+    /// Lets at most so many messages arrive within a group. If there are none, the leader's timers run out first.
+    pub(crate) fn exchange(&mut self, leader: u64, group: Group, most: usize) -> Result<(), Stop> {
+        let is_quiet = self.within(group).is_empty();
+        if self.chance(if is_quiet { 90 } else { 20 }) {
+            self.fail_calls(leader, group)?;
+        }
+        if self.within(group).is_empty() || self.chance(15) {
+            self.give(leader, Input::Heartbeat)?;
+        }
+        self.talk(group, most, None)
+    }
+}

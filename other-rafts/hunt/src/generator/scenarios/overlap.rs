@@ -1,0 +1,160 @@
+//! Moves that let any [pair](crate::coverage::pairs) of activities meet: the second begins while the first is half done.
+
+use itertools::Itertools as _;
+use raft_core::NodeId;
+use raft_driver::{HostInput, Input};
+
+use crate::cluster::capabilities::Feature;
+use crate::coverage::pairs::{Activity, Pair};
+use crate::generator::scenarios::moves::MOST_MESSAGES;
+use crate::generator::walk::{Group, Stop, Walk};
+use crate::script::Event;
+
+/// The most heartbeats of a partition in a timed run.
+const MOST_HEARTBEATS: usize = 20;
+
+impl Walk<'_, '_> {
+    /// Brings the cluster to rest, with all that a pair needs. Returns its leader.
+    pub(crate) fn prepare(&mut self, pair: Pair) -> Result<Option<u64>, Stop> {
+        let all = self.cluster.ids().collect_vec();
+        let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
+        if !self.capabilities.has(Feature::BlankEntries) || self.chance(25) {
+            self.propose(leader)?;
+            self.exchange(leader, Group::ALL, MOST_MESSAGES)?;
+        }
+        if [pair.first, pair.second].contains(&Activity::Promotion)
+            || self.cluster.roster.has_joiners()
+        {
+            let id = NodeId(self.non_voter(leader).unwrap_or_else(|| self.other_than(leader)));
+            let mut members = self.cluster.members(leader).clone();
+            members.voters.remove(&id);
+            if self.capabilities.has(Feature::Learners) && self.chance(75) {
+                members.learners.insert(id);
+            }
+            if members != *self.cluster.members(leader) {
+                self.change_to(leader, &members)?;
+                self.settle(leader, Group::ALL)?;
+            }
+        }
+        Ok(Some(leader))
+    }
+
+    /// Begins both activities. Half of the time, they are about the same server.
+    pub(crate) fn overlap(&mut self, leader: u64, pair: Pair) -> Result<(), Stop> {
+        let mut server = self.other_than(leader);
+        for activity in [pair.first, pair.second] {
+            let leader = self.newest_leader(Group::ALL).unwrap_or(leader);
+            self.begin(activity, leader, server)?;
+            self.deliver_some(leader)?;
+            if self.rng.bool() {
+                server = self.other_than(server);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the servers that lose contact with a leader: all others, or as few as one of them takes for a quorum.
+    pub(crate) fn cut_off_from(&mut self, leader: u64) -> Group {
+        let mut others = self.cluster.ids().filter(|id| *id != leader).collect_vec();
+        self.rng.shuffle(&mut others);
+        let is_quorum = |ids: &Vec<u64>| {
+            ids.iter().any(|it| self.cluster.members(*it).has_majority(|id| ids.contains(&id.0)))
+        };
+        let quorum = others.iter().copied().powerset().find(is_quorum);
+        Group::of(quorum.filter(|_| self.rng.bool()).unwrap_or(others))
+    }
+
+    /// Lets other servers find a leader, while this one hears nothing. Returns the new one.
+    pub(crate) fn replace(&mut self, leader: u64, others: Group) -> Result<Option<u64>, Stop> {
+        let group = if self.chance(30) { Group::ALL.with_deaf(leader) } else { others };
+        for _ in 0..MOST_MESSAGES {
+            if self.newest_leader(others).is_some() || !self.deliver(group)? {
+                break;
+            }
+        }
+        let mut candidates = self.cluster.ids().filter(|id| others.has(*id)).collect_vec();
+        self.rng.shuffle(&mut candidates);
+        candidates.sort_by_key(|id| !self.cluster.members(*id).is_voter(NodeId(*id)));
+        for candidate in candidates.into_iter().take(2) {
+            if self.newest_leader(others).is_none() {
+                self.campaign(candidate, others, 2)?;
+            }
+        }
+        Ok(self.newest_leader(others))
+    }
+
+    fn all_but(&self, server: u64) -> Group {
+        Group::of(self.cluster.ids().filter(|id| *id != server))
+    }
+
+    fn begin(&mut self, activity: Activity, leader: u64, server: u64) -> Result<(), Stop> {
+        let either = self.pick(&[leader, server, server]);
+        match activity {
+            Activity::Command => self.propose(leader),
+            Activity::Read => self.read(leader),
+            Activity::Transfer => self.give(leader, Input::Transfer { to: server }),
+            Activity::Promotion => {
+                self.non_voter(leader).map_or(Ok(()), |id| self.promote(leader, id))
+            }
+            Activity::Change if self.rng.bool() => self.change(leader, Some(either)),
+            Activity::Change => {
+                let mut members = self.cluster.members(leader).clone();
+                members.voters =
+                    self.cluster.ids().filter(|_| self.rng.bool()).map(NodeId).collect();
+                members.learners.retain(|id| !members.voters.contains(id));
+                self.change_to(leader, &members)
+            }
+            Activity::Snapshot => self.give(either, Input::Snapshot),
+            Activity::Election => self.replace(leader, self.all_but(leader)).map(drop),
+            Activity::Restart => self.give(either, Input::Restart { writes: None }),
+            Activity::LateMessage => (0..3).try_for_each(|_| self.deliver_late(None)),
+            Activity::SlowJob => {
+                let kind = self.rng.choice(&self.capabilities.offers.jobs).cloned();
+                kind.map_or(Ok(()), |kind| self.give(either, HostInput::Hold { kind }))
+            }
+            Activity::Partition => {
+                let group = self.pick(&[self.all_but(server), Group::of([leader, server])]);
+                self.partition(leader, group)
+            }
+        }
+    }
+
+    /// Lets the messages arrive at nobody, at one server, or at all but one. They may take some time.
+    fn deliver_some(&mut self, leader: u64) -> Result<(), Stop> {
+        if self.is_timed && self.chance(25) {
+            self.pass_time(leader)?;
+        }
+        let server = self.other_than(leader);
+        let group = match self.rng.u8(..8) {
+            0 => Group::ALL.only_to(server),
+            1 => Group::ALL.with_deaf(leader),
+            2 => self.all_but(server),
+            _ => return Ok(()),
+        };
+        self.talk(group, MOST_MESSAGES, None)
+    }
+
+    /// Lets an election timeout pass, in which a leader talks only to a group. Other messages stay under way.
+    fn partition(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
+        self.meet(Activity::Partition);
+        let Some(clocks) = self.cluster.clocks.filter(|_| self.is_timed) else {
+            self.exchange(leader, group, MOST_MESSAGES)?;
+            let mut others = self.cluster.ids().filter(|id| !group.has(*id));
+            others.try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
+            return self.give(leader, Input::EndTransfer);
+        };
+        let began = self.cluster.events.len();
+        for _ in 0..MOST_HEARTBEATS {
+            let own = self.cluster.events[began..].iter().filter(|it| it.server == leader);
+            if own.filter_map(Event::wait).sum::<u64>() > clocks.timeout() {
+                break;
+            }
+            self.exchange(leader, group, MOST_MESSAGES)?;
+        }
+        Ok(())
+    }
+
+    fn non_voter(&self, leader: u64) -> Option<u64> {
+        self.cluster.ids().find(|id| !self.cluster.members(leader).is_voter(NodeId(*id)))
+    }
+}

@@ -1,0 +1,139 @@
+//! The obligations about changes of the members.
+
+use std::collections::BTreeSet;
+
+use raft_core::{Entry, Index, Membership, NodeId};
+use raft_driver::parts::counts_when_applied;
+use raft_view::obligations::Obligation;
+use raft_view::obligations::whole_log::{last, up_to};
+
+use crate::breach::{Breach, Check};
+use crate::safety_oracle::ledger::{Ledger, Step, end, log};
+use crate::safety_oracle::words;
+use crate::target::path::MOST_SERVERS;
+
+/// An entry that changes who decides. One that changes only the learners does not.
+pub(crate) struct Change<'l> {
+    pub(crate) index: Index,
+    pub(crate) from: &'l Membership,
+    pub(crate) to: &'l Membership,
+}
+
+/// Returns the changes in a whole log.
+pub(crate) fn changes<'l>(founders: &'l Membership, log: &'l [Entry]) -> Vec<Change<'l>> {
+    let (mut all, mut from) = (Vec::new(), founders);
+    for (index, entry) in (1..).map(Index).zip(log) {
+        let Some(to) = entry.membership() else { continue };
+        if (&to.voters, &to.old_voters) != (&from.voters, &from.old_voters) {
+            all.push(Change { index, from, to });
+        }
+        from = to;
+    }
+    all
+}
+
+/// Judges the changes that a leader appends.
+pub(crate) fn appended(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+    let (leader, known) = (step.after, end(log(step.before)));
+    if !step.leads()
+        || step.restarts
+        || leader.log.after(known).iter().all(|it| it.membership().is_none())
+    {
+        return Ok(());
+    }
+    let all = changes(&ledger.founders, log(leader));
+    let commit = leader.commit.max(ledger.decided_in(log(leader)));
+    let has_own_commit = last(up_to(log(leader), commit)).term == leader.term;
+    for (place, change) in all.iter().enumerate().filter(|(_, change)| change.index > known) {
+        let former = place.checked_sub(1).map_or(Index::ZERO, |former| all[former].index);
+        if let Some((breach, reason)) = fault(change, former <= commit, has_own_commit) {
+            let (from, to) = (words::voters(change.from), words::voters(change.to));
+            let detail = format!("{} changes the voters from {from} to {to}. {reason}", leader.id);
+            return Err(Breach { detail, ..breach });
+        }
+    }
+    Ok(())
+}
+
+/// Returns what is wrong with a change, and why.
+///
+/// The theorem asks more of one case: a leader that leaves a joint configuration has nothing else to choose, and so
+/// needs no commit of its own term.
+pub(crate) fn fault(
+    Change { from, to, .. }: &Change<'_>,
+    former_is_committed: bool,
+    has_own_commit: bool,
+) -> Option<(Breach, &'static str)> {
+    let broken = |variety| Breach::new(Obligation::ChangeAfterCommit, String::new()).by(variety);
+    let pending = "The previous change is not committed.";
+    let is_majority =
+        |members: &Membership, set: u32| members.has_majority(|id| set >> (id.0 - 1) & 1 == 1);
+    let majorities = || (0..1 << MOST_SERVERS).filter(|set| is_majority(to, *set));
+    if majorities().any(|set| is_majority(from, !set)) {
+        Some((broken("majorities"), "The old and new voters have disjoint majorities."))
+    } else if counts_when_applied(to) {
+        (!former_is_committed)
+            .then(|| (Breach::new(Check::ChangeAfterApply, String::new()), pending))
+    } else if majorities().all(|set| is_majority(from, set)) && (from.is_joint() || to.is_joint()) {
+        None
+    } else if !former_is_committed {
+        Some((broken("pending"), pending))
+    } else if !has_own_commit && !from.is_joint() && !to.is_joint() {
+        Some((broken("own term"), "The leader has not committed an entry of its term."))
+    } else {
+        None
+    }
+}
+
+/// Judges a server that wins. One whose removal is not committed may (thesis, 4.2.2), and so may one that the others count
+/// on by a change that it has not seen. So it is enough if any leader's log has ever made it a voter.
+pub(crate) fn only_voters_lead(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+    let (id, term) = (step.after.id, step.after.term);
+    let mut all = ledger.reigns.iter().flat_map(|reign| ledger.from(&reign.log, Index::ZERO));
+    let may_lead = |it: &Membership| {
+        it.is_voter(id) || (ledger.learners_campaign && it.learners.contains(&id))
+    };
+    if ledger.members_are_hidden || may_lead(&ledger.founders) || all.any(may_lead) {
+        return Ok(());
+    }
+    let detail = format!("{id} leads term {term}, but no configuration has ever made it a voter.");
+    Err(Breach::new(Check::OnlyVotersLead, detail))
+}
+
+/// Judges a server that wins. If it counts by members that are two changes old, its majority need not meet another.
+pub(crate) fn candidate_knows_them(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+    let winner = step.after;
+    let all = changes(&ledger.founders, log(winner));
+    let waits = |it: &&Change<'_>| {
+        counts_when_applied(it.to) && it.index > winner.applied && it.index <= end(log(step.before))
+    };
+    let waiting = all.iter().filter(waits).count();
+    if waiting < 2 {
+        return Ok(());
+    }
+    let detail = format!(
+        "{} wins an election with {waiting} unapplied membership changes in its log.",
+        winner.id
+    );
+    Err(Breach::new(Check::CandidateKnowsItsMembers, detail))
+}
+
+pub(crate) fn snapshot_has_them(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+    let index = Index(step.shown.snapshot.index);
+    let is_judged =
+        !log(step.after).is_empty() && index > Index::ZERO && !ledger.members_are_hidden;
+    let Some(stored) = step.shown.snapshot_voters().filter(|_| is_judged) else { return Ok(()) };
+    let [voters, old_voters] =
+        stored.map(|ids| ids.into_iter().map(NodeId).collect::<BTreeSet<_>>());
+    let right = ledger.latest(up_to(log(step.after), index));
+    if (&voters, &old_voters) == (&right.voters, &right.old_voters) {
+        return Ok(());
+    }
+    let detail = format!(
+        "The snapshot of {} ends at index {index}, and stores the voters {}. The log up to there has {}.",
+        step.after.id,
+        words::voters(&Membership { old_voters, ..Membership::of_voters(voters) }),
+        words::voters(right)
+    );
+    Err(Breach::new(Check::SnapshotHasItsMembers, detail))
+}

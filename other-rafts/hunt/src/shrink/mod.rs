@@ -1,0 +1,2 @@
+pub(crate) mod execution;
+pub(crate) mod finding;

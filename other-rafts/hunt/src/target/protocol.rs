@@ -1,0 +1,44 @@
+//! Answers that are well-formed, and do not fit the requests of their run. A check that rests on them would pass unseen.
+
+use raft_driver::DriverError;
+
+use crate::target::path::Path;
+
+/// A violation of the driver protocol.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Misuse {
+    #[error("the job {0:?} is pending, but the server was not told to hold jobs")]
+    JobNotHeld(String),
+    #[error("read {0} is answered, but was never requested")]
+    ReadNotAsked(u64),
+    #[error("a proposal has an outcome, but the handshake does not offer `outcomes`")]
+    OutcomesNotOffered,
+    #[error("{0:?} has an outcome, but was never proposed")]
+    NotProposed(String),
+    #[error("{0:?} has more outcomes than proposals")]
+    EndedBefore(String),
+}
+
+impl Misuse {
+    /// Returns the error of the answer at the end of a path.
+    pub(crate) fn at(&self, path: &Path) -> DriverError {
+        let advice = match self {
+            Misuse::JobNotHeld(_) => {
+                "without a `hold`, finish each job within the input that started it"
+            }
+            Misuse::ReadNotAsked(_) => "respond with the `id` from the `read` input",
+            Misuse::OutcomesNotOffered => {
+                "set `outcomes` in `host` of the handshake, to have them checked"
+            }
+            Misuse::NotProposed(_) => "identify a command by the text from the `propose` input",
+            Misuse::EndedBefore(_) => {
+                "report each proposal's outcome once, in the input that responds to its client"
+            }
+        };
+        DriverError {
+            problem: format!("the driver's response violates the protocol: {self}"),
+            request: Some(path.request(None).to_string()),
+            advice: advice.to_owned(),
+        }
+    }
+}
