@@ -190,3 +190,12 @@ impl Capabilities {
         Optional::of(input).is_none_or(|it| !self.refused.contains(&it))
     }
 }
+
+/// The features of the runs that go on from each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Theme {
+    pub(crate) snapshots: bool,
+    pub(crate) members: bool,
+    /// Whether timers fire only because time passes.
+    pub(crate) is_timed: bool,
+}

@@ -18,7 +18,7 @@ use raft_view::properties::Property;
 
 use crate::breach::{Breach, Check, Harm};
 use crate::cluster::conventions::Conventions;
-use crate::cluster::network::{Fate, Network, Packet};
+use crate::cluster::network::{Fate, Network};
 use crate::cluster::step::{Taken, is_restart, panic};
 use crate::safety_oracle::clients::Clients;
 use crate::safety_oracle::ledger::{Ledger, log};
@@ -26,6 +26,7 @@ use crate::safety_oracle::time::{Clocks, Jump};
 use crate::safety_oracle::{self, Shown};
 use crate::script::{Event, Mention, Mishap, Script, Trigger};
 use crate::target::Hosts;
+use crate::target::packet::Packet;
 use crate::target::path::{Path, Roster, place};
 use crate::target::protocol::Misuse;
 use crate::target::response::Reaction;

@@ -5,10 +5,11 @@ use raft_driver::{DriverError, HostInput};
 use raft_support::text_width::cut;
 use raft_view::notation::role_name;
 
-use crate::cluster::network::{Fate, Packet, kind};
+use crate::cluster::network::Fate;
 use crate::cluster::{Cluster, Stimulus};
 use crate::script::{Event, Mention, Mishap, Trigger};
 use crate::target::Hosts;
+use crate::target::packet::{Packet, kind};
 use crate::target::path::place;
 use crate::target::response::Reaction;
 

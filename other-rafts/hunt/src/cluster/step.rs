@@ -7,7 +7,7 @@ use raft_core::{LogPosition, NodeId};
 use raft_driver::{Input, Property, View};
 
 use crate::breach::Breach;
-use crate::cluster::network::Packet;
+use crate::target::packet::Packet;
 use crate::target::path::Path;
 use crate::target::response::Reaction;
 

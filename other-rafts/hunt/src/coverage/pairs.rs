@@ -9,10 +9,9 @@ use raft_core::NodeId;
 use raft_driver::{HostInput, Input};
 use serde::{Serialize, Serializer};
 
-use crate::cluster::capabilities::{Capabilities, Feature};
+use crate::cluster::capabilities::{Capabilities, Feature, Theme};
 use crate::cluster::network::Fate;
 use crate::cluster::{Cluster, Stimulus};
-use crate::generator::fault_rates::Theme;
 
 /// The number of random pairs of which the rarest is chosen. With all of them, a pair that cannot meet would get every run.
 const DRAWS: usize = 3;

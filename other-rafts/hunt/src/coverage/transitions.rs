@@ -13,10 +13,10 @@ use raft_view::obligations::whole_log::last;
 use rustc_hash::FxHashMap;
 
 use crate::breach::Check;
-use crate::cluster::network::{Packet, kind};
 use crate::cluster::{Cluster, Stimulus};
 use crate::safety_oracle::ledger::{agreement, end, log};
 use crate::script::Mishap;
+use crate::target::packet::{Packet, kind};
 use crate::target::path::{hash, place};
 use crate::target::response::Reaction;
 

@@ -19,39 +19,13 @@ use crate::cluster::capabilities::{Capabilities, Feature};
 use crate::fuzzer::connection_pool::Lender;
 use crate::fuzzer::shared_state::Board;
 use crate::fuzzer::worker::Hunter;
+use crate::report::{End, Search};
 use crate::safety_oracle::ledger::agreement;
 use crate::safety_oracle::members::{changes, fault};
 use crate::script::Script;
 
 /// A search is stopped when this process holds so many bytes. The drivers need the rest of 2 GB.
 const MOST_MEMORY: usize = 1_200_000_000;
-
-/// An exhaustive search of a hunt.
-#[derive(Clone, Debug, serde::Serialize)]
-#[non_exhaustive]
-pub struct Search {
-    /// Its runs, in words.
-    pub claim: String,
-    /// Its bounds.
-    pub bounds: Bounds,
-    /// How it has ended.
-    pub end: End,
-    /// The properties that it left out, because an earlier search had ended at them.
-    pub except: Vec<Property>,
-}
-
-/// How a search has ended.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum End {
-    /// It has explored all runs within its bounds, and none breaks a property.
-    Complete,
-    /// It has come to a run that is among the findings.
-    Finding,
-    /// It has no result, for this reason.
-    Incomplete(String),
-}
 
 /// Returns the bounds of the searches, in their order.
 fn plan(capabilities: &Capabilities) -> Vec<Bounds> {

@@ -16,8 +16,9 @@ use crate::fuzzer::options::Method;
 use crate::fuzzer::shared_state::Board;
 use crate::generator::scheduler::{LongRuns, Means};
 use crate::script::Script;
-use crate::shrink::execution::{self, Claim, Incident, Size};
+use crate::shrink::execution::{self, Incident, Size};
 use crate::shrink::finding::Finding;
+use crate::shrink::reproducer::Claim;
 use crate::target::Hosts;
 use crate::target::path::{self, MOST_SERVERS, hash};
 

@@ -4,16 +4,7 @@
 use fastrand::Rng;
 use raft_driver::Offers;
 
-use crate::cluster::capabilities::{Capabilities, Feature};
-
-/// The features of the runs that go on from each other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Theme {
-    pub(crate) snapshots: bool,
-    pub(crate) members: bool,
-    /// Whether timers fire only because time passes.
-    pub(crate) is_timed: bool,
-}
+use crate::cluster::capabilities::{Capabilities, Feature, Theme};
 
 /// The order in which messages arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

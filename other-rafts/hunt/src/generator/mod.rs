@@ -1,4 +1,5 @@
 pub(crate) mod fault_rates;
+pub(crate) mod faults;
 pub(crate) mod host_faults;
 pub(crate) mod run;
 pub(crate) mod scenarios;

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use itertools::Itertools as _;
 use raft_driver::Input;
 
-use crate::cluster::capabilities::Feature;
+use crate::cluster::capabilities::{Feature, Theme};
 use crate::coverage::pairs::Activity;
 use crate::coverage::states::Shapes;
 use crate::coverage::transitions::{self, Situations};
-use crate::generator::fault_rates::{Mix, Theme};
+use crate::generator::fault_rates::Mix;
 use crate::generator::scenarios::isolation::Absence;
 use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::walk::{Goal, Group, Stop, Walk};

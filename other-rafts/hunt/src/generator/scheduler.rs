@@ -5,11 +5,11 @@ use itertools::Itertools as _;
 use raft_driver::{DriverError, Input, Offers};
 
 use crate::cluster::Cluster;
-use crate::cluster::capabilities::{Capabilities, Feature};
+use crate::cluster::capabilities::{Capabilities, Feature, Theme};
 use crate::coverage::reach::Reach;
 use crate::coverage::states::Shapes;
 use crate::coverage::transitions::Situations;
-use crate::generator::fault_rates::{Mix, Theme};
+use crate::generator::fault_rates::Mix;
 use crate::generator::run::LongRun;
 use crate::generator::walk::{Goal, Stop, Walk};
 use crate::shrink::execution::Incident;

@@ -3,10 +3,10 @@
 use fastrand::Rng;
 
 use crate::cluster::Cluster;
-use crate::cluster::network::kind;
 use crate::coverage::transitions::Situations;
 use crate::generator::fault_rates::Mix;
 use crate::script::Mishap;
+use crate::target::packet::kind;
 use crate::target::path::hash;
 use crate::target::response::Reaction;
 

@@ -13,8 +13,7 @@ use raft_view::table::{rows, table_of_rows};
 
 use crate::breach::{Breach, Harm};
 use crate::cluster::capabilities::Feature;
-use crate::fuzzer::exhaustive_search::{End, Search};
-use crate::report::{FEWEST_STEPS, Replay, Report};
+use crate::report::{End, FEWEST_STEPS, Replay, Report, Search};
 use crate::shrink::finding::Finding;
 use crate::target::path::{Roster, place};
 use crate::target::tally::Tally;

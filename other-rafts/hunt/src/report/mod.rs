@@ -4,13 +4,12 @@ pub(crate) mod display;
 
 use std::time::Duration;
 
-use raft_driver::{About, DriverError, Run};
+use raft_driver::{About, Bounds, DriverError, Property, Run};
 use raft_support::shard::Shard;
 use raft_view::exit_code::Exit;
 
 use crate::cluster::capabilities::Feature;
 use crate::coverage::reach::Reach;
-use crate::fuzzer::exhaustive_search::Search;
 use crate::shrink::finding::Finding;
 use crate::target::tally::Tally;
 
@@ -105,4 +104,31 @@ pub struct Replay {
     /// What was not judged and why, in sentences.
     pub notes: Vec<String>,
     pub(crate) replies: Vec<(usize, String)>,
+}
+
+/// An exhaustive search of a hunt.
+#[derive(Clone, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct Search {
+    /// Its runs, in words.
+    pub claim: String,
+    /// Its bounds.
+    pub bounds: Bounds,
+    /// How it has ended.
+    pub end: End,
+    /// The properties that it left out, because an earlier search had ended at them.
+    pub except: Vec<Property>,
+}
+
+/// How a search has ended.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum End {
+    /// It has explored all runs within its bounds, and none breaks a property.
+    Complete,
+    /// It has come to a run that is among the findings.
+    Finding,
+    /// It has no result, for this reason.
+    Incomplete(String),
 }

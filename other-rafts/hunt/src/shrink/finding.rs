@@ -7,7 +7,8 @@ use raft_driver::{DriverError, Run};
 use crate::breach::{Breach, Harm};
 use crate::cluster::network::Disorder;
 use crate::script::Script;
-use crate::shrink::execution::{Claim, Incident, Rank};
+use crate::shrink::execution::{Incident, Rank};
+use crate::shrink::reproducer::Claim;
 use crate::target::Hosts;
 
 /// A mistake of a Raft, or of its driver. New servers have taken its run, from their first starts on.

@@ -1,2 +1,3 @@
 pub(crate) mod execution;
 pub(crate) mod finding;
+pub(crate) mod reproducer;

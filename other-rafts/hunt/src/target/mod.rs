@@ -3,6 +3,7 @@
 //! Only a Raft with threads has its views compared, so they need not be complete.
 
 pub(crate) mod deadline;
+pub(crate) mod packet;
 pub(crate) mod path;
 pub(crate) mod protocol;
 pub(crate) mod response;

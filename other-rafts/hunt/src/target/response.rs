@@ -7,7 +7,7 @@ use raft_driver::parts::normalise;
 use raft_driver::{Answer, DriverError, HostOutput, Output, View};
 use raft_support::printable::printable_line;
 
-use crate::cluster::network::Packet;
+use crate::target::packet::Packet;
 use crate::target::path::{Path, hash};
 
 pub(crate) enum Reaction {

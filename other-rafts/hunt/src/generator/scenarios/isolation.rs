@@ -7,8 +7,7 @@ use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{Input, Role, View};
 
-use crate::cluster::capabilities::Feature;
-use crate::generator::fault_rates::Theme;
+use crate::cluster::capabilities::{Feature, Theme};
 use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 use Rate::{Half, Mostly, Seldom};

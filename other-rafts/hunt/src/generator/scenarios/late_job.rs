@@ -6,7 +6,7 @@
 use itertools::Itertools as _;
 use raft_driver::{HostInput, Input};
 
-use crate::generator::fault_rates::Theme;
+use crate::cluster::capabilities::Theme;
 use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 

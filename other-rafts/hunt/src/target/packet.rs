@@ -1,0 +1,133 @@
+//! A message that a server has sent.
+
+use std::hash::BuildHasher as _;
+use std::sync::Arc;
+
+use itertools::Itertools as _;
+use raft_core::{Index, LogPosition, Term};
+use raft_driver::{Input, Role, Sent, View};
+use raft_support::printable::printable_line;
+use rustc_hash::FxBuildHasher;
+
+/// A message, or the news of a broken connection.
+pub(crate) struct Packet {
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+    pub(crate) arrival: Arc<Input>,
+    /// The message as tables show it.
+    pub(crate) words: Arc<str>,
+    /// A hash of its [`kind`].
+    pub(crate) kind: u64,
+    /// The term of the sender.
+    pub(crate) term: u64,
+    /// Whether it names a term that the sender has left since.
+    pub(crate) is_of_former_term: bool,
+    /// The end of the sender's log, if the sender is a candidate.
+    pub(crate) candidate: Option<LogPosition>,
+    pub(crate) after_writes: u64,
+    /// Whether the sender waits for an answer to it.
+    pub(crate) is_call: bool,
+}
+
+/// Returns the words of a message before its first number or list: `append t`.
+pub(crate) fn kind(words: &str) -> impl Iterator<Item = char> {
+    words.chars().take_while(|letter| !matches!(letter, '[' | '0'..='9')).take(24)
+}
+
+impl Packet {
+    /// Returns a message of a server that has this view afterwards.
+    pub(crate) fn new(from: u64, sender: &View, sent: Sent) -> Arc<Packet> {
+        let term = sender.log.last().map_or(sender.snapshot.term, |entry| entry.term);
+        let last = LogPosition { term: Term(term), index: Index(sender.last_index()) };
+        Arc::new(Packet {
+            from,
+            to: sent.to,
+            words: printable_line(sent.words()).split_whitespace().join(" ").into(),
+            kind: FxBuildHasher.hash_one(kind(sent.words()).collect::<String>()),
+            term: sender.term,
+            is_of_former_term: sent.term.is_some_and(|term| term < sender.term),
+            candidate: (sender.role == Role::Candidate).then_some(last),
+            after_writes: sent.after_writes,
+            is_call: sender.calls.iter().any(|it| it.to == sent.to && it.message == sent.message),
+            arrival: Arc::new(Input::Receive {
+                from,
+                message: sent.message,
+                answers: sent.answers,
+            }),
+        })
+    }
+
+    /// Returns whether its words are these, wherever the blanks are: a narrow table breaks a long word.
+    pub(crate) fn has_letters_of(&self, words: &str) -> bool {
+        let is_letter = |letter: &char| *letter != ' ';
+        self.words.chars().filter(is_letter).eq(words.chars().filter(is_letter))
+    }
+
+    pub(crate) fn is_break(&self) -> bool {
+        self.arrival.breaks_connection_to().is_some()
+    }
+
+    /// Returns whether this may be a request, and another packet its answer in the present term of the server that
+    /// answers. Only calls say so for sure.
+    pub(crate) fn may_be_answered_by(&self, other: &Packet) -> bool {
+        let Input::Receive { message, answers: None, .. } = &*self.arrival else { return false };
+        let is_named =
+            matches!(&*other.arrival, Input::Receive { answers: Some(it), .. } if it == message);
+        other.to == self.from && !other.is_of_former_term && (is_named || !self.is_call)
+    }
+
+    /// Returns whether a server with this view takes it. An answer needs an open call.
+    pub(crate) fn reaches(&self, receiver: &View) -> bool {
+        let is_awaited = match &*self.arrival {
+            Input::Receive { answers: Some(request), .. } => {
+                receiver.calls.iter().any(|call| call.to == self.from && call.message == *request)
+            }
+            _ => true,
+        };
+        is_awaited && receiver.role != Role::Stopped
+    }
+
+    /// Returns the message as the driver has sent it.
+    pub(crate) fn sent(&self) -> Option<Sent> {
+        let Input::Receive { message, answers, .. } = Input::clone(&self.arrival) else {
+            return None;
+        };
+        let (text, after_writes) = (self.words.to_string(), self.after_writes);
+        Some(Sent { to: self.to, message, answers, term: Some(self.term), text, after_writes })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_driver::Call;
+
+    use super::*;
+
+    /// Returns a message from n1 to n2, or back. Its sender waits for an answer if it ends with `?`.
+    fn packet(to: u64, message: &str, answers: Option<&str>) -> Arc<Packet> {
+        let calls =
+            Vec::from_iter(message.ends_with('?').then(|| Call { to, message: message.into() }));
+        let (message, answers) = (message.into(), answers.map(Into::into));
+        let sent = Sent { to, message, answers, term: None, text: String::new(), after_writes: 0 };
+        Packet::new(3 - to, &View { calls, ..View::default() }, sent)
+    }
+
+    #[test]
+    fn a_call_is_answered_only_by_what_names_it() {
+        let request = packet(2, "vote?", None);
+        assert!(request.may_be_answered_by(&packet(1, "vote", Some("vote?"))));
+        assert!(!request.may_be_answered_by(&packet(1, "heartbeat", None)));
+    }
+
+    #[test]
+    fn any_message_back_may_answer_another_request() {
+        assert!(packet(2, "ask", None).may_be_answered_by(&packet(1, "vote", None)));
+    }
+
+    #[test]
+    fn an_answer_is_no_request() {
+        assert!(
+            !packet(2, "stale", Some("append?")).may_be_answered_by(&packet(1, "append", None))
+        );
+    }
+}
