@@ -9,6 +9,18 @@
 //! [effects](Router::take_effect) of the replica, and takes its [messages](Router::take_messages) and
 //! [replies](Router::take_replies).
 //!
+//! Each part owns its state, and this file moves calls between them.
+//!
+//! | Part | State |
+//! | --- | --- |
+//! | `call_table`, `open_call` | the calls without a reply, and when each is retried |
+//! | `session` | the serial numbers of this process's commands |
+//! | `in_flight` | admission control: the commands at the leader, and those that wait |
+//! | `waiting_reads`, `snapshot_calls` | the calls that wait for this server's state machine |
+//! | `contacts`, `tickets` | whom a new member asks; at-most-once delivery of membership changes |
+//! | `leader` | the calls of all servers that the local replica works on |
+//! | `outbox` | the unsent messages |
+//!
 //! # Invariants
 //!
 //! `raftgate model requests` checks what callers can observe of these.
@@ -19,19 +31,23 @@
 //!   replica, or of a ticket that expires. The refusal of a retry says nothing about the attempts before it.
 //! - A read index is requested after all reads that share it have arrived.
 
+mod call_table;
 mod contacts;
 mod in_flight;
 mod leader;
 mod open_call;
+mod outbox;
+mod session;
 mod snapshot_calls;
 mod tickets;
+mod waiting_reads;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use raft_core::{Bytes, Index, NodeId, Term};
+use raft_core::{Bytes, NodeId, Term};
 
 use crate::decisions::lifecycle::Participation;
 use crate::decisions::replica::Replica;
@@ -40,60 +56,41 @@ pub use crate::decisions::replica::consensus::Consensus;
 use crate::decisions::replica::effect::ReplicaEffect;
 use crate::messages::envelope::Client;
 use crate::messages::forwarded::{Ask, Forwarded, Outcome, Part};
-use crate::messages::wire::BATCH_BYTES;
 use crate::types::{
-    Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, QueueMap, Reply,
+    Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, Reply,
 };
+use call_table::CallTable;
 use contacts::Contacts;
 use in_flight::InFlight;
 use leader::{CallId, Served};
 use open_call::{Caller, OpenCall, Pending, Work};
+use outbox::Outbox;
+use session::Session;
 use snapshot_calls::SnapshotCalls;
-use tickets::{TakenTickets, expires, is_ticket, ticket};
+use tickets::{IssuedTickets, TakenTickets, expires, is_ticket};
+use waiting_reads::WaitingReads;
 
 /// The pause after a refusal, and between two looks for a leader.
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// The number of commands without a name that may follow the oldest one without a reply. The cluster remembers them all.
-const WINDOW: u64 = 1 << 15;
-
-/// The time within which reads count as having arrived together.
-const TOGETHER: Duration = Duration::from_millis(1);
 
 /// The calls at one server. `T` is what its caller needs to deliver a reply. Only the model checker sets `R`.
 #[derive(Clone, Hash)]
 pub struct Router<T, R = Replica> {
     own: NodeId,
     contacts: Contacts,
-    session: u64,
-    /// By their numbers, so the oldest is first.
-    calls: QueueMap<OpenCall<T>>,
-    last_number: u64,
-    /// The calls with a higher number are new, and due without a plan.
-    last_planned: u64,
-    /// The callers of the open calls, and the bytes of their commands.
-    callers: usize,
-    bytes: usize,
-    /// The serial numbers of the commands without a name among them.
-    serials: QueueMap<()>,
-    last_serial: u64,
-    /// The next attempts, by their times.
-    due: BTreeSet<(Duration, u64)>,
-    /// The reads that have their index, and wait until it is applied.
-    read_indexes: BTreeSet<(Index, u64)>,
+    session: Session,
+    calls: CallTable<T>,
+    reads: WaitingReads,
     snapshots: SnapshotCalls<T>,
     in_flight: InFlight,
-    /// The call of each ticket that has no outcome yet.
-    tickets: BTreeMap<u64, u64>,
-    last_ticket: u32,
+    issued_tickets: IssuedTickets,
     taken_tickets: TakenTickets,
     leader: Option<(Term, NodeId)>,
     /// Whether the commit index has reached a leader's term since the start. A command that names an older one could be
     /// taken for a late copy.
     knows_commits: bool,
     served: Served,
-    /// The parts for each server, by the session that they concern.
-    outbox: BTreeMap<(NodeId, u64), Vec<(u64, Part)>>,
+    outbox: Outbox,
     replies: Vec<(T, Result<Reply, CallError>)>,
     /// Generic methods would not accept a reference that only dereferences to a [`Replica`].
     replica: PhantomData<fn(&R)>,
@@ -102,9 +99,9 @@ pub struct Router<T, R = Replica> {
 impl<T: fmt::Debug, R> fmt::Debug for Router<T, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Router")
-            .field("session", &self.session)
+            .field("session", &self.session.id())
             .field("leader", &self.leader)
-            .field("calls", &self.calls)
+            .field("calls", self.calls.all())
             .field("served", &self.served)
             .finish_non_exhaustive()
     }
@@ -129,25 +126,17 @@ impl<T, R: Consensus> Router<T, R> {
         Router {
             own,
             contacts: Contacts::new(contacts),
-            session,
-            calls: QueueMap::default(),
-            last_number: 0,
-            last_planned: 0,
-            callers: 0,
-            bytes: 0,
-            serials: QueueMap::default(),
-            last_serial: 0,
-            due: BTreeSet::new(),
-            read_indexes: BTreeSet::new(),
+            session: Session::new(session),
+            calls: CallTable::new(),
+            reads: WaitingReads::default(),
             snapshots: SnapshotCalls::new(),
             in_flight: InFlight::default(),
-            tickets: BTreeMap::new(),
-            last_ticket: 0,
+            issued_tickets: IssuedTickets::default(),
             taken_tickets: TakenTickets::default(),
             leader: None,
             knows_commits: false,
             served: Served::default(),
-            outbox: BTreeMap::new(),
+            outbox: Outbox::default(),
             replies: Vec::new(),
             replica: PhantomData,
         }
@@ -165,27 +154,14 @@ impl<T, R: Consensus> Router<T, R> {
                 return self.open_command(now, name, command, wants_index, caller);
             }
             Call::Snapshot => return self.snapshots.add(replica, now, caller),
-            Call::Read => {
-                // The read index must be one from after the read has arrived, so a read that was sent is closed.
-                let is_joinable = |last: &&mut OpenCall<T>| {
-                    last.is_read()
-                        && !last.wants_index_only
-                        && last.attempts == 0
-                        && now < last.began + TOGETHER
-                };
-                if let Some(last) = self.calls.last_mut().filter(is_joinable) {
-                    self.callers += 1;
-                    return last.other_callers.push(Caller::Program(caller));
-                }
-                Ask::Read
-            }
+            Call::Read => return self.calls.open_read(now, Caller::Program(caller)),
             Call::ReadIndex => {
                 let read = OpenCall::new(now, Work::Sent(Ask::Read), Caller::Program(caller));
-                return self.open(OpenCall { wants_index_only: true, ..read });
+                return self.calls.open(OpenCall { wants_index_only: true, ..read });
             }
             Call::ChangeMember(change) => Ask::ChangeMember(change),
         };
-        self.open(OpenCall::new(now, Work::Sent(ask), Caller::Program(caller)));
+        self.calls.open(OpenCall::new(now, Work::Sent(ask), Caller::Program(caller)));
     }
 
     fn refusal(&self, replica: &R, call: &Call) -> Option<CallError> {
@@ -200,8 +176,8 @@ impl<T, R: Consensus> Router<T, R> {
                 if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
                     return Some(CallError::TooLarge);
                 }
-                self.bytes + bytes > replica.bounds().client_bytes()
-                    || self.last_serial >= self.floor() + WINDOW
+                self.calls.bytes() + bytes > replica.bounds().client_bytes()
+                    || self.session.is_full()
             }
             Call::ChangeMember(change) => {
                 // It would not fit into a frame.
@@ -214,7 +190,8 @@ impl<T, R: Consensus> Router<T, R> {
             Call::Snapshot => self.snapshots.is_full(),
             Call::Read | Call::ReadIndex => false,
         };
-        (is_full || self.callers >= replica.bounds().unanswered).then_some(CallError::Overloaded)
+        (is_full || self.calls.callers() >= replica.bounds().unanswered)
+            .then_some(CallError::Overloaded)
     }
 
     fn open_command(
@@ -225,47 +202,23 @@ impl<T, R: Consensus> Router<T, R> {
         wants_index: bool,
         caller: T,
     ) {
-        let own_serial = name.is_none().then(|| {
-            self.last_serial += 1;
-            self.serials.insert(self.last_serial, ());
-            self.last_serial
-        });
+        let is_own = name.is_none();
         let (client, serial) = match name {
             Some(Name { client, serial }) => (Client::Named(client), serial),
-            None => (Client::Server(self.session), self.last_serial),
+            None => (Client::Server(self.session.id()), self.session.open()),
         };
         let (bytes, work) =
             (command.as_slice().len(), Work::Unsent { client, serial, command, wants_index });
-        self.open(OpenCall {
-            own_serial,
+        self.calls.open(OpenCall {
+            own_serial: is_own.then_some(serial),
             bytes,
             ..OpenCall::new(now, work, Caller::Program(caller))
         });
     }
 
-    fn open(&mut self, call: OpenCall<T>) {
-        self.last_number += 1;
-        (self.callers, self.bytes) = (self.callers + 1, self.bytes + call.bytes);
-        self.calls.insert(self.last_number, call);
-    }
-
-    /// Returns the lowest serial number that this server waits for.
-    fn floor(&self) -> u64 {
-        self.serials.first().map_or(self.last_serial, |(serial, ())| serial)
-    }
-
-    /// Plans the next attempt of a call, in the place of the one that was planned.
-    fn plan(&mut self, number: u64, time: Duration) {
-        let Some(call) = self.calls.get_mut(number) else { return };
-        if let Some(former) = call.due.replace(time) {
-            self.due.remove(&(former, number));
-        }
-        self.due.insert((time, number));
-    }
-
     /// Ends a call with an error that promises no effect, as far as that is true.
     fn refuse(&mut self, now: Duration, number: u64, error: CallError) {
-        let Some(call) = self.calls.get(number) else { return };
+        let Some(call) = self.calls.all().get(number) else { return };
         self.in_flight.remove(now, number);
         self.close(number, &Err(call.refusal(error)));
     }
@@ -273,31 +226,21 @@ impl<T, R: Consensus> Router<T, R> {
     fn close(&mut self, number: u64, result: &Result<Reply, CallError>) {
         let Some(call) = self.calls.remove(number) else { return };
         if call.change().is_some() {
-            self.tickets.retain(|_, of| *of != number);
+            self.issued_tickets.remove_all_of(number);
         }
-        (self.callers, self.bytes) =
-            (self.callers - 1 - call.other_callers.len(), self.bytes - call.bytes);
         if let Some(serial) = call.own_serial {
-            self.serials.remove(serial);
-        }
-        if let Some(time) = call.due {
-            self.due.remove(&(time, number));
+            self.session.close(serial);
         }
         for caller in std::iter::once(call.caller).chain(call.other_callers) {
             match (caller, result) {
                 (Caller::Program(caller), _) => self.replies.push((caller, result.clone())),
-                (Caller::Newcomer(id), Ok(_)) => self.tell(id, Outcome::Changed(Ok(()))),
+                (Caller::Newcomer(id), Ok(_)) => self.outbox.respond(id, Outcome::Changed(Ok(()))),
                 (Caller::Newcomer(id), Err(CallError::Members(error))) => {
-                    self.tell(id, Outcome::Changed(Err(error.clone())));
+                    self.outbox.respond(id, Outcome::Changed(Err(error.clone())));
                 }
-                (Caller::Newcomer(id), Err(_)) => self.tell(id, Outcome::Unknown),
+                (Caller::Newcomer(id), Err(_)) => self.outbox.respond(id, Outcome::Unknown),
             }
         }
-    }
-
-    fn tell(&mut self, call: CallId, outcome: Outcome) {
-        let parts = self.outbox.entry((call.server, call.session)).or_default();
-        parts.push((call.number, Part::Outcome(outcome)));
     }
 
     /// Handles the calls of another server, or its replies.
@@ -317,18 +260,18 @@ impl<T, R: Consensus> Router<T, R> {
                         ) =>
                 {
                     if !self.served.works_on(call) {
-                        self.tell(call, Outcome::Unknown);
+                        self.outbox.respond(call, Outcome::Unknown);
                     }
                 }
                 Part::Ask(ask @ Ask::ChangeMember(_)) if self.speaks_for(replica, from) => {
-                    self.open(OpenCall::new(now, Work::Sent(ask), Caller::Newcomer(call)));
+                    self.calls.open(OpenCall::new(now, Work::Sent(ask), Caller::Newcomer(call)));
                 }
                 Part::Ask(ask) => {
                     if let Some(outcome) = self.served.begin(replica, now, call, ask) {
-                        self.tell(call, outcome);
+                        self.outbox.respond(call, outcome);
                     }
                 }
-                Part::Outcome(outcome) if it.session == self.session => {
+                Part::Outcome(outcome) if it.session == self.session.id() => {
                     self.conclude_forwarded(replica, now, number, outcome);
                 }
                 Part::Outcome(_) => {}
@@ -342,7 +285,7 @@ impl<T, R: Consensus> Router<T, R> {
         !replica.leads()
             && members.contains(&self.own)
             && !members.contains(&server)
-            && self.callers < replica.bounds().unanswered
+            && self.calls.callers() < replica.bounds().unanswered
     }
 
     /// Takes the replica's answer to a call. Gives any other effect back.
@@ -356,7 +299,7 @@ impl<T, R: Consensus> Router<T, R> {
             Ok((call, outcome)) if call.server == self.own => {
                 self.conclude_own(replica, now, call.number, outcome);
             }
-            Ok((call, outcome)) => self.tell(call, outcome),
+            Ok((call, outcome)) => self.outbox.respond(call, outcome),
             Err(effect) => return Some(effect),
         }
         None
@@ -378,12 +321,12 @@ impl<T, R: Consensus> Router<T, R> {
         sent_as: u64,
         outcome: Outcome,
     ) {
-        let number = self.tickets.get(&sent_as).copied().unwrap_or(sent_as);
+        let number = self.issued_tickets.call_of(sent_as).unwrap_or(sent_as);
         let Some(call) = self.calls.get_mut(number) else { return };
         let pending = call.pending.filter(|pending| pending.number == sent_as);
         match &outcome {
             Outcome::Changed(_) => {
-                self.tickets.remove(&sent_as);
+                self.issued_tickets.remove(sent_as);
                 call.refused += u32::from(outcome.is_refusal() && expires(sent_as));
             }
             // The probe was one for an earlier attempt.
@@ -405,13 +348,13 @@ impl<T, R: Consensus> Router<T, R> {
                 self.in_flight.remove(now, number);
                 self.close(number, &reply);
             }
-            Outcome::ReadIndex(_) if !call.is_read() => self.plan(number, now),
+            Outcome::ReadIndex(_) if !call.is_read() => self.calls.schedule(number, now),
             Outcome::ReadIndex(index) if call.wants_index_only => {
                 self.close(number, &Ok(Reply::Index(index)));
             }
             Outcome::ReadIndex(index) => {
                 replica.apply_without_delay(index);
-                self.read_indexes.insert((index, number));
+                self.reads.add(index, number);
             }
             Outcome::Changed(Ok(())) if call.change().is_some_and(|it| is_seen(replica, it)) => {
                 self.close(number, &Ok(Reply::Done));
@@ -423,11 +366,11 @@ impl<T, R: Consensus> Router<T, R> {
             Outcome::Changed(result) => {
                 let of_learner = result.err().filter(|it| matches!(it, Behind(_) | Silent(_)));
                 call.objection = of_learner.map(CallError::Members);
-                self.plan(number, now + PAUSE);
+                self.calls.schedule(number, now + PAUSE);
             }
             Outcome::Refused | Outcome::Unknown => {
                 let pause = call.pause(PAUSE);
-                self.plan(number, now + pause);
+                self.calls.schedule(number, now + pause);
             }
         }
     }
@@ -435,7 +378,7 @@ impl<T, R: Consensus> Router<T, R> {
     /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
     pub fn advance(&mut self, replica: &mut R, now: Duration) {
         let timeout = replica.bounds().request_timeout;
-        while let Some((number, oldest)) = self.calls.first()
+        while let Some((number, oldest)) = self.calls.all().first()
             && now >= oldest.began.saturating_add(timeout)
         {
             self.refuse(now, number, oldest.objection.clone().unwrap_or(CallError::Unavailable));
@@ -443,90 +386,77 @@ impl<T, R: Consensus> Router<T, R> {
         let leader = replica.leader();
         self.knows_commits |= leader.is_some_and(|(term, _)| replica.has_committed_in(term));
         if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
-            self.last_planned = self.last_number;
-            for number in self.calls.iter().map(|(number, _)| number).collect::<Vec<_>>() {
-                self.plan(number, now);
-            }
+            self.calls.schedule_all(now);
         }
         self.in_flight.adapt(replica.baseline(), timeout);
         while let Some(number) = self.in_flight.next() {
-            let end = self.calls.get(number).map(|call| call.began.saturating_add(timeout));
+            let end = self.calls.all().get(number).map(|call| call.began.saturating_add(timeout));
             if end < Some(now + self.in_flight.needed_time()) {
                 self.refuse(now, number, CallError::Overloaded);
             } else {
                 self.attempt(replica, now, number);
             }
         }
-        while let Some(&(time, number)) = self.due.first()
+        while let Some((time, number)) = self.calls.next_scheduled()
             && time <= now
         {
-            self.due.pop_first();
             self.attempt(replica, now, number);
         }
-        for number in
-            std::mem::replace(&mut self.last_planned, self.last_number) + 1..=self.last_number
-        {
+        for number in self.calls.take_new() {
             self.attempt(replica, now, number);
         }
         self.snapshots.advance(replica, now, &mut self.replies);
     }
 
     fn attempt(&mut self, replica: &mut R, now: Duration, number: u64) {
-        let floor = self.floor();
-        let Some(call) = self.calls.get_mut(number) else { return };
-        if let Some(time) = call.due.take() {
-            self.due.remove(&(time, number));
-        }
+        let Some(call) = self.calls.unschedule(number) else { return };
         // An attempt that takes long is not sent again, unless a probe shows that it was lost.
         if let Some(pending) = call.pending.as_mut().filter(|it| Some(it.leader) == self.leader) {
             pending.is_probed = true;
-            let parts = self.outbox.entry((pending.leader.1, self.session)).or_default();
-            parts.push((pending.number, Part::Ask(Ask::Read)));
-            return self.plan(number, now + replica.election_timeout());
+            self.outbox.probe(pending.leader.1, self.session.id(), pending.number);
+            return self.calls.schedule(number, now + replica.election_timeout());
         }
         let Some((term, to)) = self.contacts.addressee(replica, call.change()) else {
-            return self.plan(number, now + PAUSE);
+            return self.calls.schedule(number, now + PAUSE);
         };
         if to != self.own && call.change().is_some_and(MemberChange::is_forced) {
             let refusal = MemberChangeError::NotLeader { leader: replica.leader().map(|it| it.1) };
             return self.refuse(now, number, CallError::Members(refusal));
         }
         if !self.knows_commits && matches!(call.work, Work::Unsent { .. }) {
-            return self.plan(number, now + PAUSE);
+            return self.calls.schedule(number, now + PAUSE);
         }
         if call.is_command() && replica.log_is_full_at(now, to) {
             if replica.snapshots_fail() {
                 return self.refuse(now, number, CallError::LogFull);
             }
             call.objection = Some(CallError::LogFull);
-            return self.plan(number, now + PAUSE);
+            return self.calls.schedule(number, now + PAUSE);
         }
         let forwarded_bytes = if to == self.own { 0 } else { call.bytes };
         if call.is_command() && !self.in_flight.admit(now, number, forwarded_bytes) {
             call.objection = Some(CallError::Overloaded);
             return;
         }
-        let ask = call.attempt(floor, replica.commit_index());
+        let ask = call.attempt(self.session.floor(), replica.commit_index());
         if to == self.own {
-            let id = CallId { server: to, session: self.session, number };
+            let id = CallId { server: to, session: self.session.id(), number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {
                 self.conclude_own(replica, now, number, outcome);
             }
         } else {
             let due = now + call.pause(replica.election_timeout());
             self.forward((term, to), number, ask);
-            self.plan(number, due);
+            self.calls.schedule(number, due);
         }
     }
 
     /// Sends an attempt to another server.
     fn forward(&mut self, (term, to): (Term, NodeId), number: u64, ask: Ask) {
-        let mut sent_as = number;
-        if let Ask::ChangeMember(_) = ask {
-            self.last_ticket = self.last_ticket.wrapping_add(1);
-            sent_as = ticket(term, self.last_ticket);
-            self.tickets.insert(sent_as, number);
-        }
+        let sent_as = match ask {
+            Ask::ChangeMember(_) => self.issued_tickets.issue(term, number),
+            _ => number,
+        };
         if let Some(call) = self.calls.get_mut(number).filter(|call| !call.is_read()) {
             call.pending = self.leader.filter(|it| *it == (term, to)).map(|leader| Pending {
                 leader,
@@ -534,7 +464,7 @@ impl<T, R: Consensus> Router<T, R> {
                 is_probed: false,
             });
         }
-        self.outbox.entry((to, self.session)).or_default().push((sent_as, Part::Ask(ask)));
+        self.outbox.request(to, self.session.id(), sent_as, ask);
     }
 
     /// Ends the calls that wait for a snapshot, because it was not stored.
@@ -544,50 +474,32 @@ impl<T, R: Consensus> Router<T, R> {
 
     /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
     pub fn deadline(&self, replica: &R) -> Option<Duration> {
-        let oldest = self.calls.first()?.1;
-        if self.last_planned < self.last_number || self.in_flight.has_next() {
+        let oldest = self.calls.all().first()?.1;
+        if self.calls.has_new() || self.in_flight.has_next() {
             return Some(oldest.began);
         }
         let end = oldest.began.saturating_add(replica.bounds().request_timeout);
-        Some(self.due.first().map_or(end, |(time, _)| end.min(*time)))
+        Some(self.calls.next_scheduled().map_or(end, |(time, _)| end.min(time)))
     }
 
     /// Returns whether a command waits for its reply.
     pub(crate) fn has_commands(&self) -> bool {
-        self.calls.values().any(OpenCall::is_command)
+        self.calls.all().values().any(OpenCall::is_command)
     }
 
     /// Returns the messages for other servers. Each fits into a frame.
     pub fn take_messages(&mut self) -> Vec<(NodeId, Forwarded)> {
-        let mut messages = Vec::new();
-        for ((to, session), all) in std::mem::take(&mut self.outbox) {
-            let mut all = all.into_iter().peekable();
-            while all.peek().is_some() {
-                let (mut parts, mut bytes) = (Vec::new(), 0);
-                while let Some((number, part)) = all.next_if(|_| bytes < BATCH_BYTES) {
-                    bytes += part.bytes();
-                    parts.push((number, part));
-                }
-                messages.push((to, Forwarded { session, parts }));
-            }
-        }
-        messages
+        self.outbox.take()
     }
 
     /// Returns the replies that are ready. After that of a read, the state machine may be read.
     pub fn take_replies(&mut self, replica: &R) -> Vec<(T, Result<Reply, CallError>)> {
         let applied = replica.last_applied();
-        while let Some(&(index, number)) = self.read_indexes.first()
-            && index <= applied
-        {
-            self.read_indexes.pop_first();
+        while let Some((index, number)) = self.reads.pop_ready(applied) {
             let differs = replica.differs().then_some(CallError::Differs);
             self.close(number, &differs.map_or(Ok(Reply::Index(index)), Err));
         }
-        // A server that is far behind would collect the reads that it has given up.
-        if self.read_indexes.len() > 2 * self.calls.len() {
-            self.read_indexes.retain(|(_, number)| self.calls.get(*number).is_some());
-        }
+        self.reads.prune(self.calls.all());
         std::mem::take(&mut self.replies)
     }
 }

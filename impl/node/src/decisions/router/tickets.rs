@@ -8,7 +8,7 @@
 //! every term, so a contact that has restarted takes a late copy again. The refusal of such a ticket is not final, and
 //! the sender reports an unknown outcome.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use raft_core::{NodeId, Term};
 
@@ -19,7 +19,7 @@ const SENDERS: usize = 1024;
 const IS_TICKET: u64 = 1 << 63;
 
 /// Returns a ticket. A server that is no member knows no term, and names term 0.
-pub(super) fn ticket(term: Term, count: u32) -> u64 {
+fn ticket(term: Term, count: u32) -> u64 {
     IS_TICKET | term.0 << 32 | u64::from(count)
 }
 
@@ -30,6 +30,35 @@ pub(super) fn is_ticket(number: u64) -> bool {
 /// Returns whether a ticket expires with a leader's term, so that no copy of it is taken after a restart.
 pub(super) fn expires(number: u64) -> bool {
     number > ticket(Term::ZERO, u32::MAX)
+}
+
+/// The tickets that this server has sent and that have no outcome yet.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct IssuedTickets {
+    /// The number of each ticket's call.
+    calls: BTreeMap<u64, u64>,
+    count: u32,
+}
+
+impl IssuedTickets {
+    pub(super) fn issue(&mut self, term: Term, call: u64) -> u64 {
+        self.count = self.count.wrapping_add(1);
+        let ticket = ticket(term, self.count);
+        self.calls.insert(ticket, call);
+        ticket
+    }
+
+    pub(super) fn call_of(&self, ticket: u64) -> Option<u64> {
+        self.calls.get(&ticket).copied()
+    }
+
+    pub(super) fn remove(&mut self, ticket: u64) {
+        self.calls.remove(&ticket);
+    }
+
+    pub(super) fn remove_all_of(&mut self, call: u64) {
+        self.calls.retain(|_, it| *it != call);
+    }
 }
 
 /// The latest ticket that was taken from each server and session.
