@@ -5,21 +5,23 @@ pub(crate) mod conventions;
 pub(crate) mod network;
 pub(crate) mod playback;
 pub(crate) mod step;
+mod violations;
 
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_core::{Index, Membership, NodeId, ReadId};
+use raft_core::{Entry, Index, Membership, NodeId, ReadId};
 use raft_driver::{
     Action, DriverError, HostInput, HostOutput, Input, Output, PropertySet, Role, RunStep, View,
 };
 use raft_view::history::Fact;
 use raft_view::properties::Property;
 
-use crate::breach::{Breach, Check, Harm};
+use crate::breach::{Breach, Check};
 use crate::cluster::conventions::Conventions;
 use crate::cluster::network::{Fate, Network};
 use crate::cluster::step::{Taken, is_restart, panic};
+use crate::cluster::violations::Violations;
 use crate::safety_oracle::clients::Clients;
 use crate::safety_oracle::ledger::{Ledger, log};
 use crate::safety_oracle::time::{Clocks, Jump};
@@ -57,12 +59,7 @@ pub(crate) struct Cluster {
     pub(crate) open_reads: Vec<(u64, u64)>,
     /// The number of steps. An event with a mishap in it is two.
     pub(crate) steps: usize,
-    /// What the run has broken, in its order: each slip once, the first obligation, and what has ended the run.
-    pub(crate) breaches: Vec<Arc<Breach>>,
-    /// The other obligations that were broken in steps after the first one, each once.
-    pub(crate) later_breaches: Vec<Arc<Breach>>,
-    /// The check that the last step has broken, even if it is not the first.
-    pub(crate) last_fault: Option<Check>,
+    pub(crate) violations: Violations,
     /// Whether no step can follow: after damage or a panic, or where the judge cannot see.
     pub(crate) is_over: bool,
     /// All steps with their views, if they are wanted.
@@ -129,9 +126,7 @@ impl Cluster {
             events: Vec::new(),
             open_reads: Vec::new(),
             steps: 0,
-            breaches: Vec::new(),
-            later_breaches: Vec::new(),
-            last_fault: None,
+            violations: Violations::default(),
             is_over: false,
             story: None,
             replies: Vec::new(),
@@ -168,18 +163,18 @@ impl Cluster {
         self.view(server).role == Role::Leader
     }
 
+    /// Returns the full log of a server, including the entries that its snapshot replaces.
+    pub(crate) fn log(&self, server: u64) -> &[Entry] {
+        log(&self.ledger.servers[place(server)])
+    }
+
     /// Returns the latest configuration in the log of a server.
     pub(crate) fn members(&self, server: u64) -> &Membership {
-        self.ledger.latest(log(&self.ledger.servers[place(server)]))
+        self.ledger.latest(self.log(server))
     }
 
     pub(crate) fn script(&self) -> Script {
         Script { roster: self.roster, events: self.events.clone() }
-    }
-
-    /// Returns the first breach that is more than a slip.
-    pub(crate) fn cause(&self) -> Option<&Arc<Breach>> {
-        self.breaches.iter().find(|breach| breach.harm() != Harm::Slip)
     }
 
     /// Returns the reason why stale reads do not count any more, if there is one.
@@ -316,7 +311,7 @@ impl Cluster {
         let outline = |it: &View| (it.role, it.term, it.voted_for, it.last_index(), it.commit);
         // Some Rafts campaign only with a sound disk, and with all changes of the members applied.
         let (ledger, known) = (&self.ledger, Index(view.commit.min(view.applied)));
-        let members = ledger.from(log(&ledger.servers[place(server)]), known).exactly_one();
+        let members = ledger.from(self.log(server), known).exactly_one();
         let is_bound = members.is_ok_and(|it| it.is_voter(NodeId(server)))
             && !ledger.members_are_hidden
             && (view.role, held.is_empty(), *has_failed) == (Role::Follower, true, false);
@@ -501,7 +496,7 @@ impl Cluster {
                 Some((name, text)) => Breach::new(Check::Own(name.to_owned()), text.to_owned()),
                 None => Breach::new(broken.property, broken.text.clone()),
             };
-            self.note_later(&breach);
+            self.violations.record_later(&breach, self.steps);
             self.note(breach);
         }
     }
@@ -516,62 +511,34 @@ impl Cluster {
     ) {
         let Reaction::Done { view, output, host, .. } = reaction else { return };
         let Taken { server, input, packet, meant, .. } = *taken;
-        let vote = taken.vote(self.view(server), reaction, left);
-        let (restarts, fails, is_mute) = (is_restart(input), meant.is_some(), left.is_empty());
-        let is_in_order = !self.network.disorder.is_needed();
-        let sender = packet.map(|it| it.from).filter(|from| *from != server);
         let shown = Shown {
             server,
             view,
             output,
             host,
-            restarts,
-            fails,
-            is_mute,
+            restarts: is_restart(input),
+            fails: meant.is_some(),
+            is_mute: left.is_empty(),
             is_torn,
-            sender,
-            is_in_order,
-            vote,
+            sender: packet.map(|it| it.from).filter(|from| *from != server),
+            is_in_order: !self.network.disorder.is_needed(),
+            vote: taken.vote(self.view(server), reaction, left),
         };
         let mut judgement = safety_oracle::judge(&mut self.ledger, &shown);
         if self.voids_lease().is_some() {
             judgement.breaches.retain(|breach| breach.check != Property::Reads.into());
         }
-        self.last_fault = judgement.breaches.first().map(|breach| breach.check.clone());
+        self.violations.of_last_step =
+            judgement.breaches.first().map(|breach| breach.check.clone());
         for breach in judgement.breaches.iter().chain(&judgement.further) {
-            self.note_later(breach);
+            self.violations.record_later(breach, self.steps);
         }
         judgement.breaches.into_iter().for_each(|breach| self.note(breach));
         self.is_over |= judgement.is_blind;
     }
 
-    /// Notes a broken obligation if an earlier step has broken another one. Either may be the cause of what follows.
-    fn note_later(&mut self, breach: &Breach) {
-        let is_other = |earlier: &Arc<Breach>| !earlier.is_like(breach);
-        if breach.harm() == Harm::Danger
-            && self.cause().is_some_and(is_other)
-            && self.later_breaches.iter().all(is_other)
-        {
-            self.later_breaches.push(Arc::new(Breach { step: self.steps, ..breach.clone() }));
-        }
-    }
-
-    /// Notes a breach, unless it follows from an earlier one and tells nothing new.
     fn note(&mut self, breach: Breach) {
-        let is_new = match breach.harm() {
-            Harm::Slip => {
-                self.cause().is_none() && !self.breaches.iter().any(|it| it.is_like(&breach))
-            }
-            Harm::Danger => {
-                // After a second, unrelated mistake, damage would be blamed on the first.
-                self.is_over |= self.cause().is_some_and(|cause| !breach.may_follow(cause));
-                self.cause().is_none()
-            }
-            _ => !std::mem::replace(&mut self.is_over, true),
-        };
-        if is_new {
-            self.breaches.push(Arc::new(Breach { step: self.steps, ..breach }));
-        }
+        self.is_over |= self.violations.record(Breach { step: self.steps, ..breach }, self.is_over);
     }
 
     /// Adds a step to the story, if one is told. A server that panics has no new view.

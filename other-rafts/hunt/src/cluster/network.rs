@@ -6,8 +6,6 @@
 
 use std::sync::Arc;
 
-use raft_driver::Input;
-
 use crate::target::packet::Packet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,21 +109,7 @@ impl Network {
             // The peer has not even seen the connection that breaks now.
             return self.lose_between(server, peer, news + 1..=usize::MAX);
         }
-        let (arrival, words) = (Arc::new(Input::broken_connection(server)), Arc::default());
-        let (from, to) = (server, peer);
-        let news = Packet {
-            from,
-            to,
-            arrival,
-            words,
-            kind: 0,
-            term: 0,
-            is_of_former_term: false,
-            candidate: None,
-            after_writes: 0,
-            is_call: false,
-        };
-        let (packet, fate) = (Arc::new(news), Fate::UnderWay);
+        let (packet, fate) = (Packet::reset(server, peer), Fate::UnderWay);
         self.letters.push(Letter { packet, fate, is_of_pre_candidate: false });
     }
 

@@ -44,8 +44,10 @@ pub struct Reach {
 
 impl Reach {
     /// Counts a run that has ended with this cluster.
-    pub(crate) fn count(&mut self, cluster: &Cluster) {
+    pub(crate) fn count(&mut self, cluster: &Cluster, steps: u64, replies: Tally) {
         self.runs += 1;
+        self.steps += steps;
+        self.replies = self.replies.and(replies);
         self.servers = self.servers.max(cluster.size());
         self.leaders = self.leaders.max(cluster.ledger.reigns.len() as u64);
         for server in &cluster.ledger.servers {

@@ -12,7 +12,7 @@ use raft_view::obligations::whole_log::configurations;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::Cluster;
-use crate::safety_oracle::ledger::log;
+use crate::safety_oracle::ledger::{Reign, log};
 use crate::target::path::hash;
 
 /// The most steps and the greatest [`depth`] of a cluster that is kept, beyond those of the first one.
@@ -80,10 +80,8 @@ impl Shapes {
             }
             return false;
         }
-        let (all, kept) = (
-            self.by_depth.entry(depth).or_default(),
-            Kept { cluster: cluster.clone(), shape, chosen: 0 },
-        );
+        let all = self.by_depth.entry(depth).or_default();
+        let kept = Kept { cluster: cluster.clone(), shape, chosen: 0 };
         let mut place = all.len();
         if place < self.room {
             all.push(kept);
@@ -99,7 +97,7 @@ impl Shapes {
 
 /// Returns how much has happened: the number of leaders, and of the entries that they were asked for.
 fn depth(cluster: &Cluster) -> usize {
-    let asked = |reign: &crate::safety_oracle::ledger::Reign| {
+    let asked = |reign: &Reign| {
         let own = reign.log.iter().filter(|entry| entry.term == reign.term);
         own.filter(|entry| entry.payload != raft_core::Payload::Noop).count()
     };
@@ -124,16 +122,8 @@ fn shape(cluster: &Cluster) -> u64 {
         let commit = if leads { shown.commit } else { 0 };
         // Without a log, the state machine is all that there is to see.
         let applied = if entries.is_empty() { shown.applied } else { 0 };
-        hash(&(
-            leads,
-            rank(server.term),
-            shown.snapshot.index,
-            entries,
-            members,
-            commit,
-            applied,
-            has_led,
-        ))
+        let (term, snapshot) = (rank(server.term), shown.snapshot.index);
+        hash(&(leads, term, snapshot, entries, members, commit, applied, has_led))
     };
     let servers = ledger.servers.iter().zip(cluster.ids().map(|id| &**cluster.view(id)));
     hash(&(servers.map(outline).sorted_unstable().collect_vec(), ledger.decided()))

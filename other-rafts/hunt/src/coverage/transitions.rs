@@ -14,10 +14,10 @@ use rustc_hash::FxHashMap;
 
 use crate::breach::Check;
 use crate::cluster::{Cluster, Stimulus};
-use crate::safety_oracle::ledger::{agreement, end, log};
+use crate::safety_oracle::ledger::{agreement, end};
 use crate::script::Mishap;
 use crate::target::packet::{Packet, kind};
-use crate::target::path::{hash, place};
+use crate::target::path::hash;
 use crate::target::response::Reaction;
 
 /// A situation that has occurred so often is not rare.
@@ -29,7 +29,7 @@ const MOST_OUTLINES: usize = 50_000;
 /// Returns the outline of a server and its stimulus.
 pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64 {
     let (ledger, view) = (&cluster.ledger, cluster.view(server));
-    let (own, id) = (log(&ledger.servers[place(server)]), NodeId(server));
+    let (own, id) = (cluster.log(server), NodeId(server));
     let newest = ledger.reigns.iter().max_by_key(|reign| reign.term);
     let conflicts = newest.is_some_and(|reign| agreement(own, &reign.log) < end(own));
     let is_deposed = view.role == Role::Leader && ledger.decided_in(own) < ledger.decided();
@@ -53,7 +53,7 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
 
 /// Returns the outline of servers that have to elect a leader: whose log is ahead, and whom each takes for a voter.
 pub(crate) fn majority(cluster: &Cluster, up: &[u64]) -> u64 {
-    let position = |id: u64| last(log(&cluster.ledger.servers[place(id)]));
+    let position = |id: u64| last(cluster.log(id));
     let outline = |&id: &u64| {
         let members = cluster.members(id);
         let ahead = up.iter().filter(|other| position(**other) > position(id)).count();
@@ -137,7 +137,7 @@ impl Step<'_> {
             && after.voted_for.is_some()
             && after.voted_for != meant.voted_for;
         let campaigns_oddly = self.is_timeout && campaigns_oddly(cluster, self.server, sent);
-        let fault = cluster.last_fault.as_ref().map(Check::name);
+        let fault = cluster.violations.of_last_step.as_ref().map(Check::name);
         let is_odd = inherits_vote || campaigns_oddly || fault.is_some();
         let torn = self.mishap.as_ref().map(|mishap| match mishap {
             Mishap::Crash(writes) => (*writes, change(before, after)),

@@ -1,7 +1,7 @@
 //! Finds out what a driver offers, by trying each input once in a calm cluster.
 
 use raft_core::NodeId;
-use raft_driver::{DriverError, Input, Role};
+use raft_driver::{DriverError, Input};
 use raft_support::printable::printable_line;
 use raft_support::text_width::cut;
 use raft_view::obligations::whole_log::configurations;
@@ -12,9 +12,8 @@ use crate::cluster::conventions::Conventions;
 use crate::cluster::network::Letter;
 use crate::cluster::{Cluster, Stimulus};
 use crate::liveness_oracle::{self, Trial};
-use crate::safety_oracle::ledger::log;
 use crate::target::Hosts;
-use crate::target::path::{MOST_SERVERS, Roster, place};
+use crate::target::path::{MOST_SERVERS, Roster};
 use crate::target::response::Reaction;
 
 /// The size of the cluster that every Raft has to manage.
@@ -105,7 +104,7 @@ impl Survey<'_, '_> {
         if self.calm(new)?.ledger.servers == first.ledger.servers {
             return Ok(());
         }
-        Err(self.hosts.difference.take().unwrap_or_else(|| DriverError {
+        Err(self.hosts.cache.difference.take().unwrap_or_else(|| DriverError {
             problem: "the driver is not deterministic: the same inputs lead to different views"
                 .to_owned(),
             request: None,
@@ -141,7 +140,7 @@ impl Survey<'_, '_> {
             Err(error) => Some(&error.problem),
             Ok(calm) => {
                 let fails = |harm| matches!(harm, Harm::Stall | Harm::Halt);
-                calm.breaches.iter().find(|it| fails(it.harm())).map(|it| &it.detail)
+                calm.violations.all.iter().find(|it| fails(it.harm())).map(|it| &it.detail)
             }
         };
         match reason.filter(|_| !is_required) {
@@ -158,7 +157,7 @@ impl Survey<'_, '_> {
     }
 
     fn try_features(&mut self, mut calm: Cluster, leader: u64) -> Result<(), DriverError> {
-        let entries = log(&calm.ledger.servers[place(leader)]);
+        let entries = calm.log(leader);
         let is_blank =
             |entry: &&raft_core::Entry| !matches!(entry.payload, raft_core::Payload::Command(_));
         let has_blank =
@@ -179,21 +178,15 @@ impl Survey<'_, '_> {
         }
         self.settle(&mut calm)?;
         let others: Vec<u64> = calm.ids().filter(|id| *id != leader).collect();
+        let snapshot = self.try_input(&calm, leader, Input::Snapshot);
+        let read = self.try_input(&calm, leader, Input::Read { id: 1 });
         let mut found = vec![
             (Feature::BlankEntries, has_blank),
             (Feature::CountedWrites, counts_writes),
             (Feature::Calls, has_calls),
+            (Feature::Snapshots, snapshot.is_some_and(|it| it.view(leader).snapshot.index > 0)),
+            (Feature::Reads, read.is_some_and(|it| it.ledger.history.common.reads.is_empty())),
         ];
-        let snapshot = self.try_input(&calm, leader, Input::Snapshot);
-        found.push((
-            Feature::Snapshots,
-            snapshot.is_some_and(|it| it.view(leader).snapshot.index > 0),
-        ));
-        let read = self.try_input(&calm, leader, Input::Read { id: 1 });
-        found.push((
-            Feature::Reads,
-            read.is_some_and(|it| it.ledger.history.common.reads.is_empty()),
-        ));
         if let Some(&other) = others.last() {
             found.extend(self.try_members(&calm, leader, other));
             found.extend(self.try_leadership(&calm, leader, other)?);
@@ -239,13 +232,10 @@ impl Survey<'_, '_> {
 
     fn try_members(&mut self, calm: &Cluster, leader: u64, other: u64) -> [(Feature, bool); 2] {
         let voters: Vec<u64> = calm.ids().filter(|id| *id != other).collect();
-        let count = |it: &Cluster| configurations(log(&it.ledger.servers[place(leader)])).count();
+        let count = |it: &Cluster| configurations(it.log(leader)).count();
         let mut change = |learners| {
-            let after = self.try_input(
-                calm,
-                leader,
-                Input::ChangeMembers { voters: voters.clone(), learners },
-            )?;
+            let input = Input::ChangeMembers { voters: voters.clone(), learners };
+            let after = self.try_input(calm, leader, input)?;
             let is_shown = count(&after) > count(calm);
             (after.view(leader).applied > calm.view(leader).applied || is_shown).then_some(is_shown)
         };
@@ -284,10 +274,10 @@ impl Survey<'_, '_> {
     /// Returns the cluster some heartbeats after an input. If the driver fails at the input itself, it is refused.
     fn try_input(&mut self, cluster: &Cluster, server: u64, input: Input) -> Option<Cluster> {
         let (mut cluster, optional) = (cluster.clone(), Optional::of(&input)?);
-        let known = cluster.breaches.len();
+        let known = cluster.violations.all.len();
         let failure = match self.give(&mut cluster, server, input) {
             Err(error) => Some(error.problem),
-            Ok(()) => cluster.breaches[known..]
+            Ok(()) => cluster.violations.all[known..]
                 .iter()
                 .find(|it| it.harm() == Harm::Halt)
                 .map(|it| it.detail.clone()),
@@ -332,11 +322,7 @@ impl Survey<'_, '_> {
                 }
                 cluster.network.lose(letter);
             }
-            for server in cluster
-                .ids()
-                .filter(|id| cluster.view(*id).role == Role::Leader)
-                .collect::<Vec<_>>()
-            {
+            for server in cluster.ids().filter(|id| cluster.leads(*id)).collect::<Vec<_>>() {
                 self.give(cluster, server, Input::Heartbeat)?;
             }
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod calibration;
 pub(crate) mod connection_pool;
+mod escalation;
 pub(crate) mod exhaustive_search;
 pub(crate) mod options;
 pub(crate) mod replay;

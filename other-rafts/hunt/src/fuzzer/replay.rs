@@ -62,7 +62,7 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
         ..Incident::new(cluster.clone(), None).run(&mut hosts, &capabilities)?
     };
     cluster.story = None;
-    let is_cut_short = cluster.is_over && cluster.cause().is_none();
+    let is_cut_short = cluster.is_over && cluster.violations.cause().is_none();
     let mut findings: Vec<Finding> = Vec::new();
     for incident in execution::at_end(&mut hosts, &capabilities, cluster)? {
         for cause in incident.causes() {

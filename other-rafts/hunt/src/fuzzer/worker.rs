@@ -12,35 +12,22 @@ use crate::breach::{Breach, Harm};
 use crate::cluster::Cluster;
 use crate::cluster::capabilities::Capabilities;
 use crate::coverage::reach::Reach;
+use crate::fuzzer::escalation::{EAGER_STEPS, Pursuit};
 use crate::fuzzer::options::Method;
 use crate::fuzzer::shared_state::Board;
-use crate::generator::scheduler::{LongRuns, Means};
+use crate::generator::scheduler::LongRuns;
 use crate::script::Script;
 use crate::shrink::execution::{self, Incident, Size};
 use crate::shrink::finding::Finding;
 use crate::shrink::reproducer::Claim;
 use crate::target::Hosts;
-use crate::target::path::{self, MOST_SERVERS, hash};
+use crate::target::path::hash;
 
 /// The most clusters that all threads keep for their long runs. Each takes some 20 kB.
 const ROOM: usize = 20_000;
 
 /// The most pursuits of a thread.
 const MOST_PURSUITS: usize = 8;
-
-/// For so many steps, a pursuit gets its whole share. Then it gets a fourth of it.
-const EAGER_STEPS: u64 = 60_000;
-
-/// The runs that look for the damage of one cause.
-struct Pursuit {
-    cause: Arc<Breach>,
-    runs: LongRuns,
-    steps: u64,
-    /// The steps that it may still take.
-    credit: i64,
-    /// For each number of servers, the steps after which an incident is shortened again.
-    next_short_incident: [u64; MOST_SERVERS],
-}
 
 pub(crate) struct Hunter<'h> {
     pub(crate) hosts: Hosts<'h>,
@@ -52,7 +39,7 @@ pub(crate) struct Hunter<'h> {
     seed: u64,
     pursuits: Vec<Pursuit>,
     /// Whether a stall has turned out to be a slow recovery.
-    has_seen_slowness: bool,
+    saw_slow_recovery: bool,
 }
 
 impl<'h> Hunter<'h> {
@@ -65,16 +52,8 @@ impl<'h> Hunter<'h> {
         hosts.has_threads = capabilities.offers.threads;
         let thread = board.options.shard.place() * board.options.threads.max(1) + thread;
         let seed = hash(&(board.options.seed, thread as u64));
-        Hunter {
-            hosts,
-            reach: Reach::default(),
-            capabilities,
-            board,
-            thread,
-            seed,
-            pursuits: Vec::new(),
-            has_seen_slowness: false,
-        }
+        let (reach, pursuits, saw_slow_recovery) = Default::default();
+        Hunter { hosts, reach, capabilities, board, thread, seed, pursuits, saw_slow_recovery }
     }
 
     /// Returns the long runs of this thread, from these clusters on.
@@ -96,12 +75,7 @@ impl<'h> Hunter<'h> {
         let has_time = || board.is_open() && board.is_before(thirds);
         while self.reach.runs == 0 || (has_time() && is_within(&self.reach)) {
             let began = self.reach.steps;
-            let mut means = Means {
-                hosts: &mut self.hosts,
-                capabilities: self.capabilities,
-                reach: &mut self.reach,
-            };
-            for incident in runs.next(&mut means)? {
+            for incident in runs.next(&mut self.hosts, self.capabilities, &mut self.reach)? {
                 self.consider(&incident)?;
             }
             // A cluster in which nothing can happen must not take for ever either.
@@ -117,18 +91,16 @@ impl<'h> Hunter<'h> {
             .and_then(|cluster| execution::at_end(&mut self.hosts, self.capabilities, cluster));
         let incidents = self.hosts.unless_dropped(incidents)?.unwrap_or_default();
         incidents.iter().try_for_each(|incident| self.consider(incident))?;
-        Ok(incidents
-            .iter()
-            .flat_map(Incident::causes)
-            .any(|cause| self.board.rank(cause).is_some()))
+        let mut causes = incidents.iter().flat_map(Incident::causes);
+        Ok(causes.any(|cause| self.board.rank(cause).is_some()))
     }
 
     /// Gives all its time to the pursuits, as long as they are eager.
     pub(crate) fn pursue_eagerly(&mut self) -> Result<(), DriverError> {
-        let is_eager = |hunter: &Hunter<'_>, it: &Pursuit| {
-            it.steps < EAGER_STEPS / 4 && hunter.is_open(&it.cause)
-        };
-        while self.board.is_open() && self.pursuits.iter().any(|it| is_eager(self, it)) {
+        let is_young = |it: &Pursuit| it.steps < EAGER_STEPS / 4;
+        while self.board.is_open()
+            && self.pursuits.iter().any(|it| is_young(it) && self.is_open(&it.cause))
+        {
             self.pursue(100)?;
         }
         Ok(())
@@ -159,17 +131,17 @@ impl<'h> Hunter<'h> {
         let confirmed = Finding::confirmed(&mut self.hosts, &claim, &claim.script(incident));
         // The end of the time leaves the result open only if this run could well have changed it.
         let is_usual =
-            board.options.knows(cause) || (rank.harm == Harm::Stall && self.has_seen_slowness);
+            board.options.knows(cause) || (rank.harm == Harm::Stall && self.saw_slow_recovery);
         if confirmed.is_err() && self.hosts.is_cut_off() && is_usual {
             return Ok(());
         }
         let Some((finding, incident)) = confirmed? else {
-            self.has_seen_slowness |= rank.harm == Harm::Stall;
+            self.saw_slow_recovery |= rank.harm == Harm::Stall;
             // Servers that were only slow to recover are no mystery, and neither are those with threads.
             if rank.harm != Harm::Stall && self.hosts.has_threads {
                 self.hosts.dropped += 1;
             } else if rank.harm != Harm::Stall {
-                board.doubt(cause, self.hosts.difference.take());
+                board.doubt(cause, self.hosts.cache.difference.take());
             }
             return Ok(());
         };
@@ -202,25 +174,15 @@ impl<'h> Hunter<'h> {
             return Ok(());
         }
         if place == self.pursuits.len() {
-            let runs = LongRuns::for_damage(Rng::with_seed(hash(&(self.seed, cause.name()))));
-            let cause = Arc::clone(cause);
-            self.pursuits.push(Pursuit {
-                cause,
-                runs,
-                steps: 0,
-                credit: 0,
-                next_short_incident: [0; MOST_SERVERS],
-            });
+            self.pursuits.push(Pursuit::new(Arc::clone(cause), self.seed));
         }
         let pursuit = &mut self.pursuits[place];
-        let due = &mut pursuit.next_short_incident[path::place(incident.cluster.size())];
-        if (is_best || pursuit.steps >= *due) && self.board.is_open() {
-            *due = 2 * pursuit.steps + EAGER_STEPS / 4;
+        if self.board.is_open() && pursuit.should_shrink(incident.cluster.size(), is_best) {
             let claim = Claim::of(incident, cause, self.capabilities);
             let script = claim.shorten(&mut self.hosts, incident, || self.board.may_shorten());
             let short = execution::follow_loosely(&mut self.hosts, self.capabilities, &script);
             if let Some(short) = self.hosts.unless_dropped(short)?
-                && short.cause().is_some()
+                && short.violations.cause().is_some()
                 && !short.is_over
             {
                 pursuit.runs.go_on_from(short);
@@ -242,28 +204,19 @@ impl<'h> Hunter<'h> {
         let open = self.pursuits.iter().filter(|it| self.is_open(&it.cause)).count().max(1);
         let steps = steps.div_ceil(open as u64);
         for place in 0..self.pursuits.len() {
-            let cause = Arc::clone(&self.pursuits[place].cause);
             let is_eager = self.pursuits[place].steps < EAGER_STEPS;
-            let share = if is_eager { steps } else { steps.div_ceil(4) };
-            self.pursuits[place].credit +=
-                if self.is_open(&cause) { share.cast_signed() } else { 0 };
-            while self.pursuits[place].credit > 0 && self.board.is_open() {
+            if self.is_open(&self.pursuits[place].cause) {
+                self.pursuits[place].earn(steps);
+            }
+            while self.pursuits[place].has_budget() && self.board.is_open() {
                 let (pursuit, began) = (&mut self.pursuits[place], self.reach.steps);
-                let mut means = Means {
-                    hosts: &mut self.hosts,
-                    capabilities: self.capabilities,
-                    reach: &mut self.reach,
-                };
-                // After a broken obligation, a server may be in a state that its driver cannot show.
-                let incidents = pursuit.runs.next(&mut means).unwrap_or_default();
-                let taken = self.reach.steps - began + 1;
-                (pursuit.steps, pursuit.credit) =
-                    (pursuit.steps + taken, pursuit.credit - taken.cast_signed());
-                for incident in &incidents {
-                    incident
-                        .cluster
-                        .cause()
-                        .map_or(Ok(()), |cause| self.report(incident, cause))?;
+                let ran = pursuit.runs.next(&mut self.hosts, self.capabilities, &mut self.reach);
+                pursuit.steps += self.reach.steps - began + 1;
+                // Driver errors are ignored: after a violation, a server may be in a state that its driver cannot show.
+                for incident in &ran.unwrap_or_default() {
+                    if let Some(cause) = incident.cluster.violations.cause() {
+                        self.report(incident, cause)?;
+                    }
                 }
             }
             if self.board.options.until_first && !is_eager {

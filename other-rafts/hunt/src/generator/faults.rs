@@ -28,14 +28,9 @@ impl Walk<'_, '_> {
         if self.chance(mix.crash)
             || (self.cluster.view(server).role == Role::Stopped && self.chance(20))
         {
-            self.give(server, Input::Restart { writes: None })?;
+            self.restart(server)?;
         }
-        let leader = self
-            .cluster
-            .ids()
-            .filter(|id| self.cluster.leads(*id))
-            .max_by_key(|id| self.cluster.view(*id).term);
-        if let Some(leader) = leader.filter(|_| self.chance(mix.haste)) {
+        if let Some(leader) = self.newest_leader(Group::ALL).filter(|_| self.chance(mix.haste)) {
             (0..self.pick(&[1, 2])).try_for_each(|_| self.give(leader, Input::Heartbeat))?;
         }
         if self.chance(mix.read / 4) {
@@ -72,12 +67,8 @@ impl Walk<'_, '_> {
         let kinds =
             letters.into_iter().unique_by(|it| (network.packet(*it).to, network.packet(*it).kind));
         let arrivals = |letter: &usize| {
-            let outline = transitions::before(
-                cluster,
-                network.packet(*letter).to,
-                &Stimulus::Arrival(*letter),
-            );
-            self.situations.occurrences(outline)
+            let (to, arrival) = (network.packet(*letter).to, Stimulus::Arrival(*letter));
+            self.situations.occurrences(transitions::before(cluster, to, &arrival))
         };
         let Some(letter) = kinds.take([1, 1, 3, 9][self.rng.usize(..4)]).min_by_key(arrivals)
         else {
@@ -94,8 +85,7 @@ impl Walk<'_, '_> {
             if role != Role::Candidate && self.cluster.view(server).role == Role::Candidate {
                 break;
             }
-            let snapshot =
-                self.capabilities.has(Feature::Snapshots).then_some((Input::Snapshot, 5));
+            let snapshot = self.has(Feature::Snapshots).then_some((Input::Snapshot, 5));
             for (input, percent) in
                 snapshot.into_iter().chain([(Input::Restart { writes: None }, 15)])
             {

@@ -5,7 +5,6 @@ use raft_core::NodeId;
 use raft_driver::{HostInput, Input, Role};
 
 use crate::cluster::capabilities::Feature;
-use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::step_faults::RARE;
 use crate::generator::walk::{Group, Stop, Walk};
 use crate::safety_oracle::time::TIMEOUTS_TO_CAMPAIGN;
@@ -62,7 +61,7 @@ impl Walk<'_, '_> {
         let mix = self.mix.host;
         if !self.cluster.host(server).jobs.is_empty() {
             if self.chance(mix.cut) {
-                self.give(server, Input::Restart { writes: None })?;
+                self.restart(server)?;
             } else if self.chance(20) {
                 self.finish_job(Group::of([server]))?;
             }
@@ -75,7 +74,7 @@ impl Walk<'_, '_> {
                 _ => self.propose(server)?,
             }
         }
-        if self.is_timed && self.capabilities.has(Feature::Leases) {
+        if self.is_timed && self.has(Feature::Leases) {
             // A lease is wrong only for a short time, so a client has to be there.
             let decided = self.cluster.ledger.decided().0;
             let is_stale =
@@ -95,7 +94,7 @@ impl Walk<'_, '_> {
         let joiner = self.cluster.ids().find(|id| *id > founders && !members.is_voter(NodeId(*id)));
         let Some(joiner) = joiner.map(NodeId) else { return Ok(()) };
         let mut members = members.clone();
-        let may_learn = self.capabilities.has(Feature::Learners) && self.rng.bool();
+        let may_learn = self.has(Feature::Learners) && self.rng.bool();
         if members.learners.remove(&joiner) || !may_learn {
             members.voters.insert(joiner);
         } else {
@@ -171,7 +170,7 @@ impl Walk<'_, '_> {
             if roles != [Role::PreCandidate, Role::Follower] {
                 break;
             }
-            self.talk(Group::of([candidate]).only_to(follower), MOST_MESSAGES, None)?;
+            self.deliver_all(Group::of([candidate]).only_to(follower))?;
             self.give(follower, HostInput::Wait { ms: timeout.div_ceil(8) })?;
         }
         Ok(())

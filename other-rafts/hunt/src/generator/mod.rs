@@ -1,3 +1,4 @@
+mod budget;
 pub(crate) mod fault_rates;
 pub(crate) mod faults;
 pub(crate) mod host_faults;

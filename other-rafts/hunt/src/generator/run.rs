@@ -3,7 +3,6 @@
 use std::ops::RangeInclusive;
 
 use itertools::Itertools as _;
-use raft_driver::Input;
 
 use crate::cluster::capabilities::{Feature, Theme};
 use crate::coverage::pairs::Activity;
@@ -11,7 +10,6 @@ use crate::coverage::states::Shapes;
 use crate::coverage::transitions::{self, Situations};
 use crate::generator::fault_rates::Mix;
 use crate::generator::scenarios::isolation::Absence;
-use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::walk::{Goal, Group, Stop, Walk};
 use crate::liveness_oracle::{self, Manner, Trial};
 use crate::safety_oracle::ledger::log;
@@ -118,7 +116,7 @@ impl LongRun<'_, '_> {
                 run.walk.end_late_job(server)?;
                 run.sometimes_recover(server)?;
                 // Only a restart shows what the job has done to the disk, and the next write may repair that.
-                run.walk.give(server, Input::Restart { writes: None })?;
+                run.walk.restart(server)?;
                 run.sometimes_recover(server)
             })?;
         }
@@ -148,15 +146,15 @@ impl LongRun<'_, '_> {
         let Some(leader) = self.walk.replace(former, others)? else { return Ok(()) };
         for server in self.walk.cluster.ids().filter(|id| *id != leader) {
             self.aside(|run| {
-                run.walk.talk(Group::of([leader, server]), MOST_MESSAGES, None)?;
+                run.walk.deliver_all(Group::of([leader, server]))?;
                 run.recover_if_rare()
             })?;
         }
         let walk = &mut self.walk;
         walk.propose(leader)?;
-        walk.talk(others, MOST_MESSAGES, None)?;
+        walk.deliver_all(others)?;
         let rest = Group::of(walk.cluster.ids().filter(|id| !others.has(*id)));
-        walk.talk(rest, MOST_MESSAGES, None)?;
+        walk.deliver_all(rest)?;
         if walk.capabilities.has(Feature::Reads) {
             walk.stale_read(former)?;
         }

@@ -9,6 +9,7 @@ use crate::cluster::capabilities::{Capabilities, Feature, Theme};
 use crate::coverage::reach::Reach;
 use crate::coverage::states::Shapes;
 use crate::coverage::transitions::Situations;
+use crate::generator::budget::{Budget, Kind};
 use crate::generator::fault_rates::Mix;
 use crate::generator::run::LongRun;
 use crate::generator::walk::{Goal, Stop, Walk};
@@ -16,22 +17,6 @@ use crate::shrink::execution::Incident;
 use crate::target::Hosts;
 use crate::target::path::{Roster, place};
 use crate::target::tally::Tally;
-
-/// The share of the steps that attempts to recover may have, in percent. Those of an absence count half.
-const RECOVERY_SHARE: u64 = 30;
-
-/// The share of the steps that plain runs have, in percent. They reach what no move aims at.
-const PLAIN_SHARE: u64 = 10;
-
-/// The share of the steps that absences have, in percent. In runs for damage they have a third of it.
-const ABSENCE_SHARE: u64 = 45;
-
-/// The share of the steps that overlaps have, in percent, where the members change. Where time passes, they have twice
-/// that. The shares above are of the other steps.
-const OVERLAP_SHARE: u64 = 20;
-
-/// The share of the steps that late jobs have, in percent, where a driver has jobs. Like overlaps, they take it first.
-const LATE_JOB_SHARE: u64 = 15;
 
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
 const ROOM_FOR_DAMAGE: usize = 300;
@@ -46,24 +31,7 @@ struct Ground {
     situations: Situations,
     /// Its share of the steps.
     weight: u64,
-    steps: u64,
-    steps_in_recovery: u64,
-    /// The steps of the runs of each [`Kind`].
-    steps_by_kind: [u64; 5],
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// Single steps from the first cluster on.
-    Plain,
-    /// The absence of a server, and what follows from it.
-    Absence,
-    /// Some moves after a rare shape or a rare step.
-    Moves,
-    /// A rare pair of features, and a failover.
-    Overlap,
-    /// A job that waits while the cluster moves on.
-    LateJob,
+    budget: Budget,
 }
 
 pub(crate) struct LongRuns {
@@ -76,13 +44,6 @@ pub(crate) struct LongRuns {
     upcoming: Option<(usize, Cluster)>,
     /// Whether each run is plain: single steps from the first cluster on, with one mix.
     is_plain: bool,
-}
-
-/// What runs need of their thread.
-pub(crate) struct Means<'m, 'd> {
-    pub(crate) hosts: &'m mut Hosts<'d>,
-    pub(crate) capabilities: &'m Capabilities,
-    pub(crate) reach: &'m mut Reach,
 }
 
 impl LongRuns {
@@ -98,12 +59,9 @@ impl LongRuns {
     ) -> LongRuns {
         let choices =
             |feature| if capabilities.has(feature) { &[true, false][..] } else { &[false] };
-        let themes = itertools::iproduct!(
-            firsts,
-            choices(Feature::Snapshots),
-            choices(Feature::Members),
-            choices(Feature::Clock)
-        );
+        let [snapshots, members, timed] =
+            [Feature::Snapshots, Feature::Members, Feature::Clock].map(choices);
+        let themes = itertools::iproduct!(firsts, snapshots, members, timed);
         let themes =
             themes.filter(|(first, _, members, _)| **members || !first.roster.has_joiners());
         let themes = themes.map(|(first, &snapshots, &members, &is_timed)| {
@@ -134,14 +92,8 @@ impl LongRuns {
 
     /// Returns runs that look for the damage of a broken obligation. They begin at the clusters that are added.
     pub(crate) fn for_damage(rng: Rng) -> LongRuns {
-        LongRuns {
-            rng,
-            goal: Goal::Damage,
-            grounds: Vec::new(),
-            majorities: Situations::new(0),
-            upcoming: None,
-            is_plain: false,
-        }
+        let (goal, majorities) = (Goal::Damage, Situations::new(0));
+        LongRuns { rng, goal, grounds: Vec::new(), majorities, upcoming: None, is_plain: false }
     }
 
     /// Adds a cluster, and lets the messages that are under way in it arrive in the next run.
@@ -163,24 +115,33 @@ impl LongRuns {
         }
         // Damage needs more servers than its cause, and seldom a further feature.
         let weight = [1, 1, 8, 12, 12][place(cluster.size())] * if snapshots { 1 } else { 2 };
-        let steps = self.grounds.iter().map(|it| it.steps / it.weight).min().unwrap_or(0) * weight;
+        let steps =
+            self.grounds.iter().map(|it| it.budget.steps / it.weight).min().unwrap_or(0) * weight;
         let ground = Ground::new(cluster.clone(), theme, weight, ROOM_FOR_DAMAGE);
-        self.grounds.push(Ground { steps, steps_in_recovery: steps, ..ground });
+        self.grounds.push(Ground { budget: Budget::starting_at(steps), ..ground });
         self.grounds.len() - 1
     }
 
     /// Takes the next run. Returns how it has ended, and how its side runs have: probes, and attempts to recover.
-    pub(crate) fn next(&mut self, means: &mut Means<'_, '_>) -> Result<Vec<Incident>, DriverError> {
+    pub(crate) fn next(
+        &mut self,
+        hosts: &mut Hosts<'_>,
+        capabilities: &Capabilities,
+        reach: &mut Reach,
+    ) -> Result<Vec<Incident>, DriverError> {
         let LongRuns { rng, goal, grounds, majorities, upcoming, is_plain } = self;
         let (place, given) = upcoming.take().unzip();
-        let least = || grounds.iter().position_min_by_key(|it| it.steps * 100 / it.weight);
+        let least = || grounds.iter().position_min_by_key(|it| it.budget.steps * 100 / it.weight);
         let Some(place) = place.or_else(least) else { return Ok(Vec::new()) };
         let (ground, is_given) = (&mut grounds[place], given.is_some());
-        let Means { hosts, capabilities, reach } = means;
-        let kind = if *is_plain { Kind::Plain } else { ground.due(*goal, capabilities) };
+        let kind = if *is_plain {
+            Kind::Plain
+        } else {
+            ground.budget.due(*goal, ground.theme, capabilities)
+        };
         let (mut cluster, rare) =
             given.map_or_else(|| ground.beginning(kind, *goal, rng), |it| (it, None));
-        let may_recover = ground.may_recover() || (kind == Kind::Plain && !*is_plain);
+        let may_recover = ground.budget.may_recover() || (kind == Kind::Plain && !*is_plain);
         let Ground { ref mut shapes, ref mut situations, theme, .. } = *ground;
         let mix = match kind {
             Kind::Plain if *is_plain => Mix::plain(capabilities),
@@ -207,14 +168,8 @@ impl LongRuns {
             stalled: None,
             ongoing: Vec::new(),
         };
-        let mut run = LongRun {
-            walk,
-            shapes,
-            majorities,
-            may_recover,
-            in_recovery: 0,
-            incidents: Vec::new(),
-        };
+        let incidents = Vec::new();
+        let mut run = LongRun { walk, shapes, majorities, may_recover, in_recovery: 0, incidents };
         // A cluster may have been kept in the middle of a passage of time.
         let in_step = if theme.is_timed { run.walk.end_passage() } else { Ok(()) };
         let walked = in_step.and_then(|()| match rare {
@@ -228,11 +183,8 @@ impl LongRuns {
         });
         let (mut incidents, in_recovery) = (run.incidents, run.in_recovery);
         hosts.explores = false;
-        let steps = hosts.steps - began;
-        ground.count(kind, steps + 1, in_recovery);
-        reach.replies = reach.replies.and(hosts.tally);
-        reach.steps += steps;
-        reach.count(&cluster);
+        ground.budget.count(kind, hosts.steps - began + 1, in_recovery);
+        reach.count(&cluster, hosts.steps - began, hosts.tally);
         if let (Err(Stop::Driver(error)), None) = (walked, hosts.excuse) {
             return Err(error);
         }
@@ -253,13 +205,8 @@ fn weight(roster: Roster, theme: Theme, capabilities: &Capabilities) -> u64 {
     };
     // Timers by hand get further. Only a lease needs timed runs for its safety.
     let timers = match (capabilities.has(Feature::Clock), capabilities.has(Feature::Leases)) {
-        (true, has_leases) if !theme.is_timed => {
-            if has_leases {
-                2
-            } else {
-                5
-            }
-        }
+        (true, true) if !theme.is_timed => 2,
+        (true, false) if !theme.is_timed => 5,
         _ => 1,
     };
     servers * timers * if theme.snapshots { 3 } else { 2 } * if theme.members { 2 } else { 1 }
@@ -269,15 +216,7 @@ impl Ground {
     fn new(first: Cluster, theme: Theme, weight: u64, room: usize) -> Ground {
         let room = (room * USUAL_BULK / first.bulk().max(USUAL_BULK)).max(4);
         let (shapes, situations) = (Shapes::new(first, room / 2), Situations::new(room / 2));
-        Ground {
-            theme,
-            shapes,
-            situations,
-            weight,
-            steps: 0,
-            steps_in_recovery: 0,
-            steps_by_kind: [0; 5],
-        }
+        Ground { theme, shapes, situations, weight, budget: Budget::starting_at(0) }
     }
 
     /// Returns the cluster at which a run begins. After a rare step, it also returns the server that has taken it, and
@@ -296,45 +235,5 @@ impl Ground {
         let is_first = matches!(kind, Kind::Plain | Kind::Overlap | Kind::LateJob)
             || (kind == Kind::Absence && goal == Goal::Cause && rng.u8(..4) > 0);
         (if is_first { self.shapes.first().clone() } else { self.shapes.choose(rng) }, None)
-    }
-
-    fn count(&mut self, kind: Kind, steps: u64, in_recovery: u64) {
-        self.steps += steps;
-        self.steps_by_kind[kind as usize] += steps;
-        self.steps_in_recovery += match kind {
-            Kind::Overlap | Kind::LateJob => 0,
-            Kind::Absence => in_recovery / 2,
-            Kind::Plain | Kind::Moves => in_recovery,
-        };
-    }
-
-    /// Returns the steps without those of the kinds that take their share first.
-    fn remaining_steps(&self) -> u64 {
-        self.steps
-            - self.steps_by_kind[Kind::Overlap as usize]
-            - self.steps_by_kind[Kind::LateJob as usize]
-    }
-
-    fn may_recover(&self) -> bool {
-        self.steps_in_recovery <= self.remaining_steps() * RECOVERY_SHARE / 100
-    }
-
-    /// Returns the kind of run that has had less than its share.
-    fn due(&self, goal: Goal, capabilities: &Capabilities) -> Kind {
-        let lacks = |kind, share| {
-            let goes_first = matches!(kind, Kind::Overlap | Kind::LateJob);
-            let all = if goes_first { self.steps } else { self.remaining_steps() };
-            self.steps_by_kind[kind as usize] * 100 < all * share
-        };
-        let overlaps = if self.theme.is_timed { 2 } else { u64::from(self.theme.members) };
-        let has_jobs = capabilities.has(Feature::Jobs);
-        match goal {
-            Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
-            Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
-            Goal::Cause if lacks(Kind::Overlap, overlaps * OVERLAP_SHARE) => Kind::Overlap,
-            Goal::Cause if has_jobs && lacks(Kind::LateJob, LATE_JOB_SHARE) => Kind::LateJob,
-            Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
-            _ => Kind::Moves,
-        }
     }
 }

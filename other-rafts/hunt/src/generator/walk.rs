@@ -45,7 +45,7 @@ pub(crate) enum Goal {
 
 impl Goal {
     pub(crate) fn ends(self, cluster: &Cluster) -> bool {
-        cluster.is_over || (self == Goal::Cause && cluster.cause().is_some())
+        cluster.is_over || (self == Goal::Cause && cluster.violations.cause().is_some())
     }
 }
 
@@ -118,6 +118,14 @@ impl Walk<'_, '_> {
 
     pub(crate) fn any_server(&mut self) -> u64 {
         self.rng.u64(self.cluster.ids())
+    }
+
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        self.capabilities.has(feature)
+    }
+
+    pub(crate) fn restart(&mut self, server: u64) -> Result<(), Stop> {
+        self.give(server, Input::Restart { writes: None })
     }
 
     /// Gives a server a stimulus, if the protocol allows that now, and notes its situation.
@@ -270,7 +278,7 @@ impl Walk<'_, '_> {
             let ids = [self.any_server(), self.any_server()].map(NodeId);
             let id = ids.into_iter().find(|id| !members.voters.contains(id)).unwrap_or(ids[0]);
             let id = about.take().map_or(id, NodeId);
-            let learns = self.capabilities.has(Feature::Learners)
+            let learns = self.has(Feature::Learners)
                 && self.chance(if members.voters.contains(&id) { 40 } else { 20 });
             let (votes, learned) = (members.voters.remove(&id), members.learners.remove(&id));
             if learns && !learned {

@@ -13,6 +13,7 @@ use raft_view::properties::Property;
 use crate::breach::{Breach, Check};
 use crate::cluster::capabilities::{Capabilities, Feature};
 use crate::cluster::conventions::Conventions;
+use crate::cluster::network::Fate;
 use crate::cluster::{Cluster, Stimulus};
 use crate::safety_oracle::ledger::{decided_log, log};
 use crate::target::Hosts;
@@ -119,7 +120,7 @@ pub(crate) fn attempt(
         Err(End::Driver(error)) => Err(error),
         Err(End::Stall(_)) if may_surprise && !is_fair(cluster, trial) => Ok(()),
         Err(End::Stall(breach)) => {
-            cluster.breaches.push(Arc::new(Breach { step, ..breach }));
+            cluster.violations.all.push(Arc::new(Breach { step, ..breach }));
             cluster.is_over = true;
             Ok(())
         }
@@ -378,10 +379,7 @@ impl Attempt<'_, '_> {
             self.cluster.network.letters.get(next).filter(|_| arrivals < MOST_ARRIVALS)
         {
             let (from, to, up) = (letter.packet.from, letter.packet.to, &self.trial.up);
-            if letter.fate == crate::cluster::network::Fate::UnderWay
-                && up.contains(&from)
-                && up.contains(&to)
-            {
+            if letter.fate == Fate::UnderWay && up.contains(&from) && up.contains(&to) {
                 self.step(to, Stimulus::Arrival(next))?;
                 self.cluster.network.lose(next);
                 arrivals += 1;
@@ -404,8 +402,8 @@ impl Majority for Attempt<'_, '_> {
     }
 
     fn configurations(&self, at: usize, index: u64) -> Vec<Membership> {
-        let ledger = &self.cluster.ledger;
-        ledger.from(log(&ledger.servers[place(self.trial.up[at])]), Index(index)).cloned().collect()
+        let log = self.cluster.log(self.trial.up[at]);
+        self.cluster.ledger.from(log, Index(index)).cloned().collect()
     }
 
     fn give(&mut self, place: usize, prompt: Prompt) -> Result<(), End> {

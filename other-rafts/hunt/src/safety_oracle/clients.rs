@@ -10,7 +10,7 @@ use crate::breach::{Breach, Check};
 use crate::target::protocol::Misuse;
 
 /// The proposals of one command.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Proposals {
     command: Arc<str>,
     /// The number of those that were not refused.
@@ -32,15 +32,10 @@ fn has<'e>(entries: impl IntoIterator<Item = &'e Entry>, command: &str) -> bool 
 
 impl Clients {
     pub(crate) fn propose(&mut self, command: &str) {
+        let first = Proposals { standing: 1, open: 1, ..Proposals::default() };
         match self.of(command) {
             Some(known) => (known.standing, known.open) = (known.standing + 1, known.open + 1),
-            None => self.0.push(Proposals {
-                command: command.into(),
-                standing: 1,
-                open: 1,
-                is_done: false,
-                is_applied: false,
-            }),
+            None => self.0.push(Proposals { command: command.into(), ..first }),
         }
     }
 

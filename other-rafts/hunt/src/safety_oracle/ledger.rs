@@ -212,15 +212,9 @@ impl Ledger {
             let has_voters =
                 votes.any(|it| (it.term, it.candidate) == (term, leader) && it.voter != leader);
             let may_be_undone = is_torn && (step.is_mute || !has_voters);
-            self.reigns.push(Reign {
-                term,
-                leader,
-                may_be_undone,
-                log,
-                commit,
-                acknowledged: had,
-                kept: had,
-            });
+            let (acknowledged, kept) = (had, had);
+            let new = Reign { term, leader, may_be_undone, log, commit, acknowledged, kept };
+            self.reigns.push(new);
         }
         // A leader may append entries and leave its term in one step, when several jobs or timers end in it.
         let former = step.before.leads().filter(|former| !step.restarts && *former < term);

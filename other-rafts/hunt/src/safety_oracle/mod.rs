@@ -73,19 +73,9 @@ pub(crate) fn open(views: &[Arc<View>], founders: u64) -> Ledger {
         Arc::new(unfold(up_to(&decided, server.log.base.index), server))
     };
     let mut ledger = Ledger::new((1..).zip(views).map(whole).collect(), founders, history);
-    for (server, shown) in ledger.servers.clone().iter().zip(views) {
-        ledger.note(
-            &Step {
-                before: server,
-                after: server,
-                shown,
-                restarts: false,
-                fails: false,
-                is_mute: true,
-                vote: None,
-            },
-            false,
-        );
+    let (restarts, fails, is_mute, vote) = (false, false, true, None);
+    for (after, shown) in ledger.servers.clone().iter().zip(views) {
+        ledger.note(&Step { before: after, after, shown, restarts, fails, is_mute, vote }, false);
     }
     ledger
 }
@@ -137,11 +127,9 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     let new = commit.as_ref().ok().copied().flatten();
     let last = (view.role == Role::Stopped).then(|| commits::of_stopped_leader(ledger, &step));
     if let Some(Commit { term, index }) = last.flatten().or(new) {
-        ledger
-            .reigns
-            .iter_mut()
-            .filter(|it| it.term == term)
-            .for_each(|it| it.commit = it.commit.max(index));
+        for reign in ledger.reigns.iter_mut().filter(|it| it.term == term) {
+            reign.commit = reign.commit.max(index);
+        }
     }
     ledger.has_stopped[place(server)] = shown.is_torn;
     if shown.is_torn {
@@ -157,11 +145,8 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     let [is_committed, is_true] = outcomes(ledger, shown);
     broken.extend(is_committed.err());
     let (mut broken, safe) = (broken.into_iter(), safe.and(is_true));
-    let breaches = broken
-        .next()
-        .into_iter()
-        .chain(numbers::slips(&step, shown.is_in_order, shown.sender))
-        .chain(safe.err());
+    let slips = numbers::slips(&step, shown.is_in_order, shown.sender);
+    let breaches = broken.next().into_iter().chain(slips).chain(safe.err());
     Judgement { breaches: breaches.collect(), further: broken.collect(), is_blind: false }
 }
 

@@ -42,19 +42,19 @@ pub(crate) enum Size {
 impl Incident {
     /// Returns the incident of a cluster, which may have made a trial after some of its events.
     pub(crate) fn new(cluster: Cluster, trial: Option<(usize, Trial)>) -> Incident {
-        let is_stuck = cluster.breaches.last().is_some_and(|it| it.harm() == Harm::Stall);
+        let is_stuck = cluster.violations.all.last().is_some_and(|it| it.harm() == Harm::Stall);
         Incident { cluster, stall: trial.filter(|_| is_stuck) }
     }
 
     /// Returns the breaches that follow from no other: the slips, and the first of the rest.
     pub(crate) fn causes(&self) -> impl Iterator<Item = &Arc<Breach>> {
-        let slips = self.cluster.breaches.iter().filter(|it| it.harm() == Harm::Slip);
-        slips.chain(self.cluster.cause())
+        let slips = self.cluster.violations.all.iter().filter(|it| it.harm() == Harm::Slip);
+        slips.chain(self.cluster.violations.cause())
     }
 
     /// Returns the breach that has followed from a broken obligation.
     pub(crate) fn effect(&self, cause: &Breach) -> Option<&Arc<Breach>> {
-        let last = self.cluster.breaches.last().filter(|_| cause.harm() == Harm::Danger);
+        let last = self.cluster.violations.all.last().filter(|_| cause.harm() == Harm::Danger);
         last.filter(|it| it.harm() < Harm::Danger && it.step >= cause.step)
     }
 
@@ -87,15 +87,14 @@ impl Incident {
         let first = Cluster::start(hosts, roster, capabilities.conventions)?;
         let start = first.ids().map(|id| View::clone(first.view(id))).collect();
         let mut steps = self.cluster.story.clone().unwrap_or_default();
-        let stuck =
-            self.stall.as_ref().zip(self.cluster.breaches.last()).map(|((_, trial), stall)| {
-                Stuck {
-                    property: Property::CanRecover,
-                    up: trial.up.iter().copied().sorted().collect(),
-                    reason: stall.detail.clone(),
-                    steps: steps.split_off(stall.step.min(steps.len())),
-                }
-            });
+        let stuck = self.stall.as_ref().zip(self.cluster.violations.all.last()).map(
+            |((_, trial), stall)| Stuck {
+                property: Property::CanRecover,
+                up: trial.up.iter().copied().sorted().collect(),
+                reason: stall.detail.clone(),
+                steps: steps.split_off(stall.step.min(steps.len())),
+            },
+        );
         let mut paths: Vec<Path> = first.ids().map(|id| Path::first_start(id, roster)).collect();
         let restart = Arc::new(Input::Restart { writes: None });
         for RunStep { action, restarted, .. } in &mut steps {
@@ -145,7 +144,7 @@ pub(crate) fn at_end(
         trial.up.rotate_left(first);
         let mut copy = cluster.clone();
         liveness_oracle::attempt(&mut copy, hosts, capabilities, &trial)?;
-        if copy.breaches.len() > cluster.breaches.len() {
+        if copy.violations.all.len() > cluster.violations.all.len() {
             incidents.push(Incident::new(copy, Some((cluster.events.len(), trial))));
         }
     }

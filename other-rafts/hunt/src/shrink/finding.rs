@@ -51,7 +51,7 @@ impl Finding {
         let mut run = incident.run(hosts, claim.capabilities)?;
         run.contradicted = cause.step.checked_sub(1).filter(|place| place + 1 < run.steps.len());
         let effect = incident.effect(cause).map(|effect| Breach::clone(effect));
-        let between = incident.cluster.later_breaches.iter().filter(|_| effect.is_some());
+        let between = incident.cluster.violations.later.iter().filter(|_| effect.is_some());
         let finding = Finding {
             cause: Breach::clone(cause),
             between: between.map(|it| Breach::clone(it)).collect(),

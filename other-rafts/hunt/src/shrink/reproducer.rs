@@ -52,10 +52,8 @@ impl<'c> Claim<'c> {
         trial: Option<&Trial>,
         tells: bool,
     ) -> Result<Option<Incident>, DriverError> {
-        let mut incident = Incident::new(
-            Cluster::start(hosts, script.roster, self.capabilities.conventions)?,
-            None,
-        );
+        let cluster = Cluster::start(hosts, script.roster, self.capabilities.conventions)?;
+        let mut incident = Incident::new(cluster, None);
         incident.cluster.story = tells.then(Vec::new);
         for event in &script.events {
             if self.is_met(&incident) || incident.cluster.is_over {

@@ -2,6 +2,7 @@
 //!
 //! Only a Raft with threads has its views compared, so they need not be complete.
 
+mod cache;
 pub(crate) mod deadline;
 pub(crate) mod packet;
 pub(crate) mod path;
@@ -12,15 +13,12 @@ pub(crate) mod tally;
 use std::sync::Arc;
 
 use raft_driver::{Connection, Driver, DriverError};
-use rustc_hash::FxHashMap;
 
+use crate::target::cache::Cache;
 use crate::target::deadline::{Clock, out_of_time};
 use crate::target::path::{MOST_SERVERS, Path, place};
 use crate::target::response::Reaction;
 use crate::target::tally::Tally;
-
-/// The most answers in the cache. Then it begins anew.
-const MOST_ANSWERS: usize = 2_000;
 
 /// How often a server with threads is started for a step that must not be dropped lightly, as one of a confirmation.
 const TRIES: usize = 3;
@@ -44,11 +42,7 @@ pub(crate) enum Excuse {
 pub(crate) struct Hosts<'d> {
     driver: &'d dyn Driver,
     slots: [Host<'d>; MOST_SERVERS],
-    answers: FxHashMap<u64, Arc<Reaction>>,
-    /// The answers that were [forgotten](Hosts::forget) last.
-    former_answers: FxHashMap<u64, Arc<Reaction>>,
-    /// The first request since then that has got another answer.
-    pub(crate) difference: Option<DriverError>,
+    pub(crate) cache: Cache,
     pub(crate) has_threads: bool,
     pub(crate) clock: Option<Clock<'d>>,
     /// Whether steps fail as soon as the time is over, or a server differs. Otherwise they fail when it is overdue, or
@@ -73,9 +67,7 @@ impl<'d> Hosts<'d> {
         Hosts {
             driver,
             slots: Default::default(),
-            answers: FxHashMap::default(),
-            former_answers: FxHashMap::default(),
-            difference: None,
+            cache: Cache::default(),
             has_threads: false,
             clock: None,
             explores: false,
@@ -116,7 +108,7 @@ impl<'d> Hosts<'d> {
 
     /// Forgets all answers and servers, so that the next run is taken by new ones.
     pub(crate) fn forget(&mut self) {
-        (self.former_answers, self.difference) = (std::mem::take(&mut self.answers), None);
+        self.cache.invalidate();
         self.slots.iter_mut().for_each(|host| host.at = None);
     }
 
@@ -137,7 +129,7 @@ impl<'d> Hosts<'d> {
             clock.control.progress.add(0, 1);
         }
         self.steps += 1;
-        let reaction = match self.answers.get(&path.key) {
+        let reaction = match self.cache.current.get(&path.key) {
             Some(known) => Arc::clone(known),
             None => self.new_reaction(path)?,
         };
@@ -152,18 +144,7 @@ impl<'d> Hosts<'d> {
             self.retrace(path)?;
         }
         let reaction = Arc::new(self.ask(path)?);
-        if let Some(former) = self.former_answers.remove(&path.key)
-            && self.difference.is_none()
-        {
-            let fields = former.differences(&reaction);
-            let error = || DriverError::not_deterministic(&path.request(None), &fields);
-            self.difference = (!fields.is_empty()).then(error);
-        }
-        if self.answers.len() == MOST_ANSWERS {
-            self.answers.clear();
-            self.former_answers.clear();
-        }
-        self.answers.insert(path.key, Arc::clone(&reaction));
+        self.cache.insert(path, &reaction);
         Ok(reaction)
     }
 
@@ -183,7 +164,7 @@ impl<'d> Hosts<'d> {
             self.slots[place(path.server)].at = None;
         }
         // The cache may have the rare answer.
-        self.answers.clear();
+        self.cache.current.clear();
         (self.dropped, self.excuse) = (self.dropped + 1, Some(Excuse::ServerDiffers));
         Err(DriverError {
             problem: "a run of the multithreaded driver does not reproduce on fresh servers"

@@ -21,12 +21,12 @@ pub(crate) struct Packet {
     /// The term of the sender.
     pub(crate) term: u64,
     /// Whether it names a term that the sender has left since.
-    pub(crate) is_of_former_term: bool,
+    is_of_former_term: bool,
     /// The end of the sender's log, if the sender is a candidate.
     pub(crate) candidate: Option<LogPosition>,
     pub(crate) after_writes: u64,
     /// Whether the sender waits for an answer to it.
-    pub(crate) is_call: bool,
+    is_call: bool,
 }
 
 /// Returns the words of a message before its first number or list: `append t`.
@@ -54,6 +54,22 @@ impl Packet {
                 message: sent.message,
                 answers: sent.answers,
             }),
+        })
+    }
+
+    /// Returns the notification that a connection has broken, like a TCP reset.
+    pub(crate) fn reset(from: u64, to: u64) -> Arc<Packet> {
+        Arc::new(Packet {
+            from,
+            to,
+            arrival: Arc::new(Input::broken_connection(from)),
+            words: Arc::default(),
+            kind: 0,
+            term: 0,
+            is_of_former_term: false,
+            candidate: None,
+            after_writes: 0,
+            is_call: false,
         })
     }
 

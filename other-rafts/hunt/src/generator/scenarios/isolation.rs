@@ -107,7 +107,7 @@ impl Walk<'_, '_> {
         let weights = [
             (Plot::Missed, 2, true),
             (Plot::Overwritten, 5, true),
-            (Plot::Unheard, if size == 5 { 4 } else { 1 }, self.capabilities.has(Feature::Reads)),
+            (Plot::Unheard, if size == 5 { 4 } else { 1 }, self.has(Feature::Reads)),
             (Plot::Misled, 4, size == 5 || (size == 4 && theme.members)),
         ];
         let possible = weights.into_iter().filter(|(plot, _, is_possible)| {
@@ -139,7 +139,7 @@ impl Walk<'_, '_> {
                 self.leave_under_way(leader, server)?;
                 self.request(leader, theme, Mostly)?;
                 // Its answers stay under way.
-                self.talk(Group::ALL.only_to(server), MOST_MESSAGES, None)
+                self.deliver_all(Group::ALL.only_to(server))
             }
             Plot::Missed => Ok(()),
         }
@@ -173,7 +173,7 @@ impl Walk<'_, '_> {
             self.request(server, theme, Mostly)?;
         }
         let mut others = self.cluster.ids().filter(|id| *id != server);
-        others.try_for_each(|id| self.talk(Group::ALL.only_to(id), MOST_MESSAGES, None))
+        others.try_for_each(|id| self.deliver_all(Group::ALL.only_to(id)))
     }
 
     /// Lets a leader send some messages that carry no new entry.
@@ -181,12 +181,12 @@ impl Walk<'_, '_> {
         if self.happens(Half) {
             self.give(leader, Input::Heartbeat)?;
         }
-        if self.capabilities.has(Feature::Reads) && self.happens(Half) {
+        if self.has(Feature::Reads) && self.happens(Half) {
             self.read(leader)?;
             let hearer = self.other_than(leader);
             self.talk(Group::ALL.only_to(hearer), 1, None)?;
         }
-        if leader != server && self.capabilities.has(Feature::Transfers) && self.happens(Mostly) {
+        if leader != server && self.has(Feature::Transfers) && self.happens(Mostly) {
             self.give(leader, Input::Transfer { to: server })?;
             self.lose_within(Group::of([leader, server]))?;
             self.give(leader, Input::EndTransfer)?;
@@ -237,7 +237,7 @@ impl Walk<'_, '_> {
             // A snapshot may come in several parts.
             let messages = self.pick(&[1, 2, 3, 4, 6]);
             self.exchange(leader, pair, messages)?;
-            self.give(server, Input::Restart { writes: None })?;
+            self.restart(server)?;
         }
         self.mix.torn = self.pick(&[0, 0, 60]);
         self.mix.tears_rare_steps = true;
@@ -257,7 +257,7 @@ impl Walk<'_, '_> {
     /// Lets the messages arrive that the absence has held up, between restarts and snapshots of the server.
     pub(crate) fn aftermath(&mut self, absence: Absence) -> Result<(), Stop> {
         let server = absence.server;
-        self.talk(absence.minority(), MOST_MESSAGES, None)?;
+        self.deliver_all(absence.minority())?;
         self.barrage(server)?;
         let campaigns = self.cluster.view(server).role == Role::Candidate;
         self.talk(Group::ALL, if campaigns { MOST_MESSAGES } else { 6 }, Some(server))
@@ -278,10 +278,10 @@ impl Walk<'_, '_> {
         }
         if self.cluster.network.is_ordered || self.happens(Seldom) {
             self.may_snapshot(server, theme, Mostly)?;
-            return self.give(server, Input::Restart { writes: None });
+            return self.restart(server);
         }
         if self.happens(Seldom) {
-            self.give(server, Input::Restart { writes: None })?;
+            self.restart(server)?;
         }
         (0..4).try_for_each(|_| self.deliver_late(Some(server)))
     }
@@ -294,7 +294,7 @@ impl Walk<'_, '_> {
             self.newest_leader(Group::ALL).filter(|it| *it != server && self.happens(Half));
         let is_heir = leader.map_or(Ok(false), |leader| self.make_heir(leader, server))?;
         if self.happens(if is_heir { Seldom } else { Half }) {
-            self.give(server, Input::Restart { writes: None })?;
+            self.restart(server)?;
         }
         let mut group = self.election_of(server)?;
         if !self.cluster.leads(server) || self.happens(Seldom) {

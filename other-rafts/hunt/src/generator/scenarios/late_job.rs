@@ -7,7 +7,6 @@ use itertools::Itertools as _;
 use raft_driver::{HostInput, Input};
 
 use crate::cluster::capabilities::Theme;
-use crate::generator::scenarios::moves::MOST_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 
 /// The most episodes in which a job can begin.
@@ -60,6 +59,6 @@ impl Walk<'_, '_> {
         let job = self.rng.choice(&self.cluster.host(server).jobs).cloned();
         let job = job.filter(|_| self.rng.bool());
         self.give(server, job.map_or(HostInput::Release, |job| HostInput::Finish { job }))?;
-        if self.rng.bool() { self.talk(Group::ALL, MOST_MESSAGES, None) } else { Ok(()) }
+        if self.rng.bool() { self.deliver_all(Group::ALL) } else { Ok(()) }
     }
 }

@@ -8,8 +8,6 @@ use raft_driver::{Input, Role};
 
 use crate::cluster::capabilities::Feature;
 use crate::generator::walk::{Group, Stop, Walk};
-use crate::safety_oracle::ledger::log;
-use crate::target::path::place;
 
 /// The most messages of one exchange.
 pub(crate) const MOST_MESSAGES: usize = 40;
@@ -20,8 +18,8 @@ impl Walk<'_, '_> {
         let leaders = leaders.sorted_by_key(|id| self.cluster.view(*id).term).collect_vec();
         let decided = self.cluster.ledger.decided().0;
         let stale = leaders.iter().find(|id| self.cluster.view(**id).commit < decided);
-        if let Some(&stale) = stale
-            .filter(|_| self.capabilities.has(Feature::Reads) && self.chance(10 + self.mix.read))
+        if let Some(&stale) =
+            stale.filter(|_| self.has(Feature::Reads) && self.chance(10 + self.mix.read))
         {
             self.stale_read(stale)?;
         }
@@ -42,16 +40,16 @@ impl Walk<'_, '_> {
         match self.rng.u8(..15) {
             0..3 => {
                 let group = self.group(server, |walk, most| walk.pick(&[2, most, 5]));
-                self.talk(group, MOST_MESSAGES, None)
+                self.deliver_all(group)
             }
             3..7 if self.cluster.leads(server) => self.spell(server),
             3..7 => self.election_of(server).map(drop),
             7 | 8 => {
-                self.give(server, Input::Restart { writes: None })?;
+                self.restart(server)?;
                 self.election_of(server).map(drop)
             }
             9 | 10 => self.barrage(server),
-            13 => self.give(server, Input::Restart { writes: None }),
+            13 => self.restart(server),
             11 | 12 => self.rival_of(server),
             _ => Ok(()),
         }
@@ -66,12 +64,12 @@ impl Walk<'_, '_> {
             self.depose(rival, Group::of([rival]))?;
         }
         (0..behind.clamp(1, 3)).try_for_each(|_| self.give(rival, Input::ElectionTimeout))?;
-        self.talk(Group::of([server, rival]), MOST_MESSAGES, None)
+        self.deliver_all(Group::of([server, rival]))
     }
 
     /// Lets a server that has gone on after an error restart, and meet a rival.
     pub(crate) fn rival_after_restart(&mut self, server: u64) -> Result<(), Stop> {
-        self.give(server, Input::Restart { writes: None })?;
+        self.restart(server)?;
         self.rival_of(server)
     }
 
@@ -90,7 +88,7 @@ impl Walk<'_, '_> {
         let loyal = Group::of(self.cluster.ids().filter(|id| self.cluster.view(*id).term <= term));
         if self.rng.bool() {
             // An answer of one who has left since may still be under way.
-            self.talk(Group::ALL.only_to(leader), MOST_MESSAGES, None)?;
+            self.deliver_all(Group::ALL.only_to(leader))?;
         }
         (0..self.pick(&[0, 2, 2])).try_for_each(|_| self.exchange(leader, loyal, MOST_MESSAGES))?;
         let late = if self.cluster.network.is_ordered { 0 } else { self.pick(&[0, 6, 6]) };
@@ -116,15 +114,19 @@ impl Walk<'_, '_> {
         Group::of(others.into_iter().take(size.saturating_sub(1)).chain([server]))
     }
 
+    pub(crate) fn deliver_all(&mut self, group: Group) -> Result<(), Stop> {
+        self.talk(group, MOST_MESSAGES, None)
+    }
+
     /// Lets messages within a group arrive, until none is left or a server leads.
     pub(crate) fn talk(
         &mut self,
         group: Group,
         most: usize,
-        until_leader: Option<u64>,
+        until: Option<u64>,
     ) -> Result<(), Stop> {
         for _ in 0..most {
-            if until_leader.is_some_and(|id| self.cluster.leads(id)) || !self.deliver(group)? {
+            if until.is_some_and(|id| self.cluster.leads(id)) || !self.deliver(group)? {
                 break;
             }
             self.disturb()?;
@@ -142,7 +144,7 @@ impl Walk<'_, '_> {
                 }
             }
         }
-        self.talk(Group::ALL, MOST_MESSAGES, None)
+        self.deliver_all(Group::ALL)
     }
 
     fn election(&mut self, leader: Option<u64>) -> Result<(), Stop> {
@@ -180,14 +182,14 @@ impl Walk<'_, '_> {
             }
         }
         for &voter in servers[2..].iter().chain([&first]) {
-            self.talk(Group::of([first]).only_to(voter), MOST_MESSAGES, None)?;
+            self.deliver_all(Group::of([first]).only_to(voter))?;
             if self.chance(if voter == first { 25 } else { 60 }) {
-                self.give(voter, Input::Restart { writes: None })?;
+                self.restart(voter)?;
                 self.let_vote(voter)?;
             }
-            self.talk(Group::of([second]).only_to(voter), MOST_MESSAGES, None)?;
+            self.deliver_all(Group::of([second]).only_to(voter))?;
         }
-        self.talk(Group::ALL, MOST_MESSAGES, None)
+        self.deliver_all(Group::ALL)
     }
 
     /// Lets a server campaign. Returns the group in which it has done so.
@@ -207,7 +209,7 @@ impl Walk<'_, '_> {
             .group(candidate, |walk, most| walk.pick(&[most, most, most, most, most, 5, most - 1]));
         // A server that lacks a decided entry must not win, however often it tries.
         let ledger = &self.cluster.ledger;
-        let lacks = ledger.decided_in(log(&ledger.servers[place(candidate)])) < ledger.decided();
+        let lacks = ledger.decided_in(self.cluster.log(candidate)) < ledger.decided();
         let timeouts = self.pick(if lacks { &[1, 1, 2, 3] } else { &[1, 3, 3, 4] });
         self.campaign(candidate, group, timeouts)?;
         if self.cluster.leads(candidate) && self.chance(self.mix.late) {
@@ -231,7 +233,7 @@ impl Walk<'_, '_> {
             if self.cluster.leads(candidate) {
                 break;
             }
-            if self.capabilities.has(Feature::LeaderSilent) {
+            if self.has(Feature::LeaderSilent) {
                 let voters = self.cluster.ids().filter(|id| group.has(*id) && *id != candidate);
                 voters.collect_vec().into_iter().try_for_each(|id| self.let_vote(id))?;
             }
@@ -240,7 +242,7 @@ impl Walk<'_, '_> {
                 let rival = self.any_server();
                 self.give(rival, Input::ElectionTimeout)?;
                 let all = Group::of(self.cluster.ids().filter(|id| group.has(*id)).chain([rival]));
-                self.talk(all, MOST_MESSAGES, None)?;
+                self.deliver_all(all)?;
             }
             self.talk(group, MOST_MESSAGES, Some(candidate))?;
         }
@@ -250,7 +252,7 @@ impl Walk<'_, '_> {
     /// Ends the contact of a voter with its leader, which would keep it from voting.
     pub(crate) fn let_vote(&mut self, voter: u64) -> Result<(), Stop> {
         self.give(voter, Input::LeaderSilent)?;
-        if self.capabilities.has(Feature::CheckQuorum) {
+        if self.has(Feature::CheckQuorum) {
             (0..2).try_for_each(|_| self.give(voter, Input::CheckQuorum))?;
         }
         Ok(())
@@ -270,7 +272,7 @@ impl Walk<'_, '_> {
             self.talk(pair, most, None)?;
         }
         if matches!(self.cluster.view(server).role, Role::Leader | Role::Stopped) {
-            self.give(server, Input::Restart { writes: None })?;
+            self.restart(server)?;
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ impl Walk<'_, '_> {
     pub(crate) fn prepare(&mut self, pair: Pair) -> Result<Option<u64>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
-        if !self.capabilities.has(Feature::BlankEntries) || self.chance(25) {
+        if !self.has(Feature::BlankEntries) || self.chance(25) {
             self.propose(leader)?;
             self.exchange(leader, Group::ALL, MOST_MESSAGES)?;
         }
@@ -28,7 +28,7 @@ impl Walk<'_, '_> {
             let id = NodeId(self.non_voter(leader).unwrap_or_else(|| self.other_than(leader)));
             let mut members = self.cluster.members(leader).clone();
             members.voters.remove(&id);
-            if self.capabilities.has(Feature::Learners) && self.chance(75) {
+            if self.has(Feature::Learners) && self.chance(75) {
                 members.learners.insert(id);
             }
             if members != *self.cluster.members(leader) {
@@ -106,7 +106,7 @@ impl Walk<'_, '_> {
             }
             Activity::Snapshot => self.give(either, Input::Snapshot),
             Activity::Election => self.replace(leader, self.all_but(leader)).map(drop),
-            Activity::Restart => self.give(either, Input::Restart { writes: None }),
+            Activity::Restart => self.restart(either),
             Activity::LateMessage => (0..3).try_for_each(|_| self.deliver_late(None)),
             Activity::SlowJob => {
                 let kind = self.rng.choice(&self.capabilities.offers.jobs).cloned();
@@ -131,7 +131,7 @@ impl Walk<'_, '_> {
             2 => self.all_but(server),
             _ => return Ok(()),
         };
-        self.talk(group, MOST_MESSAGES, None)
+        self.deliver_all(group)
     }
 
     /// Lets an election timeout pass, in which a leader talks only to a group. Other messages stay under way.

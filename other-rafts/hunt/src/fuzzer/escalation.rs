@@ -1,0 +1,45 @@
+//! Continues from a violated obligation, in search of the data loss that it allows.
+//!
+//! An escalation earns steps only as the ordinary runs take theirs, so it cannot starve the search for other bugs.
+
+use std::sync::Arc;
+
+use fastrand::Rng;
+
+use crate::breach::Breach;
+use crate::generator::scheduler::LongRuns;
+use crate::target::path::{MOST_SERVERS, hash, place};
+
+/// An escalation gets its full share for this many steps, and a quarter of that share afterwards.
+pub(super) const EAGER_STEPS: u64 = 60_000;
+
+pub(super) struct Pursuit {
+    pub(super) cause: Arc<Breach>,
+    pub(super) runs: LongRuns,
+    pub(super) steps: u64,
+    /// The steps earned so far. The last run may overdraw them.
+    budget: u64,
+    /// For each cluster size, the value of `steps` at which the next shrunk seed is due.
+    next_shrink: [u64; MOST_SERVERS],
+}
+
+impl Pursuit {
+    pub(super) fn new(cause: Arc<Breach>, seed: u64) -> Pursuit {
+        let runs = LongRuns::for_damage(Rng::with_seed(hash(&(seed, cause.name()))));
+        Pursuit { cause, runs, steps: 0, budget: 0, next_shrink: [0; MOST_SERVERS] }
+    }
+
+    pub(super) fn earn(&mut self, steps: u64) {
+        self.budget += if self.steps < EAGER_STEPS { steps } else { steps.div_ceil(4) };
+    }
+
+    pub(super) fn has_budget(&self) -> bool {
+        self.steps < self.budget
+    }
+
+    /// Decides whether to shrink a seed: always if it is the best run so far, and otherwise with exponential backoff.
+    pub(super) fn should_shrink(&mut self, servers: u64, is_best: bool) -> bool {
+        let due = &mut self.next_shrink[place(servers)];
+        (is_best || self.steps >= *due).then(|| *due = 2 * self.steps + EAGER_STEPS / 4).is_some()
+    }
+}
