@@ -1,4 +1,5 @@
-//! What a hunt checks, and how a step breaks it.
+//! The checks of a hunt, their severities, and their violations. Names are stable: users list them in files of known
+//! findings.
 
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
@@ -7,7 +8,7 @@ use raft_view::properties::Property;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Check {
-    /// An obligation of `specs/obligations.md`, as far as views show it.
+    /// A proof obligation of `specs/obligations.md`, as far as the servers' views reveal it.
     Obligation(Obligation),
     /// A property of `docs/results.md`.
     Property(Property),
@@ -15,19 +16,19 @@ pub enum Check {
     NextAboveMatch,
     /// A snapshot stores the members of the entries that it replaces.
     SnapshotHasItsMembers,
-    /// Where members count when they are applied, a leader appends a change only after it has applied the former.
+    /// If membership changes take effect when applied, a leader appends one only after applying the previous one.
     ChangeAfterApply,
-    /// Where members count when they are applied, a candidate has applied all changes in its log but the last.
+    /// If membership changes take effect when applied, a candidate has at most one unapplied change in its log.
     CandidateKnowsItsMembers,
     /// After a recovery, the members can still be changed.
     MembersCanChange,
-    /// A check of the driver, by its name.
+    /// A check that the driver defines, with its name.
     Own(String),
     /// A server that never was a voter does not lead.
     OnlyVotersLead,
     /// A client is told that its command is done only when that is committed.
     DoneIsCommitted,
-    /// A command that was done is never lost.
+    /// An acknowledged command is never lost.
     DoneIsNeverLost,
     /// A command that was refused is never applied.
     RefusedIsNeverApplied,
@@ -39,20 +40,20 @@ pub enum Check {
     ReadEnds,
 }
 
-/// What the breach of a check means for the users of a Raft. The worst comes first.
+/// The severity of a violation, from worst to mildest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Harm {
-    /// A property of Figure 3 is broken, a read is stale, or a client was told what is not so.
+    /// A property of Figure 3 is violated, a read is stale, or a client got a false result.
     Damage,
     /// A server panics, or a check of the driver fails.
     Halt,
-    /// A majority that can talk does not get on.
+    /// A connected majority makes no progress.
     Stall,
-    /// An obligation is broken, so damage can follow.
+    /// A proof obligation is violated, so data loss may follow.
     Danger,
-    /// A number or a timer breaks a rule of Figure 2 on which no obligation rests.
+    /// An index or a timer violates a rule of Figure 2 that safety does not depend on.
     Slip,
 }
 
@@ -78,7 +79,7 @@ impl Check {
         }
     }
 
-    /// Returns what it says, with its place in the paper or the thesis.
+    /// Returns the rule as a sentence, with its section in the paper or the thesis.
     pub fn sentence(&self) -> String {
         let sentence = match self {
             Check::Obligation(it) => {
@@ -130,7 +131,7 @@ impl Check {
         sentence.to_owned()
     }
 
-    /// Returns what its breach means.
+    /// Returns the severity of violating this check.
     pub fn harm(&self) -> Harm {
         use Property as P;
         match self {
@@ -158,17 +159,17 @@ impl Check {
     }
 }
 
-/// A step that breaks a check.
+/// A violation of a check at one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Breach {
     /// The check.
     pub check: Check,
-    /// The way in which it is broken, if there are several: `vote`, or the text of a panic without its numbers.
+    /// Distinguishes violations of the same check: for example `vote`, or a panic message without its numbers.
     pub variety: String,
     /// What happens, in a sentence.
     pub detail: String,
-    /// The step, from 1 on. For a stall it is the last step before the attempt to recover.
+    /// The step, counted from 1. For a stall, the last step before the recovery attempt.
     pub step: usize,
 }
 
@@ -191,8 +192,8 @@ impl Breach {
         self.check.harm()
     }
 
-    /// Returns whether this broken obligation may follow from an earlier one. The argument for Raft's safety goes from
-    /// votes over members, elections and logs to commits, and what a mistake brings about comes later in it.
+    /// Returns whether this violation could be a consequence of `cause`. Raft's safety proof proceeds from votes
+    /// through membership, elections and logs to commits, and a bug can affect only its own stage and later ones.
     pub(crate) fn may_follow(&self, cause: &Breach) -> bool {
         use Obligation as O;
         let place = |breach: &Breach| match &breach.check {

@@ -1,17 +1,25 @@
-//! Hunts for bugs in any Raft that a [driver](raft_driver) can run.
+//! A coverage-guided fuzzer for any Raft that a [driver](raft_driver) can run. Call [`hunt()`]; `docs/hunt.md` is the manual.
 //!
-//! The damage of a real bug often needs five servers or four terms, which no exhaustive search reaches. Its cause is
-//! one wrong step, and shows early. So a hunt takes long random runs, holds each step to the obligations from which
-//! Raft's safety follows, and goes on from a wrong step to its damage. Call [`hunt()`]; `docs/hunt.md` is the manual.
+//! A real bug often needs five servers or four terms to lose data, which no exhaustive search reaches. But its root
+//! cause is one wrong step, which shows early. So a hunt checks every step against the *obligations* from which Raft's
+//! safety is proved, and then searches from a violated obligation for the *damage* that it allows.
 //!
-//! | layer | modules |
-//! | --- | --- |
-//! | real servers and their network | `clock`, `path`, `network`, `reaction`, `tally`, `hosts` |
-//! | what a step breaks | `protocol`, `check`, `judge` |
-//! | one run | `script_text`, `script`, `conventions`, `step`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `pairs`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `overlap`, `late_job`, `reach`, `long_run`, `long_runs` |
-//! | findings | `incident`, `finding`, `board` |
-//! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
+//! # The life of a run
+//!
+//! 1. **`fuzzer`** starts the drivers, calibrates (finds out which features they support), and starts one worker per thread.
+//! 2. **`generator`** picks a cluster from the corpus as the seed, draws fault rates, and plays a scenario. It makes the
+//!    random choices: which message arrives, which server crashes, which write fails.
+//! 3. **`cluster`** executes each step. It simulates the network and the clocks, and can be cloned to fork a run.
+//! 4. **`target`** gives the input to the real server. It returns the messages sent and a *view*: the server's state in
+//!    the terms of the paper. After a fork, it restores the server by replaying its inputs.
+//! 5. **`safety_oracle`** checks the step against the run's history. A violation is a [`Breach`].
+//! 6. **`coverage`** computes signatures of the step and the state. If one is new or rare, the cluster joins the corpus.
+//! 7. **`liveness_oracle`** is given a fork now and then. It stops all faults, and declares a stall unless a majority recovers.
+//! 8. **`shrink`** reproduces a failure on fresh servers, and minimizes it by delta debugging. The result is a [`Finding`].
+//!    If no damage has shown yet, the worker *escalates*: it fuzzes on from that run, with a separate corpus.
+//! 9. **`report`** prints the findings. **`script`** writes each run as text, which [`replay()`] executes again.
+//!
+//! In the last third of the time, one worker runs exhaustive searches of small clusters instead.
 
 mod breach;
 mod cluster;
@@ -26,14 +34,10 @@ mod shrink;
 mod target;
 
 pub use breach::{Breach, Check, Harm};
-pub use cluster::capabilities::Feature;
-pub use cluster::network::Disorder;
-pub use coverage::reach::Reach;
-pub use fuzzer::options::{Method, Options};
-pub use fuzzer::replay::{Error, replay};
-pub use fuzzer::shared_state::Listener;
-pub use fuzzer::{hunt, hunt_with};
+pub use cluster::{Disorder, Feature};
+pub use coverage::Reach;
+pub use fuzzer::{Error, Listener, Method, Options, hunt, hunt_with, replay};
 pub use report::{End, Replay, Report, Search};
 pub use script::{Script, ScriptError};
-pub use shrink::finding::Finding;
-pub use target::tally::Tally;
+pub use shrink::Finding;
+pub use target::Tally;

@@ -7,18 +7,18 @@ use serde::Serialize;
 
 use crate::cluster::conventions::Conventions;
 use crate::script::Trigger;
-use crate::target::path::Roster;
+use crate::target::Topology;
 
-/// Something that not every Raft, or not every driver, has.
+/// An optional feature of a Raft or of its driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Feature {
-    /// A new leader appends an entry by itself.
+    /// A new leader appends a no-op entry.
     BlankEntries,
     /// The driver counts writes, so a server can crash between them.
     CountedWrites,
-    /// Servers wait for the answers to their requests.
+    /// Servers use RPCs: each request waits for its response.
     Calls,
     /// Servers take snapshots.
     Snapshots,
@@ -28,13 +28,13 @@ pub enum Feature {
     Members,
     /// A voter can become a learner.
     Learners,
-    /// Leaders hand over.
+    /// Leadership can be transferred.
     Transfers,
     /// A leader that hears no majority steps down.
     CheckQuorum,
     /// A follower notices that its leader is silent.
     LeaderSilent,
-    /// Writes and other work can end late.
+    /// Writes and other background jobs can finish late.
     Jobs,
     /// Writes and other operations can fail.
     Errors,
@@ -42,13 +42,13 @@ pub enum Feature {
     Joining,
     /// Clients are told what became of their commands.
     Outcomes,
-    /// A retry counts once.
+    /// A retried command is applied only once.
     Retries,
     /// Servers that do not lead take requests too.
     AnyServer,
     /// Servers have virtual clocks.
     Clock,
-    /// Reads rest on a lease.
+    /// Reads rely on a leader lease.
     Leases,
     /// Servers have threads of their own.
     Threads,
@@ -80,7 +80,7 @@ impl Feature {
         }
     }
 
-    /// Returns the features that a greeting offers.
+    /// Returns the features that the driver declares in its handshake.
     pub(crate) fn offered(offers: &Offers) -> impl Iterator<Item = Feature> + use<> {
         let all = [
             (Feature::Jobs, !offers.jobs.is_empty()),
@@ -102,7 +102,7 @@ impl Feature {
 pub(crate) struct Optional(pub(crate) &'static str, pub(crate) Feature);
 
 impl Optional {
-    /// The offers of a greeting that may come to nothing, each with the field of an answer that shows otherwise.
+    /// Response fields that prove that a driver really uses a feature which its handshake declares.
     pub(crate) const JOBS: Optional = Optional("jobs", Feature::Jobs);
     pub(crate) const FALLIBLE: Optional = Optional("fallible", Feature::Errors);
     pub(crate) const DONE: Optional = Optional("done", Feature::Outcomes);
@@ -127,42 +127,41 @@ impl Optional {
     }
 }
 
-/// What a member is in a cluster that has a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seat {
+pub(crate) enum MemberRole {
     Leader,
     Follower,
     Learner,
 }
 
-impl Seat {
+impl MemberRole {
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Seat::Leader => "leader",
-            Seat::Follower => "follower",
-            Seat::Learner => "learner",
+            MemberRole::Leader => "leader",
+            MemberRole::Follower => "follower",
+            MemberRole::Learner => "learner",
         }
     }
 }
 
-/// What a calm cluster has shown of a driver.
+/// The results of calibration: everything that the fuzzer may ask of this driver.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capabilities {
     pub(crate) about: About,
     pub(crate) offers: Offers,
     pub(crate) conventions: Conventions,
-    /// The numbers of servers with which a calm cluster works.
+    /// The cluster sizes that work without faults.
     pub(crate) sizes: Vec<u64>,
-    /// The clusters with joiners that are worth a hunt.
-    pub(crate) growing: Vec<Roster>,
+    /// The topologies to test in which some servers start outside the cluster.
+    pub(crate) growing: Vec<Topology>,
     pub(crate) features: Vec<Feature>,
-    /// The seats at which a read has ended. A driver may ignore reads at the others.
-    pub(crate) readers: Vec<Seat>,
-    /// The optional inputs that it has taken.
+    /// The roles in which a server served or refused a read. A driver may ignore reads in the other roles.
+    pub(crate) readers: Vec<MemberRole>,
+    /// The optional inputs that the driver accepted.
     pub(crate) taken: BTreeSet<Optional>,
-    /// The inputs that the driver does not know: it fails at the first one.
+    /// The optional inputs that made the driver fail at once.
     pub(crate) refused: Vec<Optional>,
-    /// What was left out for a reason, in sentences.
+    /// Explanations of skipped sizes and features, for the report.
     pub(crate) notes: Vec<String>,
 }
 
@@ -171,12 +170,11 @@ impl Capabilities {
         self.features.contains(&feature)
     }
 
-    /// Returns the rosters of all clusters of a hunt.
-    pub(crate) fn rosters(&self) -> impl Iterator<Item = Roster> {
-        self.sizes.iter().copied().map(Roster::of_founders).chain(self.growing.iter().copied())
+    pub(crate) fn topologies(&self) -> impl Iterator<Item = Topology> {
+        self.sizes.iter().copied().map(Topology::all_members).chain(self.growing.iter().copied())
     }
 
-    /// Returns whether the driver offers what a step of a script needs of its host.
+    /// Returns whether the driver has the job kind or the virtual clock that a script's step needs.
     pub(crate) fn offers(&self, trigger: &Trigger) -> bool {
         match trigger {
             Trigger::Host(HostInput::Hold { kind }) => self.offers.jobs.contains(kind),
@@ -185,17 +183,17 @@ impl Capabilities {
         }
     }
 
-    /// Returns whether an input may be given. It need not have an effect.
+    /// Returns whether the driver accepts an input. It may still ignore it.
     pub(crate) fn takes(&self, input: &Input) -> bool {
         Optional::of(input).is_none_or(|it| !self.refused.contains(&it))
     }
 }
 
-/// The features of the runs that go on from each other.
+/// The features that a run may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Theme {
+pub(crate) struct FeatureSet {
     pub(crate) snapshots: bool,
     pub(crate) members: bool,
-    /// Whether timers fire only because time passes.
+    /// Whether timers fire only through virtual time. Otherwise the generator fires them directly.
     pub(crate) is_timed: bool,
 }

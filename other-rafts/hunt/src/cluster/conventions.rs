@@ -1,4 +1,4 @@
-//! What all clusters of a hunt have in common.
+//! The fault model and driver settings that all clusters of a hunt share.
 
 use raft_driver::{Offers, Timing};
 
@@ -8,9 +8,9 @@ pub(crate) struct Conventions {
     pub(crate) is_ordered: bool,
     pub(crate) never_crashes: bool,
     pub(crate) never_repeats: bool,
-    /// Whether a change of the members may have an effect that no entry shows.
+    /// Whether the membership can change without a log entry that shows it.
     pub(crate) hides_members: bool,
-    /// Whether a recovery may begin [quietly](raft_driver::parts::FairSchedule::quiet).
+    /// Whether a recovery may be required to succeed [by heartbeats alone](raft_driver::parts::FairSchedule::quiet).
     pub(crate) recovers_quietly: bool,
     pub(crate) learners_campaign: bool,
     pub(crate) tells_outcomes: bool,
@@ -21,7 +21,7 @@ pub(crate) struct Conventions {
 }
 
 impl Conventions {
-    /// Returns what the greeting of a driver says. Nothing is known of its members yet.
+    /// Reads the driver's handshake. Membership counts as hidden until calibration sees a change in a log.
     pub(crate) fn new(is_ordered: bool, offers: &Offers) -> Conventions {
         Conventions {
             is_ordered,

@@ -1,10 +1,15 @@
-//! A cluster of real servers in a run. It is cheap to copy, so a run can go on from it in many ways.
+//! The simulated cluster: the servers under test, their network and their clocks. It makes no random choices.
+//!
+//! Invariants:
+//! - Every step goes through [`Cluster::take`], which shows it to the safety oracle and records it in `events`.
+//! - Replaying `events` on a new cluster gives the same servers, so every run is a script.
+//! - A cluster holds the servers' input histories, not their processes. Cloning it is a cheap fork of the run.
 
-pub(crate) mod capabilities;
-pub(crate) mod conventions;
-pub(crate) mod network;
+mod capabilities;
+mod conventions;
+mod network;
 pub(crate) mod playback;
-pub(crate) mod step;
+mod step;
 mod violations;
 
 use std::sync::Arc;
@@ -18,63 +23,61 @@ use raft_view::history::Fact;
 use raft_view::properties::Property;
 
 use crate::breach::{Breach, Check};
-use crate::cluster::conventions::Conventions;
-use crate::cluster::network::{Fate, Network};
+use crate::cluster::network::Network;
 use crate::cluster::step::{Taken, is_restart, panic};
 use crate::cluster::violations::Violations;
 use crate::safety_oracle::clients::Clients;
-use crate::safety_oracle::ledger::{Ledger, log};
+use crate::safety_oracle::ghost_state::{GhostState, log};
 use crate::safety_oracle::time::{Clocks, Jump};
-use crate::safety_oracle::{self, Shown};
-use crate::script::{Event, Mention, Mishap, Script, Trigger};
-use crate::target::Hosts;
-use crate::target::packet::Packet;
-use crate::target::path::{Path, Roster, place};
-use crate::target::protocol::Misuse;
-use crate::target::response::Reaction;
-use crate::target::tally::Tally;
+use crate::safety_oracle::{self, Observation};
+use crate::script::{Event, MessageRef, Script, StepFault, Trigger};
+use crate::target::{Packet, Path, ProtocolError, Response, Tally, Target, Topology, place};
+pub use capabilities::Feature;
+pub(crate) use capabilities::{Capabilities, FeatureSet, MemberRole, Optional};
+pub(crate) use conventions::Conventions;
+pub use network::Disorder;
+pub(crate) use network::{Delivery, Envelope};
 
-/// A server as the run has seen it last.
+/// The latest observed state of a server.
 #[derive(Clone)]
 struct Server {
     path: Path,
     view: Arc<View>,
     host: Arc<HostOutput>,
-    /// The kinds of the jobs that it holds.
+    /// The kinds of background job that it delays until told to finish them.
     held: Vec<Arc<str>>,
-    /// Whether it has had an error since it started.
+    /// Whether an I/O error was injected since its last restart.
     has_failed: bool,
 }
 
 #[derive(Clone)]
 pub(crate) struct Cluster {
     conventions: Conventions,
-    pub(crate) roster: Roster,
+    pub(crate) topology: Topology,
     servers: Vec<Server>,
     pub(crate) network: Network,
-    pub(crate) ledger: Ledger,
+    pub(crate) ghost: GhostState,
     pub(crate) clocks: Option<Clocks>,
     pub(crate) events: Vec<Event>,
     /// The reads that were neither served nor refused: the server that was asked, and the id.
     pub(crate) open_reads: Vec<(u64, u64)>,
-    /// The number of steps. An event with a mishap in it is two.
+    /// The number of steps. An event with a crash or an I/O error counts as two.
     pub(crate) steps: usize,
     pub(crate) violations: Violations,
-    /// Whether no step can follow: after damage or a panic, or where the judge cannot see.
+    /// Whether the run has ended: after damage or a panic, or because the oracle lost track of the logs.
     pub(crate) is_over: bool,
-    /// All steps with their views, if they are wanted.
-    pub(crate) story: Option<Vec<RunStep>>,
-    /// What clients were told in the story, each with its step from 0 on.
+    /// All steps with their views. Recorded only for a run that will be reported.
+    pub(crate) trace: Option<Vec<RunStep>>,
+    /// The replies to clients, each with its index in `trace`.
     pub(crate) replies: Vec<(usize, String)>,
 }
 
-/// What happens to a server.
 #[derive(Clone)]
 pub(crate) enum Stimulus {
     Local(Arc<Input>),
-    /// This letter arrives.
+    /// The message with this index in the network arrives.
     Arrival(usize),
-    /// The call with this letter fails.
+    /// The RPC whose request has this index in the network fails.
     Failure(usize),
     Host(HostInput),
 }
@@ -93,48 +96,48 @@ impl From<Input> for Stimulus {
 
 impl Cluster {
     pub(crate) fn start(
-        hosts: &mut Hosts<'_>,
-        roster: Roster,
+        target: &mut Target<'_>,
+        topology: Topology,
         conventions: Conventions,
     ) -> Result<Cluster, DriverError> {
         let start = |id| {
-            let path = Path::first_start(id, roster);
-            let problem = match &*hosts.reaction(&path)? {
-                Reaction::Done { view, sent, host, .. } if sent.is_empty() => {
+            let path = Path::first_start(id, topology);
+            let problem = match &*target.response(&path)? {
+                Response::Done { view, sent, host, .. } if sent.is_empty() => {
                     let (view, host) = (Arc::clone(view), Arc::clone(host));
                     return Ok(Server { path, view, host, held: Vec::new(), has_failed: false });
                 }
-                Reaction::Done { .. } => "a server sends messages at its first start".to_owned(),
-                Reaction::Panicked(text) => format!("a server panics at its first start: {text}"),
+                Response::Done { .. } => "a server sends messages at its first start".to_owned(),
+                Response::Panicked(text) => format!("a server panics at its first start: {text}"),
             };
             let advice = "start each server as an idle follower".to_owned();
             Err(DriverError { problem, request: None, advice })
         };
-        let servers: Vec<_> = (1..=roster.servers).map(start).try_collect()?;
+        let servers: Vec<_> = (1..=topology.servers).map(start).try_collect()?;
         let views = servers.iter().map(|server| Arc::clone(&server.view)).collect_vec();
-        let mut ledger = safety_oracle::open(&views, roster.founders);
-        ledger.clients = conventions.tells_outcomes.then(Clients::default);
-        ledger.learners_campaign = conventions.learners_campaign;
-        ledger.has_retries = conventions.has_retries;
+        let mut ghost = safety_oracle::open(&views, topology.initial);
+        ghost.clients = conventions.tells_outcomes.then(Clients::default);
+        ghost.learners_campaign = conventions.learners_campaign;
+        ghost.has_retries = conventions.has_retries;
         Ok(Cluster {
             conventions,
-            roster,
+            topology,
             servers,
             network: Network { is_ordered: conventions.is_ordered, ..Network::default() },
-            ledger,
+            ghost,
             clocks: conventions.timing.map(Clocks::new),
             events: Vec::new(),
             open_reads: Vec::new(),
             steps: 0,
             violations: Violations::default(),
             is_over: false,
-            story: None,
+            trace: None,
             replies: Vec::new(),
         })
     }
 
     pub(crate) fn size(&self) -> u64 {
-        self.roster.servers
+        self.topology.servers
     }
 
     pub(crate) fn ids(&self) -> std::ops::RangeInclusive<u64> {
@@ -149,7 +152,6 @@ impl Cluster {
         &self.servers[place(server)].host
     }
 
-    /// Returns the kinds of the jobs that a server holds.
     pub(crate) fn held(&self, server: u64) -> &[Arc<str>] {
         &self.servers[place(server)].held
     }
@@ -165,24 +167,23 @@ impl Cluster {
 
     /// Returns the full log of a server, including the entries that its snapshot replaces.
     pub(crate) fn log(&self, server: u64) -> &[Entry] {
-        log(&self.ledger.servers[place(server)])
+        log(&self.ghost.servers[place(server)])
     }
 
     /// Returns the latest configuration in the log of a server.
     pub(crate) fn members(&self, server: u64) -> &Membership {
-        self.ledger.latest(self.log(server))
+        self.ghost.latest(self.log(server))
     }
 
     pub(crate) fn script(&self) -> Script {
-        Script { roster: self.roster, events: self.events.clone() }
+        Script { topology: self.topology, events: self.events.clone() }
     }
 
-    /// Returns the reason why stale reads do not count any more, if there is one.
+    /// Returns the clock jump, if any, that has invalidated leases. Stale reads are then not reported.
     pub(crate) fn voids_lease(&self) -> Option<Jump> {
         self.clocks.as_ref()?.voids_lease()
     }
 
-    /// Returns the number of events whose input is of some kind.
     pub(crate) fn count(&self, is_it: impl Fn(&Input) -> bool) -> usize {
         self.events
             .iter()
@@ -195,20 +196,20 @@ impl Cluster {
         self.events.iter().filter_map(Event::read).max().unwrap_or(0).checked_add(1)
     }
 
-    /// Returns the number of things that a copy of it holds.
-    pub(crate) fn bulk(&self) -> usize {
-        self.events.len() + self.network.letters.len() + self.ledger.history.common.decided.len()
+    /// Estimates the memory of a clone, as a number of elements.
+    pub(crate) fn footprint(&self) -> usize {
+        self.events.len() + self.network.envelopes.len() + self.ghost.history.common.decided.len()
     }
 
-    /// Returns the letters with the requests of a server's open calls.
+    /// Returns the network indexes of the requests for which a server awaits responses.
     pub(crate) fn calls(&self, server: u64) -> Vec<usize> {
-        let letter = |call: &raft_driver::Call| {
+        let envelope = |call: &raft_driver::Call| {
             self.network.between(server, call.to).rfind(|it| {
                 matches!(&*self.network.packet(*it).arrival,
                     Input::Receive { message, answers: None, .. } if *message == call.message)
             })
         };
-        self.view(server).calls.iter().filter_map(letter).collect()
+        self.view(server).calls.iter().filter_map(envelope).collect()
     }
 
     /// Returns whether the protocol allows a stimulus now.
@@ -216,19 +217,19 @@ impl Cluster {
         let view = self.view(server);
         let takes_requests = self.leads(server) || self.conventions.asks_any_server;
         let is_possible = match stimulus {
-            Stimulus::Arrival(letter) => {
-                let is_repeated = self.network.letters[*letter].fate == Fate::Arrived;
-                self.network.packet(*letter).reaches(view)
+            Stimulus::Arrival(envelope) => {
+                let is_repeated = self.network.envelopes[*envelope].delivery == Delivery::Arrived;
+                self.network.packet(*envelope).reaches(view)
                     && !(is_repeated && self.conventions.never_repeats)
             }
-            Stimulus::Failure(letter) => self.calls(server).contains(letter),
+            Stimulus::Failure(envelope) => self.calls(server).contains(envelope),
             Stimulus::Host(HostInput::Hold { kind }) => {
                 !self.held(server).iter().any(|held| **held == **kind)
             }
             Stimulus::Host(HostInput::Finish { job }) => self.host(server).jobs.contains(job),
             Stimulus::Host(HostInput::Release) => !self.held(server).is_empty(),
             Stimulus::Host(HostInput::Wait { .. }) => self.clocks.is_some(),
-            // An error is the mishap of another step.
+            // An I/O error is injected as a `StepFault`, never as a step of its own.
             Stimulus::Host(_) => false,
             Stimulus::Local(input) => match **input {
                 Input::Restart { writes } => {
@@ -247,82 +248,82 @@ impl Cluster {
         is_possible && view.role != Role::Stopped && !self.is_over
     }
 
-    /// Takes a step that is [allowed](Cluster::allows). `mishap` sees what the server would do, which is returned, and says
-    /// what goes wrong instead. That counts only if the step has such a write or such an operation.
+    /// Executes an [allowed](Cluster::allows) step, and returns the server's fault-free response. `fault` sees that
+    /// response and may choose a crash or an I/O error, which is ignored unless the step has such a write or operation.
     pub(crate) fn take(
         &mut self,
-        hosts: &mut Hosts<'_>,
+        target: &mut Target<'_>,
         server: u64,
         stimulus: Stimulus,
-        mishap: impl FnOnce(&Reaction) -> Option<Mishap>,
-    ) -> Result<Arc<Reaction>, DriverError> {
+        fault: impl FnOnce(&Response) -> Option<StepFault>,
+    ) -> Result<Arc<Response>, DriverError> {
         let is_idle = match &stimulus {
-            Stimulus::Arrival(letter) => self.network.letters[*letter].is_of_pre_candidate,
+            Stimulus::Arrival(envelope) => self.network.envelopes[*envelope].is_of_pre_candidate,
             other => matches!(other, Stimulus::Host(HostInput::Wait { .. })),
         };
         let (input, packet, trigger) = self.begin(server, stimulus);
         let before = self.servers[place(server)].clone();
         let path = before.path.then(&input);
-        let reaction = hosts.reaction(&path)?;
-        let mishap = mishap(&reaction).filter(|it| self.may_befall(it, &input, &reaction));
-        self.events.push(Event { server, trigger, mishap: mishap.clone() });
+        let response = target.response(&path)?;
+        let fault = fault(&response).filter(|it| self.is_applicable(it, &input, &response));
+        self.events.push(Event { server, trigger, fault: fault.clone() });
         let taken = Taken { packet: packet.as_deref(), ..Taken::new(&input, &path) };
-        match mishap {
-            None => self.enter_whole(&taken, &reaction, &mut hosts.tally)?,
-            Some(Mishap::Crash(writes)) => {
-                self.enter(&Taken { crash_after: Some(writes), ..taken }, &reaction);
+        match fault {
+            None => self.enter_whole(&taken, &response, &mut target.tally)?,
+            Some(StepFault::Crash(writes)) => {
+                self.enter(&Taken { crash_after: Some(writes), ..taken }, &response);
                 if !self.is_over {
                     let input = Arc::new(Input::Restart { writes: Some(writes) });
                     let path = path.then(&input);
-                    let restart = hosts.reaction(&path)?;
-                    self.enter_whole(&Taken::new(&input, &path), &restart, &mut hosts.tally)?;
+                    let restart = target.response(&path)?;
+                    self.enter_whole(&Taken::new(&input, &path), &restart, &mut target.tally)?;
                 }
             }
-            Some(Mishap::Error(operation)) => {
+            Some(StepFault::Error(operation)) => {
                 let error = Arc::new(HostInput::Error { operation }.into());
                 let path = before.path.then(&error).then(&input);
-                let failure = hosts.reaction(&path)?;
+                let failure = target.response(&path)?;
                 self.steps += 1;
-                self.tell(&Taken::new(&error, &path), None, &[]);
-                let taken = Taken { path: &path, meant: Some(&reaction), ..taken };
-                self.enter_whole(&taken, &failure, &mut hosts.tally)?;
+                self.add_to_trace(&Taken::new(&error, &path), None, &[]);
+                let taken = Taken { path: &path, intended: Some(&response), ..taken };
+                self.enter_whole(&taken, &failure, &mut target.tally)?;
             }
         }
-        self.judge_timer(server, &before.view, &reaction, is_idle);
-        Ok(reaction)
+        self.judge_timer(server, &before.view, &response, is_idle);
+        Ok(response)
     }
 
-    fn may_befall(&self, mishap: &Mishap, input: &Input, reaction: &Reaction) -> bool {
-        let Reaction::Done { output, host, .. } = reaction else { return false };
-        match mishap {
-            Mishap::Crash(writes) => {
+    fn is_applicable(&self, fault: &StepFault, input: &Input, response: &Response) -> bool {
+        let Response::Done { output, host, .. } = response else { return false };
+        match fault {
+            StepFault::Crash(writes) => {
                 *writes < output.writes && !is_restart(input) && !self.conventions.never_crashes
             }
-            Mishap::Error(operation) => host.fallible.contains(operation),
+            StepFault::Error(operation) => host.fallible.contains(operation),
         }
     }
 
-    /// Judges the election timer of a server after a step. `is_idle` if it has only waited, or heard a pre-candidate.
-    fn judge_timer(&mut self, server: u64, before: &View, reaction: &Reaction, is_idle: bool) {
-        let (Some(mut clocks), Reaction::Done { sent, .. }) = (self.clocks, reaction) else {
+    /// Checks a server's election timer after a step. `is_idle` means that it only waited or got a pre-vote request.
+    fn judge_timer(&mut self, server: u64, before: &View, response: &Response, is_idle: bool) {
+        let (Some(mut clocks), Response::Done { sent, .. }) = (self.clocks, response) else {
             return;
         };
         let Server { view, held, has_failed, .. } = &self.servers[place(server)];
-        let outline = |it: &View| (it.role, it.term, it.voted_for, it.last_index(), it.commit);
-        // Some Rafts campaign only with a sound disk, and with all changes of the members applied.
-        let (ledger, known) = (&self.ledger, Index(view.commit.min(view.applied)));
-        let members = ledger.from(self.log(server), known).exactly_one();
+        let signature = |it: &View| (it.role, it.term, it.voted_for, it.last_index(), it.commit);
+        // Some Rafts campaign only with a working disk, and with all membership changes applied.
+        let (ghost, known) = (&self.ghost, Index(view.commit.min(view.applied)));
+        let members = ghost.from(self.log(server), known).exactly_one();
         let is_bound = members.is_ok_and(|it| it.is_voter(NodeId(server)))
-            && !ledger.members_are_hidden
+            && !ghost.members_are_hidden
             && (view.role, held.is_empty(), *has_failed) == (Role::Follower, true, false);
         let speaks_up = clocks.waited(server) > 0 && !sent.is_empty();
-        let is_idle = is_idle && is_bound && !speaks_up && outline(before) == outline(view);
+        let is_idle = is_idle && is_bound && !speaks_up && signature(before) == signature(view);
         let judged = clocks.timer_runs_out(server, is_idle && !self.is_over);
         self.clocks = Some(clocks);
         judged.unwrap_or_else(|breach| self.note(breach));
     }
 
-    /// Does to the network what comes before the server acts. Returns the input, its message, and its name in a script.
+    /// Updates the network for a stimulus. Returns the server's input, its message if any, and its form in a script.
     fn begin(
         &mut self,
         server: u64,
@@ -333,19 +334,19 @@ impl Cluster {
         let (input, packet, trigger) = match stimulus {
             Stimulus::Local(input) => local(&input),
             Stimulus::Host(input) => (Arc::new(input.clone().into()), None, Trigger::Host(input)),
-            Stimulus::Arrival(letter) if self.network.packet(letter).is_break() => {
-                local(&self.network.packet(letter).arrival)
+            Stimulus::Arrival(envelope) if self.network.packet(envelope).is_reset() => {
+                local(&self.network.packet(envelope).arrival)
             }
-            Stimulus::Arrival(letter) => {
-                self.network.arrive(letter);
-                let packet = Arc::clone(self.network.packet(letter));
-                let trigger = Trigger::Arrival(self.mention(letter, packet.from));
+            Stimulus::Arrival(envelope) => {
+                self.network.arrive(envelope);
+                let packet = Arc::clone(self.network.packet(envelope));
+                let trigger = Trigger::Arrival(self.mention(envelope, packet.from));
                 (Arc::clone(&packet.arrival), Some(packet), trigger)
             }
-            Stimulus::Failure(letter) => {
-                let packet = Arc::clone(self.network.packet(letter));
+            Stimulus::Failure(envelope) => {
+                let packet = Arc::clone(self.network.packet(envelope));
                 let message = packet.sent().map(|sent| sent.message).unwrap_or_default();
-                let trigger = Trigger::Failure(self.mention(letter, packet.to));
+                let trigger = Trigger::Failure(self.mention(envelope, packet.to));
                 (Arc::new(Input::Fail { to: packet.to, message }), Some(packet), trigger)
             }
         };
@@ -356,11 +357,11 @@ impl Cluster {
         (input, packet, trigger)
     }
 
-    /// Records what an input does to the clients, the clocks and the holds.
+    /// Records the effect of an input on the client history, the clocks and the delayed jobs.
     fn record(&mut self, server: u64, input: &Input, trigger: &Trigger) {
-        match (input, &mut self.ledger.clients) {
+        match (input, &mut self.ghost.clients) {
             (Input::Read { id }, _) => {
-                self.ledger.history.common.record(&Fact::ReadBegan(ReadId(*id)));
+                self.ghost.history.common.record(&Fact::ReadBegan(ReadId(*id)));
                 self.open_reads.push((server, *id));
             }
             (Input::Propose { command }, Some(clients)) => clients.propose(command),
@@ -369,7 +370,7 @@ impl Cluster {
         if let Some(mut clocks) = self.clocks {
             match trigger {
                 Trigger::Host(HostInput::Wait { ms }) => clocks.wait(server, *ms),
-                _ => clocks.end_passage(self.steps + 1, input, self.up()),
+                _ => clocks.end_interval(self.steps + 1, input, self.up()),
             }
             self.clocks = Some(clocks);
         }
@@ -381,32 +382,32 @@ impl Cluster {
         }
     }
 
-    fn mention(&self, letter: usize, peer: u64) -> Mention {
-        let packet = self.network.packet(letter);
-        // Only a run that is told is written as a text.
-        let number = self.story.as_ref().and_then(|_| {
+    fn mention(&self, envelope: usize, peer: u64) -> MessageRef {
+        let packet = self.network.packet(envelope);
+        // The number only disambiguates messages in a printed script, so untraced runs skip this work.
+        let number = self.trace.as_ref().and_then(|_| {
             let beside =
                 self.network.between(packet.from, packet.to).map(|it| self.network.packet(it));
             let alike = beside
-                .filter(|it| it.has_letters_of(&packet.words))
+                .filter(|it| it.matches_ignoring_spaces(&packet.words))
                 .map(|it| &it.arrival)
                 .unique()
                 .collect_vec();
             alike.iter().position(|it| **it == packet.arrival).filter(|_| alike.len() > 1)
         });
         let (words, exactly) = (Arc::clone(&packet.words), Some(Arc::clone(&packet.arrival)));
-        Mention { peer, words, number: number.map(|place| place + 1), exactly }
+        MessageRef { peer, words, number: number.map(|place| place + 1), exactly }
     }
 
-    /// Enters a step that no crash cuts off, so that its replies reach the clients.
+    /// Records a step that no crash interrupts, so its replies reach the clients.
     fn enter_whole(
         &mut self,
         taken: &Taken<'_>,
-        reaction: &Reaction,
+        response: &Response,
         tally: &mut Tally,
     ) -> Result<(), DriverError> {
-        self.enter(taken, reaction);
-        let Reaction::Done { view, output, host, .. } = reaction else { return Ok(()) };
+        self.enter(taken, response);
+        let Response::Done { view, output, host, .. } = response else { return Ok(()) };
         if view.role == Role::Stopped {
             return Ok(());
         }
@@ -414,45 +415,45 @@ impl Cluster {
         let served = output.reads.iter().map(|read| &read.id);
         self.open_reads.retain(|(_, id)| !served.clone().chain(&output.refused_reads).contains(id));
         tally.count(output, host, self.voids_lease().is_none());
-        if self.story.is_some() {
-            self.replies.extend(reaction.replies().map(|text| (self.steps - 1, text)));
+        if self.trace.is_some() {
+            self.replies.extend(response.replies().map(|text| (self.steps - 1, text)));
         }
         Ok(())
     }
 
-    /// Checks that each job, read and outcome of an answer was asked for.
+    /// Checks that every job, read and outcome in a response belongs to an earlier request.
     fn match_requests(
         &mut self,
         server: u64,
         output: &Output,
         host: &HostOutput,
-    ) -> Result<(), Misuse> {
+    ) -> Result<(), ProtocolError> {
         if let Some(job) = host.jobs.first().filter(|_| self.held(server).is_empty()) {
-            return Err(Misuse::JobNotHeld(job.clone()));
+            return Err(ProtocolError::JobNotHeld(job.clone()));
         }
         let was_asked = |id| self.events.iter().any(|event| event.read() == Some(id));
         if let Some(read) = output.reads.iter().find(|read| !was_asked(read.id)) {
-            return Err(Misuse::ReadNotAsked(read.id));
+            return Err(ProtocolError::ReadNotAsked(read.id));
         }
-        // A server cannot tell a forwarded request from the network's copy of it.
+        // A server cannot distinguish a forwarded request from a network duplicate, and may answer both.
         let may_repeat = self.conventions.asks_any_server && self.network.disorder.repeats;
         for command in [&host.done, &host.refused, &host.unknown].into_iter().flatten() {
-            let clients = self.ledger.clients.as_mut().ok_or(Misuse::OutcomesNotOffered)?;
+            let clients = self.ghost.clients.as_mut().ok_or(ProtocolError::OutcomesNotOffered)?;
             clients.end(command, may_repeat)?;
         }
         Ok(())
     }
 
-    /// Enters a step into the run: its messages into the network, and what it breaks into the breaches.
-    fn enter(&mut self, taken: &Taken<'_>, reaction: &Reaction) {
-        let Taken { server, input, crash_after, meant, .. } = *taken;
+    /// Records a step: sends its messages, and runs the safety oracle.
+    fn enter(&mut self, taken: &Taken<'_>, response: &Response) {
+        let Taken { server, input, crash_after, intended, .. } = *taken;
         self.steps += 1;
-        let (view, sent, output, host) = match reaction {
-            Reaction::Done { view, sent, output, host } => (view, sent, output, host),
-            Reaction::Panicked(text) => {
-                self.tell(taken, None, &[]);
-                // To panic is a way to stop at an error. No server is left to go on with.
-                if meant.is_none() {
+        let (view, sent, output, host) = match response {
+            Response::Done { view, sent, output, host } => (view, sent, output, host),
+            Response::Panicked(text) => {
+                self.add_to_trace(taken, None, &[]);
+                // Panicking at an injected I/O error is legitimate, but the run cannot continue without the server.
+                if intended.is_none() {
                     self.note(panic(server, text));
                 }
                 self.is_over = true;
@@ -469,27 +470,27 @@ impl Cluster {
         for packet in &sent {
             self.network.send(packet, asks_for_pre_votes);
         }
-        self.tell(taken, Some(view), &sent);
-        self.ledger.members_are_hidden |= self.conventions.hides_members
+        self.add_to_trace(taken, Some(view), &sent);
+        self.ghost.members_are_hidden |= self.conventions.hides_members
             && matches!(**input, Input::ChangeMembers { .. })
             && (view != self.view(server)
                 || !sent.is_empty()
                 || (view.log.is_empty() && view.commit == 0));
         let shows_disk =
             view.term > 0 && (view.last_index() > 0 || self.view(server).last_index() == 0);
-        if let Some(meant) = meant.filter(|_| view.role == Role::Stopped) {
-            // A stop at an error is a crash in the middle of what the server meant to do.
-            self.judge(taken, meant, &sent, true);
+        if let Some(intended) = intended.filter(|_| view.role == Role::Stopped) {
+            // Stopping at an I/O error is equivalent to a crash in the middle of the intended step.
+            self.judge(taken, intended, &sent, true);
         } else if view.role != Role::Stopped || (!sent.is_empty() && shows_disk) {
-            self.judge(taken, reaction, &sent, crash_after.is_some() || view.role == Role::Stopped);
+            self.judge(taken, response, &sent, crash_after.is_some() || view.role == Role::Stopped);
         } else {
-            // Nothing shows what the last messages of this server stand for.
+            // The stopped server shows no state, so the oracle cannot check what its last messages promise.
             self.is_over |= !sent.is_empty();
-            self.ledger.has_stopped[place(server)] = true;
+            self.ghost.has_stopped[place(server)] = true;
         }
         let own = &mut self.servers[place(server)];
         (own.path, own.view, own.host) = (taken.path.clone(), Arc::clone(view), Arc::clone(host));
-        own.has_failed = meant.is_some() || (own.has_failed && !is_restart(input));
+        own.has_failed = intended.is_some() || (own.has_failed && !is_restart(input));
         own.held.retain(|_| !is_restart(input));
         if let Some(broken) = output.broken.as_ref().filter(|_| crash_after.is_none()) {
             let breach = match broken.check() {
@@ -501,51 +502,50 @@ impl Cluster {
         }
     }
 
-    /// Judges a step from which these messages have left.
+    /// Runs the safety oracle on a step. `left` holds the messages that were sent before any crash.
     fn judge(
         &mut self,
         taken: &Taken<'_>,
-        reaction: &Reaction,
+        response: &Response,
         left: &[&Arc<Packet>],
         is_torn: bool,
     ) {
-        let Reaction::Done { view, output, host, .. } = reaction else { return };
-        let Taken { server, input, packet, meant, .. } = *taken;
-        let shown = Shown {
+        let Response::Done { view, output, host, .. } = response else { return };
+        let Taken { server, input, packet, intended, .. } = *taken;
+        let shown = Observation {
             server,
             view,
             output,
             host,
             restarts: is_restart(input),
-            fails: meant.is_some(),
+            fails: intended.is_some(),
             is_mute: left.is_empty(),
             is_torn,
             sender: packet.map(|it| it.from).filter(|from| *from != server),
             is_in_order: !self.network.disorder.is_needed(),
-            vote: taken.vote(self.view(server), reaction, left),
+            vote: taken.vote(self.view(server), response, left),
         };
-        let mut judgement = safety_oracle::judge(&mut self.ledger, &shown);
+        let mut verdict = safety_oracle::judge(&mut self.ghost, &shown);
         if self.voids_lease().is_some() {
-            judgement.breaches.retain(|breach| breach.check != Property::Reads.into());
+            verdict.breaches.retain(|breach| breach.check != Property::Reads.into());
         }
-        self.violations.of_last_step =
-            judgement.breaches.first().map(|breach| breach.check.clone());
-        for breach in judgement.breaches.iter().chain(&judgement.further) {
+        self.violations.of_last_step = verdict.breaches.first().map(|breach| breach.check.clone());
+        for breach in verdict.breaches.iter().chain(&verdict.further) {
             self.violations.record_later(breach, self.steps);
         }
-        judgement.breaches.into_iter().for_each(|breach| self.note(breach));
-        self.is_over |= judgement.is_blind;
+        verdict.breaches.into_iter().for_each(|breach| self.note(breach));
+        self.is_over |= verdict.is_blind;
     }
 
     fn note(&mut self, breach: Breach) {
         self.is_over |= self.violations.record(Breach { step: self.steps, ..breach }, self.is_over);
     }
 
-    /// Adds a step to the story, if one is told. A server that panics has no new view.
-    fn tell(&mut self, taken: &Taken<'_>, view: Option<&Arc<View>>, sent: &[&Arc<Packet>]) {
-        let Some(story) = &mut self.story else { return };
+    /// Appends a step to the trace, if one is recorded. `view` is `None` after a panic.
+    fn add_to_trace(&mut self, taken: &Taken<'_>, view: Option<&Arc<View>>, sent: &[&Arc<Packet>]) {
+        let Some(trace) = &mut self.trace else { return };
         let after = View::clone(view.unwrap_or(&self.servers[place(taken.server)].view));
-        story.push(RunStep {
+        trace.push(RunStep {
             action: Action { server: taken.server, input: Input::clone(taken.input) },
             message: taken.packet.and_then(Packet::sent),
             sent: sent.iter().filter_map(|packet| packet.sent()).collect(),

@@ -1,31 +1,31 @@
-//! The network of a run: all messages that were ever sent, and which of them may arrive.
+//! The simulated network. It keeps every message ever sent, so that any of them can be delayed or duplicated.
 //!
-//! An *unordered* network may deliver any of them at any time. An *ordered* one is like TCP. Each pair of servers has a
-//! connection, which keeps the order and loses messages only when it breaks. Both ends learn of that, each at its own
-//! time: the news travels to the second end as a letter, behind the messages that may still arrive.
+//! An *unordered* network may deliver any message at any time. An *ordered* network models TCP: each pair of servers
+//! has a FIFO connection that loses messages only when it breaks. One end notices that first. The other end gets a
+//! *reset* packet, queued behind the messages that may still arrive.
 
 use std::sync::Arc;
 
-use crate::target::packet::Packet;
+use crate::target::Packet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    UnderWay,
-    /// Lost. On an unordered network it may be only late.
+pub(crate) enum Delivery {
+    InFlight,
+    /// An unordered network may still deliver it later.
     Lost,
     Arrived,
 }
 
-/// One sending of a packet. A letter is known by its place in the network.
+/// One transmission of a packet, identified by its index in [`Network::envelopes`].
 #[derive(Clone)]
-pub(crate) struct Letter {
+pub(crate) struct Envelope {
     pub(crate) packet: Arc<Packet>,
-    pub(crate) fate: Fate,
-    /// Whether its sender asks for pre-votes, and has not led in that step. So it puts off nobody's election.
+    pub(crate) delivery: Delivery,
+    /// Whether a pre-candidate sent it. Such a message must not reset the receiver's election timer.
     pub(crate) is_of_pre_candidate: bool,
 }
 
-/// What a run needs of a network that TCP does not do.
+/// The network faults in a run that TCP would prevent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Disorder {
@@ -36,7 +36,7 @@ pub struct Disorder {
 }
 
 impl Disorder {
-    /// Returns whether the run needs anything that TCP does not do.
+    /// Returns whether the run has a duplicated or reordered message.
     pub fn is_needed(self) -> bool {
         self.repeats || self.overtakes
     }
@@ -45,72 +45,74 @@ impl Disorder {
 #[derive(Clone, Default)]
 pub(crate) struct Network {
     pub(crate) is_ordered: bool,
-    pub(crate) letters: Vec<Letter>,
+    pub(crate) envelopes: Vec<Envelope>,
     pub(crate) disorder: Disorder,
 }
 
 impl Network {
     pub(crate) fn send(&mut self, packet: &Arc<Packet>, is_of_pre_candidate: bool) {
-        let is_broken = self.is_ordered && self.news(packet.to, packet.from).is_some();
-        let fate = if is_broken { Fate::Lost } else { Fate::UnderWay };
-        self.letters.push(Letter { packet: Arc::clone(packet), fate, is_of_pre_candidate });
+        let is_broken = self.is_ordered && self.reset(packet.to, packet.from).is_some();
+        let delivery = if is_broken { Delivery::Lost } else { Delivery::InFlight };
+        self.envelopes.push(Envelope { packet: Arc::clone(packet), delivery, is_of_pre_candidate });
     }
 
-    /// Returns the letters from one server to another, the oldest first.
+    /// Returns the indexes of all messages from one server to another, oldest first.
     pub(crate) fn between(&self, from: u64, to: u64) -> impl DoubleEndedIterator<Item = usize> {
-        let is_it = move |letter: &Letter| (letter.packet.from, letter.packet.to) == (from, to);
-        (0..self.letters.len()).filter(move |it| is_it(&self.letters[*it]))
+        let is_it =
+            move |envelope: &Envelope| (envelope.packet.from, envelope.packet.to) == (from, to);
+        (0..self.envelopes.len()).filter(move |it| is_it(&self.envelopes[*it]))
     }
 
-    /// Returns the letters that are under way, the oldest first.
-    pub(crate) fn under_way(&self) -> impl Iterator<Item = usize> {
-        (0..self.letters.len()).filter(|it| self.letters[*it].fate == Fate::UnderWay)
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = usize> {
+        (0..self.envelopes.len()).filter(|it| self.envelopes[*it].delivery == Delivery::InFlight)
     }
 
-    pub(crate) fn packet(&self, letter: usize) -> &Arc<Packet> {
-        &self.letters[letter].packet
+    pub(crate) fn packet(&self, envelope: usize) -> &Arc<Packet> {
+        &self.envelopes[envelope].packet
     }
 
-    /// Returns the oldest letter that is under way on the connection of this one.
-    pub(crate) fn first_beside(&self, letter: usize) -> usize {
-        let Packet { from, to, .. } = **self.packet(letter);
-        self.between(from, to).find(|it| self.letters[*it].fate == Fate::UnderWay).unwrap_or(letter)
+    /// Returns the oldest message in flight on the same connection as `envelope`.
+    pub(crate) fn head_of_connection(&self, envelope: usize) -> usize {
+        let Packet { from, to, .. } = **self.packet(envelope);
+        self.between(from, to)
+            .find(|it| self.envelopes[*it].delivery == Delivery::InFlight)
+            .unwrap_or(envelope)
     }
 
-    /// Returns whether a letter would arrive after itself, or after a later one.
-    pub(crate) fn is_late(&self, letter: usize) -> bool {
-        let Packet { from, to, .. } = **self.packet(letter);
-        let mut from_it_on = self.between(from, to).rev().take_while(|it| *it >= letter);
-        from_it_on.any(|it| self.letters[it].fate == Fate::Arrived)
+    /// Returns whether delivering a message now would duplicate or reorder it.
+    pub(crate) fn is_late(&self, envelope: usize) -> bool {
+        let Packet { from, to, .. } = **self.packet(envelope);
+        let mut from_it_on = self.between(from, to).rev().take_while(|it| *it >= envelope);
+        from_it_on.any(|it| self.envelopes[it].delivery == Delivery::Arrived)
     }
 
-    pub(crate) fn arrive(&mut self, letter: usize) {
-        if self.letters[letter].fate == Fate::Arrived {
+    pub(crate) fn arrive(&mut self, envelope: usize) {
+        if self.envelopes[envelope].delivery == Delivery::Arrived {
             self.disorder.repeats = true;
         } else {
-            self.disorder.overtakes |= self.is_late(letter);
+            self.disorder.overtakes |= self.is_late(envelope);
         }
-        self.letters[letter].fate = Fate::Arrived;
+        self.envelopes[envelope].delivery = Delivery::Arrived;
     }
 
-    pub(crate) fn lose(&mut self, letter: usize) {
-        if self.letters[letter].fate == Fate::UnderWay {
-            self.letters[letter].fate = Fate::Lost;
+    pub(crate) fn lose(&mut self, envelope: usize) {
+        if self.envelopes[envelope].delivery == Delivery::InFlight {
+            self.envelopes[envelope].delivery = Delivery::Lost;
         }
     }
 
-    /// Lets a server learn that its connection to a peer is broken. It gets nothing more from that connection.
+    /// Breaks a connection at `server`'s end, which receives nothing more from it.
     pub(crate) fn break_connection(&mut self, server: u64, peer: u64) {
-        if let Some(news) = self.news(peer, server) {
-            return self.lose_between(peer, server, 0..=news);
+        if let Some(reset) = self.reset(peer, server) {
+            return self.lose_between(peer, server, 0..=reset);
         }
         self.lose_between(peer, server, 0..=usize::MAX);
-        if let Some(news) = self.news(server, peer) {
-            // The peer has not even seen the connection that breaks now.
-            return self.lose_between(server, peer, news + 1..=usize::MAX);
+        if let Some(reset) = self.reset(server, peer) {
+            // The peer has not received the previous reset yet, so it never saw the connection that breaks now.
+            return self.lose_between(server, peer, reset + 1..=usize::MAX);
         }
-        let (packet, fate) = (Packet::reset(server, peer), Fate::UnderWay);
-        self.letters.push(Letter { packet, fate, is_of_pre_candidate: false });
+        let (packet, delivery) = (Packet::reset(server, peer), Delivery::InFlight);
+        self.envelopes.push(Envelope { packet, delivery, is_of_pre_candidate: false });
     }
 
     /// Ends the connections of a server that crashes.
@@ -123,16 +125,18 @@ impl Network {
         }
     }
 
-    /// Returns the news of a broken connection, if it is under way from one server to another.
-    fn news(&self, from: u64, to: u64) -> Option<usize> {
-        let is_news = |letter: &Letter| letter.fate == Fate::UnderWay && letter.packet.is_break();
-        self.between(from, to).rfind(|it| is_news(&self.letters[*it]))
+    /// Returns the reset that is in flight from one server to another, if any.
+    fn reset(&self, from: u64, to: u64) -> Option<usize> {
+        let is_reset = |envelope: &Envelope| {
+            envelope.delivery == Delivery::InFlight && envelope.packet.is_reset()
+        };
+        self.between(from, to).rfind(|it| is_reset(&self.envelopes[*it]))
     }
 
     fn lose_between(&mut self, from: u64, to: u64, which: std::ops::RangeInclusive<usize>) {
         let lost: Vec<usize> = self.between(from, to).filter(|it| which.contains(it)).collect();
-        for letter in lost {
-            self.lose(letter);
+        for envelope in lost {
+            self.lose(envelope);
         }
     }
 }

@@ -1,36 +1,31 @@
-//! Lets a cluster follow a script: finds the message that each step means.
+//! Plays the events of a script on a cluster, by finding the message or job that each refers to.
 
 use itertools::Itertools as _;
 use raft_driver::{DriverError, HostInput};
 use raft_support::text_width::cut;
 use raft_view::notation::role_name;
 
-use crate::cluster::network::Fate;
+use crate::cluster::network::Delivery;
 use crate::cluster::{Cluster, Stimulus};
-use crate::script::{Event, Mention, Mishap, Trigger};
-use crate::target::Hosts;
-use crate::target::packet::{Packet, kind};
-use crate::target::path::place;
-use crate::target::response::Reaction;
+use crate::script::{Event, MessageRef, StepFault, Trigger};
+use crate::target::{Packet, Response, Target, kind, place};
 
-/// How well a message has to fit its mention.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fit {
-    /// It is that message.
+pub(crate) enum Matching {
+    /// Only the very message that the script names.
     Exact,
-    /// If that message was not sent, one of its kind will do. That keeps a run going when steps are left out, or when
-    /// the Raft has changed.
+    /// Falls back to a message of the same kind, so that a script survives shrinking and changes to the Raft.
     Loose,
 }
 
-/// Takes an event. Returns whether it was possible.
+/// Executes an event. Returns whether it was possible.
 pub(crate) fn take(
     cluster: &mut Cluster,
-    hosts: &mut Hosts<'_>,
+    target: &mut Target<'_>,
     event: &Event,
-    fit: Fit,
+    fit: Matching,
 ) -> Result<bool, DriverError> {
-    let Event { server, ref trigger, ref mishap } = *event;
+    let Event { server, ref trigger, ref fault } = *event;
     let stimulus = match trigger {
         Trigger::Local(input) => Some(Stimulus::Local(input.clone())),
         Trigger::Host(HostInput::Finish { job }) => {
@@ -41,54 +36,54 @@ pub(crate) fn take(
         Trigger::Arrival(mention) => arriving(cluster, server, mention, fit).map(Stimulus::Arrival),
         Trigger::Failure(mention) => {
             let mut calls = cluster.calls(server);
-            calls.retain(|letter| cluster.network.packet(*letter).to == mention.peer);
+            calls.retain(|envelope| cluster.network.packet(*envelope).to == mention.peer);
             let sent: Vec<usize> = cluster.network.between(server, mention.peer).collect();
             choose(cluster, &sent, &calls, mention, fit).map(Stimulus::Failure)
         }
     };
     let Some(stimulus) = stimulus.filter(|it| cluster.allows(server, it)) else { return Ok(false) };
-    cluster.take(hosts, server, stimulus, |reaction| match (mishap, reaction) {
-        (Some(Mishap::Error(operation)), Reaction::Done { host, .. }) => {
-            named(&host.fallible, operation, fit).map(Mishap::Error)
+    cluster.take(target, server, stimulus, |response| match (fault, response) {
+        (Some(StepFault::Error(operation)), Response::Done { host, .. }) => {
+            named(&host.fallible, operation, fit).map(StepFault::Error)
         }
-        _ => mishap.clone(),
+        _ => fault.clone(),
     })?;
-    let is_whole = cluster.events.last().is_some_and(|it| it.mishap.is_some() == mishap.is_some());
-    Ok(is_whole || fit == Fit::Loose)
+    let is_whole = cluster.events.last().is_some_and(|it| it.fault.is_some() == fault.is_some());
+    Ok(is_whole || fit == Matching::Loose)
 }
 
-/// Returns the job or the operation that some words mean. Their beginning is enough.
-fn named(names: &[String], words: &str, fit: Fit) -> Option<String> {
+/// Finds a job or an operation by its name, or by a prefix of it.
+fn named(names: &[String], words: &str, fit: Matching) -> Option<String> {
     let first = |fits: &dyn Fn(&str) -> bool| names.iter().find(|name| fits(name)).cloned();
     first(&|name| name == words)
         .or_else(|| first(&|name| name.starts_with(words)))
-        .or_else(|| first(&|name| fit == Fit::Loose && kind(name).eq(kind(words))))
+        .or_else(|| first(&|name| fit == Matching::Loose && kind(name).eq(kind(words))))
 }
 
 /// Says why an event was not possible.
 pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
     let (server, network) = (event.server, &cluster.network);
-    let listed = |letters: Vec<usize>| {
-        let words = letters.into_iter().rev().map(|it| network.packet(it));
-        let words = words.map(|it| if it.is_break() { "a broken connection" } else { &it.words });
+    let listed = |envelopes: Vec<usize>| {
+        let words = envelopes.into_iter().rev().map(|it| network.packet(it));
+        let words = words.map(|it| if it.is_reset() { "a broken connection" } else { &it.words });
         let list = words.unique().take(5).map(|words| format!("`{}`", cut(words, 80))).join(", ");
         if list.is_empty() { "nothing".to_owned() } else { list }
     };
     let was_taken =
-        cluster.events.last().is_some_and(|it| it.server == server && it.mishap.is_none());
+        cluster.events.last().is_some_and(|it| it.server == server && it.fault.is_none());
     let reason = match &event.trigger {
-        Trigger::Arrival(Mention { peer, .. }) if network.is_ordered => {
+        Trigger::Arrival(MessageRef { peer, .. }) if network.is_ordered => {
             let next = network
                 .between(*peer, server)
-                .find(|it| network.letters[*it].fate == Fate::UnderWay);
+                .find(|it| network.envelopes[*it].delivery == Delivery::InFlight);
             format!(
                 "the next message from n{peer} to n{server} is {}",
                 listed(Vec::from_iter(next))
             )
         }
-        Trigger::Arrival(Mention { peer, .. }) => {
+        Trigger::Arrival(MessageRef { peer, .. }) => {
             let mut sent = network.between(*peer, server).collect_vec();
-            sent.retain(|letter| network.packet(*letter).reaches(cluster.view(server)));
+            sent.retain(|envelope| network.packet(*envelope).reaches(cluster.view(server)));
             format!("from n{peer}, n{server} can receive {}", listed(sent))
         }
         Trigger::Failure(_) => {
@@ -99,63 +94,73 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
             format!("n{server} can finish {}", if jobs.is_empty() { "nothing" } else { &jobs })
         }
         Trigger::Local(_) | Trigger::Host(_) => {
-            let role = role_name(&*cluster.ledger.servers[place(server)]);
+            let role = role_name(&*cluster.ghost.servers[place(server)]);
             format!("n{server}, a {role}, does not accept this input now")
         }
     };
-    match event.mishap.as_ref().filter(|_| was_taken) {
-        Some(Mishap::Crash(_)) => {
+    match event.fault.as_ref().filter(|_| was_taken) {
+        Some(StepFault::Crash(_)) => {
             format!("the input has too few writes for the crash after it, or {reason}")
         }
-        Some(Mishap::Error(_)) => format!("the input has no such operation to fail, or {reason}"),
+        Some(StepFault::Error(_)) => {
+            format!("the input has no such operation to fail, or {reason}")
+        }
         None => reason,
     }
 }
 
-fn arriving(cluster: &mut Cluster, server: u64, mention: &Mention, fit: Fit) -> Option<usize> {
+fn arriving(
+    cluster: &mut Cluster,
+    server: u64,
+    mention: &MessageRef,
+    fit: Matching,
+) -> Option<usize> {
     let network = &cluster.network;
     let sent: Vec<usize> = network.between(mention.peer, server).collect();
     let mut possible = sent.clone();
-    possible.retain(|letter| network.packet(*letter).reaches(cluster.view(server)));
-    let has_arrived = |letter: &usize| network.letters[*letter].fate == Fate::Arrived;
+    possible.retain(|envelope| network.packet(*envelope).reaches(cluster.view(server)));
+    let has_arrived = |envelope: &usize| network.envelopes[*envelope].delivery == Delivery::Arrived;
     if !network.is_ordered {
-        possible.sort_by_key(|letter| (has_arrived(letter), network.is_late(*letter)));
+        possible.sort_by_key(|envelope| (has_arrived(envelope), network.is_late(*envelope)));
         return choose(cluster, &sent, &possible, mention, fit);
     }
-    let next = *possible.iter().find(|letter| network.letters[**letter].fate == Fate::UnderWay)?;
-    let is_it = fit == Fit::Loose || choose(cluster, &sent, &[next], mention, fit).is_some();
-    // Answers to calls that were closed go before it, and nobody reads them.
+    let next = *possible
+        .iter()
+        .find(|envelope| network.envelopes[**envelope].delivery == Delivery::InFlight)?;
+    let is_it = fit == Matching::Loose || choose(cluster, &sent, &[next], mention, fit).is_some();
+    // Any earlier messages are responses to closed RPCs, which the receiver discards.
     sent.into_iter().take_while(|it| *it < next).for_each(|it| cluster.network.lose(it));
     is_it.then_some(next)
 }
 
-/// Returns the first of the possible letters that fits best. `sent` are all between the two servers.
+/// Returns the best match among `possible`. `sent` holds all messages between the two servers.
 fn choose(
     cluster: &Cluster,
     sent: &[usize],
     possible: &[usize],
-    mention: &Mention,
-    fit: Fit,
+    mention: &MessageRef,
+    fit: Matching,
 ) -> Option<usize> {
-    let packet = |letter: &usize| &**cluster.network.packet(*letter);
+    let packet = |envelope: &usize| &**cluster.network.packet(*envelope);
     let first =
         |fits: &dyn Fn(&Packet) -> bool| possible.iter().copied().find(|it| fits(packet(it)));
     let numbered = || {
-        let alike = sent.iter().map(packet).filter(|it| it.has_letters_of(&mention.words));
+        let alike = sent.iter().map(packet).filter(|it| it.matches_ignoring_spaces(&mention.words));
         alike.map(|it| &it.arrival).unique().nth(mention.number?.checked_sub(1)?)
     };
     let exact = match mention.exactly.as_ref().or_else(numbered) {
         Some(arrival) => first(&|it| it.arrival == *arrival),
         None => first(&|it| it.words == mention.words)
-            .or_else(|| first(&|it| !it.is_break() && it.words.starts_with(&*mention.words)))
-            .or_else(|| first(&|it| it.has_letters_of(&mention.words))),
+            .or_else(|| first(&|it| !it.is_reset() && it.words.starts_with(&*mention.words)))
+            .or_else(|| first(&|it| it.matches_ignoring_spaces(&mention.words))),
     };
-    let is_fresh = |letter: &&usize| cluster.network.letters[**letter].fate != Fate::Arrived;
+    let is_fresh =
+        |envelope: &&usize| cluster.network.envelopes[**envelope].delivery != Delivery::Arrived;
     let similar = || {
         let mut fresh = possible.iter().filter(is_fresh);
         fresh.find(|it| kind(&packet(it).words).eq(kind(&mention.words))).copied()
     };
     exact.or_else(|| {
-        (fit == Fit::Loose).then(|| first(&|it| it.words == mention.words).or_else(similar))?
+        (fit == Matching::Loose).then(|| first(&|it| it.words == mention.words).or_else(similar))?
     })
 }

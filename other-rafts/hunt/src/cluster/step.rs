@@ -1,4 +1,4 @@
-//! One step of one server, and what can be read from it without the rest of the cluster.
+//! One step of one server, and the facts that follow from that step alone.
 
 use std::sync::Arc;
 
@@ -7,40 +7,36 @@ use raft_core::{LogPosition, NodeId};
 use raft_driver::{Input, Property, View};
 
 use crate::breach::Breach;
-use crate::target::packet::Packet;
-use crate::target::path::Path;
-use crate::target::response::Reaction;
+use crate::target::{Packet, Path, Response};
 
-/// An input that a server has taken.
+/// An input that a server has handled.
 #[derive(Clone, Copy)]
 pub(crate) struct Taken<'t> {
     pub(crate) server: u64,
     pub(crate) input: &'t Arc<Input>,
     pub(crate) packet: Option<&'t Packet>,
-    /// The path that ends with it.
+    /// The server's input history, including this input.
     pub(crate) path: &'t Path,
     pub(crate) crash_after: Option<u64>,
-    /// If an operation fails in it: what the server would have done otherwise.
-    pub(crate) meant: Option<&'t Reaction>,
+    /// If an I/O error was injected: the response that the server gives without it.
+    pub(crate) intended: Option<&'t Response>,
 }
 
 impl<'t> Taken<'t> {
-    /// Returns an input without a message or a mishap.
     pub(crate) fn new(input: &'t Arc<Input>, path: &'t Path) -> Taken<'t> {
-        Taken { server: path.server, input, packet: None, path, crash_after: None, meant: None }
+        Taken { server: path.server, input, packet: None, path, crash_after: None, intended: None }
     }
 
-    /// Returns the candidate that gets the vote of a server in a step from which these messages have left, and the end of
-    /// that candidate's log.
+    /// If this step grants a vote, returns the candidate and its last log position. `left` holds the messages actually sent.
     pub(crate) fn vote(
         &self,
         before: &View,
-        reaction: &Reaction,
+        response: &Response,
         left: &[&Arc<Packet>],
     ) -> Option<(NodeId, LogPosition)> {
-        // After an error, the view may have a vote that was refused. It counts if the answer is the same as without.
-        let (Reaction::Done { view, sent, .. }, Reaction::Done { view: after, .. }) =
-            (self.meant.unwrap_or(reaction), reaction)
+        // After an I/O error, the view may show a vote that was denied. It counts only if the reply is unchanged.
+        let (Response::Done { view, sent, .. }, Response::Done { view: after, .. }) =
+            (self.intended.unwrap_or(response), response)
         else {
             return None;
         };
@@ -48,7 +44,7 @@ impl<'t> Taken<'t> {
         let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
         let is_asked = (request.term, Some(request.from), request.to, after.term)
             == (view.term, view.voted_for, self.server, view.term);
-        // Nothing says which of several messages to the candidate is the vote. So all of them have to leave.
+        // Messages are opaque, so any reply to the candidate may be the vote. Require that all were sent.
         let mut answers = sent.iter().filter(|it| request.may_be_answered_by(it)).peekable();
         let has_left = |answer: &Arc<Packet>| match self.crash_after {
             Some(writes) => answer.after_writes <= writes,
@@ -63,12 +59,12 @@ pub(crate) fn is_restart(input: &Input) -> bool {
     matches!(input, Input::Restart { .. })
 }
 
-/// Returns the breach of a panic. Its variety is the line of its text that says most, without the numbers of this run.
+/// Converts a panic to a violation. Numbers are removed from its variety, so that equal panics are deduplicated.
 pub(crate) fn panic(server: u64, text: &str) -> Breach {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let line = if text.starts_with("Traceback") { lines.next_back() } else { lines.next() };
     let words = line.unwrap_or_default().split_whitespace();
-    let mut words = words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+    let mut words = words.filter(|word| !word.contains(|it: char| it.is_ascii_digit()));
     let variety: String = words.join(" ").chars().take(60).collect();
     let variety = raft_support::printable::printable_line(variety.trim_end());
     Breach::new(Property::NobodyHalts, format!("n{server} panics: {text}")).by(&variety)

@@ -1,4 +1,4 @@
-//! How often each pair of features has met in a run. Features are mostly tested alone, so bugs are where two overlap.
+//! Pairwise coverage. Features are usually tested alone, so bugs hide where two overlap.
 //!
 //! Two activities *meet* if the second begins after the first, and no entry is committed in between.
 
@@ -9,11 +9,9 @@ use raft_core::NodeId;
 use raft_driver::{HostInput, Input};
 use serde::{Serialize, Serializer};
 
-use crate::cluster::capabilities::{Capabilities, Feature, Theme};
-use crate::cluster::network::Fate;
-use crate::cluster::{Cluster, Stimulus};
+use crate::cluster::{Capabilities, Cluster, Delivery, Feature, FeatureSet, Stimulus};
 
-/// The number of random pairs of which the rarest is chosen. With all of them, a pair that cannot meet would get every run.
+/// The rarest of this many random pairs is chosen. Always choosing the rarest would waste all runs on an impossible pair.
 const DRAWS: usize = 3;
 
 /// The use of a feature, or a fault.
@@ -30,7 +28,7 @@ pub(crate) enum Activity {
     Snapshot,
     Election,
     Restart,
-    /// A message arrives that was lost, or has arrived before.
+    /// A lost or already delivered message arrives.
     LateMessage,
     SlowJob,
     /// Some servers hear no leader for an election timeout.
@@ -38,15 +36,14 @@ pub(crate) enum Activity {
 }
 
 impl Activity {
-    /// Returns those that a run can have.
-    pub(crate) fn possible(capabilities: &Capabilities, theme: Theme) -> Vec<Activity> {
+    pub(crate) fn possible(capabilities: &Capabilities, features: FeatureSet) -> Vec<Activity> {
         let all = [
             (Activity::Command, true),
             (Activity::Read, capabilities.has(Feature::Reads)),
             (Activity::Transfer, capabilities.has(Feature::Transfers)),
-            (Activity::Promotion, theme.members),
-            (Activity::Change, theme.members),
-            (Activity::Snapshot, theme.snapshots),
+            (Activity::Promotion, features.members),
+            (Activity::Change, features.members),
+            (Activity::Snapshot, features.snapshots),
             (Activity::Election, true),
             (Activity::Restart, !capabilities.conventions.never_crashes),
             (Activity::LateMessage, !capabilities.conventions.is_ordered),
@@ -56,11 +53,13 @@ impl Activity {
         all.into_iter().filter_map(|(it, is_possible)| is_possible.then_some(it)).collect()
     }
 
-    /// Returns the one that a stimulus begins. An election and a partition are more than one step.
+    /// Returns the activity that a stimulus starts. Elections and partitions span several steps, and are counted elsewhere.
     pub(crate) fn of(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> Option<Activity> {
         let votes = |id: &u64| cluster.members(server).is_voter(NodeId(*id));
         Some(match stimulus {
-            Stimulus::Arrival(it) if cluster.network.letters[*it].fate != Fate::UnderWay => {
+            Stimulus::Arrival(it)
+                if cluster.network.envelopes[*it].delivery != Delivery::InFlight =>
+            {
                 Activity::LateMessage
             }
             Stimulus::Host(HostInput::Hold { .. }) => Activity::SlowJob,
@@ -79,7 +78,7 @@ impl Activity {
     }
 }
 
-/// Two activities in their order. Timed runs count apart: only they judge a lease.
+/// An ordered pair of activities. Timed runs are counted separately, because only they check leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Pair {
     pub(crate) first: Activity,
@@ -96,7 +95,6 @@ impl Pairs {
         *self.0.entry(pair).or_default() += meetings;
     }
 
-    /// Returns a pair of some activities that has seldom met.
     pub(crate) fn rare(&self, of: &[Activity], timed: bool, rng: &mut Rng) -> Option<Pair> {
         let draw = |_| Some(Pair { first: *rng.choice(of)?, second: *rng.choice(of)?, timed });
         (0..DRAWS).filter_map(draw).min_by_key(|pair| self.0.get(pair))

@@ -1,4 +1,4 @@
-//! How far the long runs of a hunt have come.
+//! Coverage statistics for the report.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,12 @@ use raft_driver::HostOutput;
 use raft_view::obligations::whole_log::configurations;
 use serde::Serialize;
 
-use crate::cluster::Cluster;
-use crate::cluster::capabilities::Optional;
+use crate::cluster::{Cluster, Optional};
 use crate::coverage::pairs::Pairs;
-use crate::safety_oracle::ledger::log;
-use crate::target::tally::Tally;
+use crate::safety_oracle::ghost_state::log;
+use crate::target::Tally;
 
-/// Sums over all long runs, and the most that one of them has had.
+/// Totals and maxima over all random runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Reach {
@@ -22,42 +21,41 @@ pub struct Reach {
     pub steps: u64,
     /// The number of attempts to recover.
     pub recoveries: u64,
-    /// The most servers.
+    /// The largest cluster size.
     pub servers: u64,
     /// The highest term.
     pub terms: u64,
-    /// The most terms with a leader.
+    /// The largest number of terms with a leader in one run.
     pub leaders: u64,
     /// The longest log.
     pub entries: u64,
-    /// The most configurations in a log.
+    /// The largest number of membership entries in one log.
     pub changes: u64,
-    /// The number of runs that were dropped, because servers with threads of their own did not repeat them.
+    /// The number of runs discarded because multithreaded servers did not reproduce them.
     pub dropped: u64,
     /// The replies to clients.
     pub replies: Tally,
     pub(crate) pairs: Pairs,
-    /// The optional inputs that were given, and whether one has ever had an effect that others could see.
+    /// For each optional input that was tried, whether it ever had a visible effect.
     #[serde(skip)]
     pub(crate) effects: BTreeMap<Optional, bool>,
 }
 
 impl Reach {
-    /// Counts a run that has ended with this cluster.
     pub(crate) fn count(&mut self, cluster: &Cluster, steps: u64, replies: Tally) {
         self.runs += 1;
         self.steps += steps;
         self.replies = self.replies.and(replies);
         self.servers = self.servers.max(cluster.size());
-        self.leaders = self.leaders.max(cluster.ledger.reigns.len() as u64);
-        for server in &cluster.ledger.servers {
+        self.leaders = self.leaders.max(cluster.ghost.tenures.len() as u64);
+        for server in &cluster.ghost.servers {
             self.terms = self.terms.max(server.term.0);
             self.entries = self.entries.max(log(server).len() as u64);
             self.changes = self.changes.max(configurations(log(server)).count() as u64);
         }
     }
 
-    /// Notes the offers that a host has made good in a step.
+    /// Records which of the driver's declared features a response has used.
     pub(crate) fn note(&mut self, host: &HostOutput) {
         let shown = [
             (Optional::JOBS, !host.jobs.is_empty()),

@@ -1,7 +1,7 @@
-//! The clusters from which long runs go on: one for each *shape* that a run has reached.
+//! State coverage: decides whether a run has reached a new cluster state, and keeps one seed for each.
 //!
-//! A shape has the roles and the logs, with terms as ranks, and without the numbers of the servers. Runs begin more
-//! often at shapes that were seldom chosen, so rare ones are not lost among the usual ones.
+//! A state's *signature* hashes the roles and logs. It replaces terms by their ranks and ignores server ids, so
+//! symmetric states are equal. Seeds that were rarely chosen are preferred.
 
 use std::collections::BTreeMap;
 
@@ -12,36 +12,35 @@ use raft_view::obligations::whole_log::configurations;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::Cluster;
-use crate::safety_oracle::ledger::{Reign, log};
-use crate::target::path::hash;
+use crate::safety_oracle::ghost_state::{Tenure, log};
+use crate::target::hash;
 
-/// The most steps and the greatest [`depth`] of a cluster that is kept, beyond those of the first one.
-const MOST_STEPS: usize = 150;
-const DEEPEST: usize = 10;
+/// A seed may exceed the initial cluster by at most this many steps, and by this much [`depth`].
+const MAX_STEPS: usize = 150;
+const MAX_DEPTH: usize = 10;
 
-struct Kept {
+struct Seed {
     cluster: Cluster,
-    shape: u64,
+    signature: u64,
     chosen: u32,
 }
 
-pub(crate) struct Shapes {
+pub(crate) struct StateCorpus {
     first: Cluster,
-    /// The most clusters of one depth. Then a new one takes the place of one that was chosen often.
-    room: usize,
-    by_depth: BTreeMap<usize, Vec<Kept>>,
-    /// The depth of each shape that is kept, and its place there.
+    /// The limit of seeds per depth. Beyond it, a new seed evicts one that was chosen often.
+    capacity: usize,
+    by_depth: BTreeMap<usize, Vec<Seed>>,
+    /// For each signature, the depth and index of its seed in `by_depth`.
     places: FxHashMap<u64, (usize, usize)>,
 }
 
-impl Shapes {
-    /// Returns shapes that begin with one cluster, and have room for so many.
-    pub(crate) fn new(first: Cluster, room: usize) -> Shapes {
-        let (room, by_depth) = ((room / DEEPEST).max(1), BTreeMap::new());
-        Shapes { first, room, by_depth, places: FxHashMap::default() }
+impl StateCorpus {
+    pub(crate) fn new(first: Cluster, capacity: usize) -> StateCorpus {
+        let (capacity, by_depth) = ((capacity / MAX_DEPTH).max(1), BTreeMap::new());
+        StateCorpus { first, capacity, by_depth, places: FxHashMap::default() }
     }
 
-    /// Returns the cluster from which the next run goes on. Each depth is as likely as any other.
+    /// Chooses the seed of the next run. All depths are equally likely.
     pub(crate) fn choose(&mut self, rng: &mut Rng) -> Cluster {
         let depths = self.by_depth.len();
         let level = (depths > 0 && rng.u8(..100) >= 3).then(|| rng.usize(..depths));
@@ -54,24 +53,23 @@ impl Shapes {
         all[place].cluster.clone()
     }
 
-    /// Returns the most steps of a cluster that is kept.
-    pub(crate) fn longest(&self) -> usize {
-        self.first.steps + MOST_STEPS
+    pub(crate) fn max_steps(&self) -> usize {
+        self.first.steps + MAX_STEPS
     }
 
     pub(crate) fn first(&self) -> &Cluster {
         &self.first
     }
 
-    /// Keeps a cluster if its shape is new, and returns whether it is.
+    /// Adds a cluster to the corpus if its signature is new, and returns whether it was.
     pub(crate) fn keep(&mut self, cluster: &Cluster, rng: &mut Rng) -> bool {
         let depth = depth(cluster);
-        if depth > self::depth(&self.first) + DEEPEST || cluster.steps > self.longest() {
+        if depth > self::depth(&self.first) + MAX_DEPTH || cluster.steps > self.max_steps() {
             return false;
         }
-        let shape = shape(cluster);
-        if let Some((depth, place)) = self.places.get(&shape) {
-            // Another way to a shape has left other messages behind.
+        let signature = signature(cluster);
+        if let Some((depth, place)) = self.places.get(&signature) {
+            // Sometimes replace the seed: another route to the same state leaves different messages in flight.
             let known = self.by_depth.get_mut(depth).map(|all| &mut all[*place].cluster);
             if let Some(known) =
                 known.filter(|it| cluster.steps <= it.steps + 4 && rng.u8(..5) == 0)
@@ -81,50 +79,51 @@ impl Shapes {
             return false;
         }
         let all = self.by_depth.entry(depth).or_default();
-        let kept = Kept { cluster: cluster.clone(), shape, chosen: 0 };
+        let kept = Seed { cluster: cluster.clone(), signature, chosen: 0 };
         let mut place = all.len();
-        if place < self.room {
+        if place < self.capacity {
             all.push(kept);
         } else {
             let some = [(); 3].map(|()| rng.usize(..all.len()));
             place = some.into_iter().max_by_key(|it| all[*it].chosen).unwrap_or_default();
-            self.places.remove(&std::mem::replace(&mut all[place], kept).shape);
+            self.places.remove(&std::mem::replace(&mut all[place], kept).signature);
         }
-        self.places.insert(shape, (depth, place));
+        self.places.insert(signature, (depth, place));
         true
     }
 }
 
-/// Returns how much has happened: the number of leaders, and of the entries that they were asked for.
+/// Measures the progress of a run: the number of leaders, plus the entries other than no-ops that they appended.
 fn depth(cluster: &Cluster) -> usize {
-    let asked = |reign: &Reign| {
-        let own = reign.log.iter().filter(|entry| entry.term == reign.term);
+    let asked = |tenure: &Tenure| {
+        let own = tenure.log.iter().filter(|entry| entry.term == tenure.term);
         own.filter(|entry| entry.payload != raft_core::Payload::Noop).count()
     };
-    cluster.ledger.reigns.iter().map(|reign| 1 + asked(reign)).sum()
+    cluster.ghost.tenures.iter().map(|tenure| 1 + asked(tenure)).sum()
 }
 
-fn shape(cluster: &Cluster) -> u64 {
-    let ledger = &cluster.ledger;
-    let terms = ledger
+fn signature(cluster: &Cluster) -> u64 {
+    let ghost = &cluster.ghost;
+    let terms = ghost
         .servers
         .iter()
         .flat_map(|it| log(it).iter().map(|entry| entry.term).chain(it.leads()));
     let terms = terms.sorted_unstable().dedup().collect_vec();
     let rank = |term| terms.partition_point(|it| *it <= term);
-    let outline = |(server, shown): (&std::sync::Arc<raft_view::View<'static>>, &View)| {
+    let signature = |(server, shown): (&std::sync::Arc<raft_view::View<'static>>, &View)| {
         let entries = log(server).iter().map(|entry| rank(entry.term)).collect_vec();
         let members = configurations(log(server))
             .map(|it| (it.voters.len(), it.old_voters.len(), it.is_voter(server.id)))
             .collect_vec();
         let leads = shown.role == Role::Leader;
-        let has_led = ledger.reigns.iter().filter(|reign| reign.leader == server.id).count().min(2);
+        let has_led =
+            ghost.tenures.iter().filter(|tenure| tenure.leader == server.id).count().min(2);
         let commit = if leads { shown.commit } else { 0 };
-        // Without a log, the state machine is all that there is to see.
+        // If the driver hides its log, the applied index is the only sign of progress.
         let applied = if entries.is_empty() { shown.applied } else { 0 };
         let (term, snapshot) = (rank(server.term), shown.snapshot.index);
         hash(&(leads, term, snapshot, entries, members, commit, applied, has_led))
     };
-    let servers = ledger.servers.iter().zip(cluster.ids().map(|id| &**cluster.view(id)));
-    hash(&(servers.map(outline).sorted_unstable().collect_vec(), ledger.decided()))
+    let servers = ghost.servers.iter().zip(cluster.ids().map(|id| &**cluster.view(id)));
+    hash(&(servers.map(signature).sorted_unstable().collect_vec(), ghost.decided()))
 }

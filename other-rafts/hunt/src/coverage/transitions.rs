@@ -1,7 +1,7 @@
-//! The clusters from which long runs go on after a rare step.
+//! Transition coverage: counts kinds of step, and keeps a seed after each rare one.
 //!
-//! A *situation* is a step in outline: what the server was, the kind of its input, and what it did. It stands for a
-//! path through the Raft's code, which a driver does not show. Mistakes hide on the paths that few runs take.
+//! A step's *signature* hashes the server's abstract state, the kind of input, and the effect. It approximates a branch
+//! in the Raft's code, which a driver does not expose. Bugs hide in the branches that few runs take.
 
 use std::sync::Arc;
 
@@ -14,78 +14,74 @@ use rustc_hash::FxHashMap;
 
 use crate::breach::Check;
 use crate::cluster::{Cluster, Stimulus};
-use crate::safety_oracle::ledger::{agreement, end};
-use crate::script::Mishap;
-use crate::target::packet::{Packet, kind};
-use crate::target::path::hash;
-use crate::target::response::Reaction;
+use crate::safety_oracle::ghost_state::{agreement, end};
+use crate::script::StepFault;
+use crate::target::{Packet, Response, hash, kind};
 
-/// A situation that has occurred so often is not rare.
-const OFTEN: u32 = 200;
+/// A transition that has occurred this many times is no longer rare.
+const COMMON: u32 = 200;
 
-/// The most outlines that are counted.
-const MOST_OUTLINES: usize = 50_000;
+const MAX_SIGNATURES: usize = 50_000;
 
-/// Returns the outline of a server and its stimulus.
+/// Returns the signature of a server's state and its next input.
 pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64 {
-    let (ledger, view) = (&cluster.ledger, cluster.view(server));
+    let (ghost, view) = (&cluster.ghost, cluster.view(server));
     let (own, id) = (cluster.log(server), NodeId(server));
-    let newest = ledger.reigns.iter().max_by_key(|reign| reign.term);
-    let conflicts = newest.is_some_and(|reign| agreement(own, &reign.log) < end(own));
-    let is_deposed = view.role == Role::Leader && ledger.decided_in(own) < ledger.decided();
-    let members = ledger.latest(own);
+    let newest = ghost.tenures.iter().max_by_key(|tenure| tenure.term);
+    let conflicts = newest.is_some_and(|tenure| agreement(own, &tenure.log) < end(own));
+    let is_deposed = view.role == Role::Leader && ghost.decided_in(own) < ghost.decided();
+    let members = ghost.latest(own);
     let input = match stimulus {
         Stimulus::Local(input) => hash(&std::mem::discriminant::<Input>(input)),
         Stimulus::Host(HostInput::Finish { job }) => kinds([job]),
         Stimulus::Host(input) => hash(&std::mem::discriminant(input)),
-        Stimulus::Arrival(letter) | Stimulus::Failure(letter) => {
-            let packet = cluster.network.packet(*letter);
+        Stimulus::Arrival(envelope) | Stimulus::Failure(envelope) => {
+            let packet = cluster.network.packet(*envelope);
             hash(&(packet.kind, packet.term.cmp(&view.term), packet.to == server))
         }
     };
     let has_read =
         is_deposed && cluster.events.iter().any(|it| it.server == server && it.read().is_some());
     let state = (view.role, view.snapshot.index > 0, conflicts, is_deposed, has_read);
-    let outline =
+    let signature =
         hash(&(state, open_changes(view), members.is_joint(), members.is_voter(id), input));
-    outline ^ kinds(&cluster.host(server).jobs)
+    signature ^ kinds(&cluster.host(server).jobs)
 }
 
-/// Returns the outline of servers that have to elect a leader: whose log is ahead, and whom each takes for a voter.
+/// Returns the signature of a majority before an election: whose log is ahead, and which voters each server knows.
 pub(crate) fn majority(cluster: &Cluster, up: &[u64]) -> u64 {
     let position = |id: u64| last(cluster.log(id));
-    let outline = |&id: &u64| {
+    let signature = |&id: &u64| {
         let members = cluster.members(id);
         let ahead = up.iter().filter(|other| position(**other) > position(id)).count();
         let voters_up = up.iter().filter(|other| members.is_voter(NodeId(**other))).count();
-        let seat = (members.is_voter(NodeId(id)), members.learners.contains(&NodeId(id)));
-        (ahead, seat, voters_up, members.voters.len(), members.is_joint())
+        let role = (members.is_voter(NodeId(id)), members.learners.contains(&NodeId(id)));
+        (ahead, role, voters_up, members.voters.len(), members.is_joint())
     };
-    hash(&up.iter().map(outline).sorted_unstable().collect_vec())
+    hash(&up.iter().map(signature).sorted_unstable().collect_vec())
 }
 
-/// Returns the outline of some jobs or operations: 0 for none. Each kind counts once.
+/// Returns the kinds of some jobs or operations, as a bit set.
 fn kinds<'n>(names: impl IntoIterator<Item = &'n String>) -> u64 {
     names.into_iter().fold(0, |all, name| all | 1 << (hash(&kind(name).collect::<String>()) % 64))
 }
 
-/// Returns the number of changes of the members that a server has, and does not know to be committed: 0, 1, or 2 for more.
+/// Counts the membership changes above a server's commit index, up to 2.
 fn open_changes(view: &View) -> usize {
     let entries = (view.snapshot.index + 1..).zip(&view.log);
     entries.filter(|(index, entry)| *index > view.commit && entry.voters.is_some()).take(2).count()
 }
 
-/// Returns the outline of what a server does.
-pub(crate) fn reaction(before: &View, reaction: &Reaction) -> u64 {
-    let Reaction::Done { view, sent, output, host } = reaction else { return 0 };
-    // Each kind counts once, however many messages have it.
+/// Returns the signature of a step's effects.
+pub(crate) fn response(before: &View, response: &Response) -> u64 {
+    let Response::Done { view, sent, output, host } = response else { return 0 };
     let messages = sent.iter().fold(0_u64, |kinds, packet| kinds | 1 << (packet.kind % 64));
-    let outline =
+    let signature =
         hash(&(change(before, view), messages, output.reads.is_empty(), output.writes.min(3)));
-    outline ^ kinds(&host.jobs) ^ u64::from(!host.refused.is_empty() || !host.unknown.is_empty())
+    signature ^ kinds(&host.jobs) ^ u64::from(!host.refused.is_empty() || !host.unknown.is_empty())
 }
 
-/// Returns the entries that a server has had, and has no more. A snapshot replaces only those that it has applied.
+/// Returns the entries that a step removed from the log. Compacting committed entries does not count.
 fn lost<'v>(before: &'v View, after: &View) -> impl Iterator<Item = &'v Entry> {
     let is_kept = |index: u64, entry: &Entry| match index.checked_sub(after.snapshot.index + 1) {
         Some(place) => {
@@ -101,7 +97,7 @@ fn forgets_vote(before: &View, after: &View) -> bool {
     before.term == after.term && before.voted_for.is_some() && after.voted_for.is_none()
 }
 
-/// Returns the outline of the difference between two views.
+/// Returns the signature of the difference between two views.
 fn change(before: &View, after: &View) -> u64 {
     let numbers = [
         after.term.cmp(&before.term),
@@ -116,48 +112,47 @@ fn change(before: &View, after: &View) -> u64 {
     hash(&(after.role, numbers, loss, changes, forgets_vote(before, after)))
 }
 
-/// A step that a cluster has taken.
 pub(crate) struct Step<'s> {
     pub(crate) server: u64,
     pub(crate) before: &'s View,
-    /// What the server did, or would have done without a mishap.
-    pub(crate) reaction: &'s Reaction,
+    /// The server's response without the injected fault.
+    pub(crate) response: &'s Response,
     pub(crate) is_timeout: bool,
-    pub(crate) mishap: Option<Mishap>,
+    pub(crate) fault: Option<StepFault>,
 }
 
 impl Step<'_> {
-    /// Returns its situation: the outline of its input and its reaction, with all that is odd about it.
-    pub(crate) fn situation(&self, cluster: &Cluster, outline: u64) -> Situation {
+    /// Extends the signature of the input and response by any injected fault and any suspicious behaviour.
+    pub(crate) fn transition(&self, cluster: &Cluster, signature: u64) -> Transition {
         let (before, after) = (self.before, &**cluster.view(self.server));
-        let Reaction::Done { view: meant, sent, .. } = self.reaction else {
-            return Situation { outline, is_risky: false };
+        let Response::Done { view: intended, sent, .. } = self.response else {
+            return Transition { signature, is_risky: false };
         };
         let inherits_vote = after.term > before.term
             && after.voted_for.is_some()
-            && after.voted_for != meant.voted_for;
+            && after.voted_for != intended.voted_for;
         let campaigns_oddly = self.is_timeout && campaigns_oddly(cluster, self.server, sent);
-        let fault = cluster.violations.of_last_step.as_ref().map(Check::name);
-        let is_odd = inherits_vote || campaigns_oddly || fault.is_some();
-        let torn = self.mishap.as_ref().map(|mishap| match mishap {
-            Mishap::Crash(writes) => (*writes, change(before, after)),
-            Mishap::Error(operation) => (!kinds([operation]), change(before, after)),
+        let violated = cluster.violations.of_last_step.as_ref().map(Check::name);
+        let is_odd = inherits_vote || campaigns_oddly || violated.is_some();
+        let torn = self.fault.as_ref().map(|fault| match fault {
+            StepFault::Crash(writes) => (*writes, change(before, after)),
+            StepFault::Error(operation) => (!kinds([operation]), change(before, after)),
         });
         let goes_on_after_error =
-            matches!(self.mishap, Some(Mishap::Error(_))) && after.role != Role::Stopped;
-        // Where a server has to undo or replace a part of its state, Rafts forget something.
+            matches!(self.fault, Some(StepFault::Error(_))) && after.role != Role::Stopped;
+        // Bugs are common where a server must undo or replace part of its state.
         let installs = after.snapshot.index > before.snapshot.index.max(before.commit);
         let undoes =
             installs || lost(before, after).next().is_some() || forgets_vote(before, after);
-        let whole = || hash(&(outline, torn, inherits_vote, campaigns_oddly, fault));
-        Situation {
-            outline: if is_odd || torn.is_some() { whole() } else { outline },
+        let whole = || hash(&(signature, torn, inherits_vote, campaigns_oddly, violated));
+        Transition {
+            signature: if is_odd || torn.is_some() { whole() } else { signature },
             is_risky: is_odd || undoes || goes_on_after_error,
         }
     }
 }
 
-/// Returns whether a server campaigns otherwise than the members in its log call for. It may use stale members.
+/// Returns whether a candidate asks servers other than the voters in its log, which suggests a stale membership.
 fn campaigns_oddly(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool {
     let members = cluster.members(server);
     let votes = |id: u64| members.is_voter(NodeId(id));
@@ -166,96 +161,94 @@ fn campaigns_oddly(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Situation {
-    pub(crate) outline: u64,
-    /// Whether mistakes are likelier here, so that more runs should go on from it.
+pub(crate) struct Transition {
+    pub(crate) signature: u64,
+    /// Whether bugs are more likely after this step, so that its seed should be chosen more often.
     pub(crate) is_risky: bool,
 }
 
-struct Example {
+struct Seed {
     cluster: Cluster,
     /// The server that has taken the step.
     server: u64,
-    situation: Situation,
+    transition: Transition,
     chosen: u32,
 }
 
-/// The situations that runs have met, with a cluster after each rare one.
-pub(crate) struct Situations {
-    room: usize,
-    /// How often each has occurred, and the place of its example.
+pub(crate) struct TransitionCorpus {
+    capacity: usize,
+    /// For each signature, its hit count and the index of its seed.
     seen: FxHashMap<u64, (u32, Option<usize>)>,
-    examples: Vec<Example>,
+    seeds: Vec<Seed>,
 }
 
-impl Situations {
-    pub(crate) fn new(room: usize) -> Situations {
-        Situations { room, seen: FxHashMap::default(), examples: Vec::new() }
+impl TransitionCorpus {
+    pub(crate) fn new(capacity: usize) -> TransitionCorpus {
+        TransitionCorpus { capacity, seen: FxHashMap::default(), seeds: Vec::new() }
     }
 
-    pub(crate) fn occurrences(&self, situation: u64) -> u32 {
-        self.seen.get(&situation).map_or(0, |(count, _)| *count)
+    pub(crate) fn occurrences(&self, transition: u64) -> u32 {
+        self.seen.get(&transition).map_or(0, |(count, _)| *count)
     }
 
-    /// Counts an outline. Returns how often it has occurred now.
-    pub(crate) fn count(&mut self, outline: u64) -> u32 {
-        // The words of opaque messages could make up new outlines without end.
-        if self.seen.len() > MOST_OUTLINES && !self.seen.contains_key(&outline) {
-            return OFTEN;
+    /// Increments the hit count of a signature, and returns it.
+    pub(crate) fn count(&mut self, signature: u64) -> u32 {
+        // The text of opaque messages could produce an unbounded number of signatures.
+        if self.seen.len() > MAX_SIGNATURES && !self.seen.contains_key(&signature) {
+            return COMMON;
         }
-        let (count, _) = self.seen.entry(outline).or_default();
+        let (count, _) = self.seen.entry(signature).or_default();
         *count = count.saturating_add(1);
         *count
     }
 
-    /// Counts a situation, and keeps the cluster after it if it is rare.
+    /// Counts a transition, and keeps the resulting cluster as a seed if the transition is rare.
     pub(crate) fn note(
         &mut self,
-        situation: Situation,
+        transition: Transition,
         cluster: &Cluster,
         server: u64,
         rng: &mut Rng,
     ) {
-        let count = self.count(situation.outline);
-        if count >= OFTEN {
+        let count = self.count(transition.signature);
+        if count >= COMMON {
             return;
         }
-        if let Some(known) = self.seen[&situation.outline].1.map(|place| &mut self.examples[place])
+        if let Some(known) = self.seen[&transition.signature].1.map(|place| &mut self.seeds[place])
         {
             if rng.u32(..count) < 2 && cluster.steps <= known.cluster.steps + 20 {
                 (known.cluster, known.server) = (cluster.clone(), server);
             }
             return;
         }
-        let example = Example { cluster: cluster.clone(), server, situation, chosen: 0 };
-        let worst = self.some(rng).max_by_key(|it| self.wear(*it));
-        let place =
-            worst.filter(|_| self.examples.len() >= self.room).unwrap_or(self.examples.len());
-        if let Some(former) = self.examples.get_mut(place) {
-            let former = std::mem::replace(former, example).situation;
-            self.seen.entry(former.outline).or_default().1 = None;
+        let seed = Seed { cluster: cluster.clone(), server, transition, chosen: 0 };
+        let worst = self.some(rng).max_by_key(|it| self.cost(*it));
+        let place = worst.filter(|_| self.seeds.len() >= self.capacity).unwrap_or(self.seeds.len());
+        if let Some(former) = self.seeds.get_mut(place) {
+            let former = std::mem::replace(former, seed).transition;
+            self.seen.entry(former.signature).or_default().1 = None;
         } else {
-            self.examples.push(example);
+            self.seeds.push(seed);
         }
-        self.seen.entry(situation.outline).or_default().1 = Some(place);
+        self.seen.entry(transition.signature).or_default().1 = Some(place);
     }
 
-    /// Returns a cluster after a rare step, the server that has taken it, and how often it was chosen before.
+    /// Chooses a seed. Returns its cluster, the server that took the rare step, and how often it was chosen before.
     pub(crate) fn choose(&mut self, rng: &mut Rng) -> Option<(Cluster, u64, u32)> {
-        let place = self.some(rng).min_by_key(|it| self.wear(*it))?;
-        let example = &mut self.examples[place];
-        example.chosen += 1;
-        Some((example.cluster.clone(), example.server, example.chosen - 1))
+        let place = self.some(rng).min_by_key(|it| self.cost(*it))?;
+        let seed = &mut self.seeds[place];
+        seed.chosen += 1;
+        Some((seed.cluster.clone(), seed.server, seed.chosen - 1))
     }
 
     fn some(&self, rng: &mut Rng) -> impl Iterator<Item = usize> + use<> {
-        let all = self.examples.len();
+        let all = self.seeds.len();
         [(); 16].map(|()| (all > 0).then(|| rng.usize(..all))).into_iter().flatten()
     }
 
-    fn wear(&self, place: usize) -> u64 {
-        let Example { situation, chosen, .. } = self.examples[place];
-        let rarity = u64::from(1 + self.occurrences(situation.outline).isqrt());
-        u64::from(chosen + 1) * rarity * if situation.is_risky { 1 } else { 4 }
+    fn cost(&self, place: usize) -> u64 {
+        let Seed { transition, chosen, .. } = self.seeds[place];
+        let rarity = u64::from(1 + self.occurrences(transition.signature).isqrt());
+        u64::from(chosen + 1) * rarity * if transition.is_risky { 1 } else { 4 }
     }
 }

@@ -1,4 +1,4 @@
-//! Finds out what a driver offers, by trying each input once in a calm cluster.
+//! Finds out what a driver supports, by trying each input once in a cluster without faults.
 
 use raft_core::NodeId;
 use raft_driver::{DriverError, Input};
@@ -7,104 +7,105 @@ use raft_support::text_width::cut;
 use raft_view::obligations::whole_log::configurations;
 
 use crate::breach::Harm;
-use crate::cluster::capabilities::{Capabilities, Feature, Optional, Seat};
-use crate::cluster::conventions::Conventions;
-use crate::cluster::network::Letter;
-use crate::cluster::{Cluster, Stimulus};
-use crate::liveness_oracle::{self, Trial};
-use crate::target::Hosts;
-use crate::target::path::{MOST_SERVERS, Roster};
-use crate::target::response::Reaction;
+use crate::cluster::{
+    Capabilities, Cluster, Conventions, Envelope, Feature, MemberRole, Optional, Stimulus,
+};
+use crate::liveness_oracle::{self, Recovery};
+use crate::target::{MAX_SERVERS, Response, Target, Topology};
 
-/// The size of the cluster that every Raft has to manage.
+/// The cluster size that every Raft must support.
 const USUAL: u64 = 3;
 
-/// The clusters with joiners: so many servers, of which so many are founders.
+/// The topologies in which servers join later, as (all servers, initial members).
 const GROWING: [(u64, u64); 5] = [(4, 3), (3, 2), (5, 3), (2, 1), (3, 1)];
 
-/// How often a survey is made if servers with threads differ in it.
+/// The number of attempts at calibration if multithreaded servers behave differently on replay.
 const TRIES: usize = 3;
 
-/// Returns what a driver offers. `sizes` are the numbers of servers to try. If the user has chosen them, all are kept.
-pub(crate) fn survey(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
+/// Tries the driver with each of `sizes`. Sizes that fail are dropped, unless the user chose them.
+pub(crate) fn calibrate(
+    target: &mut Target<'_>,
+    sizes: &[u64],
+) -> Result<Capabilities, DriverError> {
     for _ in 1..TRIES {
-        let dropped = hosts.dropped;
-        let surveyed = survey_once(hosts, sizes);
-        if hosts.dropped == dropped {
-            return surveyed;
+        let dropped = target.dropped;
+        let calibrated = calibrate_once(target, sizes);
+        if target.dropped == dropped {
+            return calibrated;
         }
-        hosts.forget();
+        target.forget();
     }
-    survey_once(hosts, sizes)
+    calibrate_once(target, sizes)
 }
 
-/// Returns what a driver offers for a script with so many servers, if that is a valid number.
-pub(crate) fn survey_for_replay(
-    hosts: &mut Hosts<'_>,
+/// Calibrates for one script. `size` is `None` if its number of servers is invalid.
+pub(crate) fn calibrate_for_replay(
+    target: &mut Target<'_>,
     size: Option<u64>,
 ) -> Result<Capabilities, DriverError> {
-    let capabilities = survey(hosts, size.as_slice())?;
-    let mut survey = Survey { hosts, capabilities };
-    // Reads that hang with a sole voter would seem unsupported in so small a cluster, although a hunt reports them.
-    if size == Some(1) || (size == Some(2) && survey.capabilities.conventions.asks_any_server) {
-        survey.try_readers(USUAL);
+    let capabilities = calibrate(target, size.as_slice())?;
+    let mut this = Calibration { target, capabilities };
+    // If reads hang with a single voter, a tiny cluster would make them look unsupported and hide the bug.
+    if size == Some(1) || (size == Some(2) && this.capabilities.conventions.asks_any_server) {
+        this.try_readers(USUAL);
     }
-    Ok(survey.capabilities)
+    Ok(this.capabilities)
 }
 
-fn survey_once(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
-    let connection = hosts.connection(1)?;
+fn calibrate_once(target: &mut Target<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
+    let connection = target.connection(1)?;
     let (about, offers) = (connection.about(), connection.offers());
     offers.check()?;
     let conventions = Conventions::new(connection.needs_order(), &offers);
-    hosts.has_threads = offers.threads;
+    target.has_threads = offers.threads;
     let capabilities = Capabilities { about, offers, conventions, ..Capabilities::default() };
-    let mut survey = Survey { hosts, capabilities };
+    let mut this = Calibration { target, capabilities };
     let usual =
         if sizes.contains(&USUAL) { USUAL } else { sizes.iter().copied().max().unwrap_or(USUAL) };
-    let new = Cluster::start(survey.hosts, Roster::of_founders(usual), conventions)?;
-    survey.try_input(&new, 1, Input::LeaderSilent);
-    let calm = survey.calm(new)?;
-    if !survey.hosts.has_threads {
-        survey.compare_with_new_servers(&calm)?;
+    let new = Cluster::start(this.target, Topology::all_members(usual), conventions)?;
+    this.try_input(&new, 1, Input::LeaderSilent);
+    let healthy = this.healthy(new)?;
+    if !this.target.has_threads {
+        this.compare_with_new_servers(&healthy)?;
     }
-    let leader = calm.ids().find(|id| calm.leads(*id));
-    let shows_commits = leader.is_some_and(|id| calm.view(id).commit > 0);
+    let leader = healthy.ids().find(|id| healthy.leads(*id));
+    let shows_commits = leader.is_some_and(|id| healthy.view(id).commit > 0);
     if let Some(leader) = leader {
-        survey.try_features(calm, leader)?;
+        this.try_features(healthy, leader)?;
     }
     for &size in sizes {
-        survey.try_size(size, size == usual || sizes.len() < MOST_SERVERS);
+        this.try_size(size, size == usual || sizes.len() < MAX_SERVERS);
     }
-    if survey.capabilities.has(Feature::Reads) {
-        survey.try_readers(usual);
+    if this.capabilities.has(Feature::Reads) {
+        this.try_readers(usual);
     }
-    survey.add_offers(sizes);
-    survey.capabilities.conventions.recovers_quietly = shows_commits;
-    Ok(survey.capabilities)
+    this.add_offers(sizes);
+    this.capabilities.conventions.recovers_quietly = shows_commits;
+    Ok(this.capabilities)
 }
 
-struct Survey<'s, 'd> {
-    hosts: &'s mut Hosts<'d>,
+struct Calibration<'s, 'd> {
+    target: &'s mut Target<'d>,
     capabilities: Capabilities,
 }
 
-impl Survey<'_, '_> {
-    /// Lets all servers elect a leader and apply a command, as far as they do.
-    fn calm(&mut self, mut cluster: Cluster) -> Result<Cluster, DriverError> {
-        let trial = Trial { up: cluster.ids().collect(), is_patient: true, ..Trial::default() };
-        liveness_oracle::attempt(&mut cluster, self.hosts, &self.capabilities, &trial)?;
+impl Calibration<'_, '_> {
+    /// Tries to elect a leader and apply a command, with all servers up.
+    fn healthy(&mut self, mut cluster: Cluster) -> Result<Cluster, DriverError> {
+        let recovery =
+            Recovery { up: cluster.ids().collect(), is_patient: true, ..Recovery::default() };
+        liveness_oracle::attempt(&mut cluster, self.target, &self.capabilities, &recovery)?;
         Ok(cluster)
     }
 
-    /// A server is reached again by its inputs, so all else rests on this. What views have in `more` may differ.
+    /// Checks determinism, which restoring a server by replay depends on. Only a view's `more` may differ.
     fn compare_with_new_servers(&mut self, first: &Cluster) -> Result<(), DriverError> {
-        self.hosts.forget();
-        let new = Cluster::start(self.hosts, first.roster, self.capabilities.conventions)?;
-        if self.calm(new)?.ledger.servers == first.ledger.servers {
+        self.target.forget();
+        let new = Cluster::start(self.target, first.topology, self.capabilities.conventions)?;
+        if self.healthy(new)?.ghost.servers == first.ghost.servers {
             return Ok(());
         }
-        Err(self.hosts.cache.difference.take().unwrap_or_else(|| DriverError {
+        Err(self.target.cache.difference.take().unwrap_or_else(|| DriverError {
             problem: "the driver is not deterministic: the same inputs lead to different views"
                 .to_owned(),
             request: None,
@@ -112,7 +113,7 @@ impl Survey<'_, '_> {
         }))
     }
 
-    /// Adds what the greeting offers. `sizes` are the numbers of servers that were tried.
+    /// Adds the features that the handshake declares. `sizes` are the cluster sizes that were tried.
     fn add_offers(&mut self, sizes: &[u64]) {
         let all = &mut self.capabilities;
         let can_add = all.has(Feature::Members) && !all.conventions.hides_members;
@@ -123,24 +124,24 @@ impl Survey<'_, '_> {
         all.features
             .extend(Feature::offered(&all.offers).filter(|it| can_add || *it != Feature::Joining));
         let works = |size| all.sizes.contains(size);
-        let growing = GROWING.iter().filter(|(servers, founders)| {
+        let growing = GROWING.iter().filter(|(servers, initial)| {
             all.has(Feature::Joining)
                 && works(servers)
-                && (works(founders) || !sizes.contains(founders))
+                && (works(initial) || !sizes.contains(initial))
         });
-        all.growing = growing.map(|&(servers, founders)| Roster { servers, founders }).collect();
+        all.growing = growing.map(|&(servers, initial)| Topology { servers, initial }).collect();
     }
 
-    /// Leaves out a size that does not work at all, unless it `is_required`: many drivers are written for three servers.
+    /// Skips a size that fails without faults, unless it `is_required`: many drivers support only three servers.
     fn try_size(&mut self, size: u64, is_required: bool) {
-        let calm =
-            Cluster::start(self.hosts, Roster::of_founders(size), self.capabilities.conventions)
-                .and_then(|new| self.calm(new));
-        let reason = match &calm {
+        let healthy =
+            Cluster::start(self.target, Topology::all_members(size), self.capabilities.conventions)
+                .and_then(|new| self.healthy(new));
+        let reason = match &healthy {
             Err(error) => Some(&error.problem),
-            Ok(calm) => {
+            Ok(healthy) => {
                 let fails = |harm| matches!(harm, Harm::Stall | Harm::Halt);
-                calm.violations.all.iter().find(|it| fails(it.harm())).map(|it| &it.detail)
+                healthy.violations.all.iter().find(|it| fails(it.harm())).map(|it| &it.detail)
             }
         };
         match reason.filter(|_| !is_required) {
@@ -156,88 +157,96 @@ impl Survey<'_, '_> {
         self.capabilities.notes.push(format!("{what}, and were skipped: {reason}"));
     }
 
-    fn try_features(&mut self, mut calm: Cluster, leader: u64) -> Result<(), DriverError> {
-        let entries = calm.log(leader);
-        let is_blank =
+    fn try_features(&mut self, mut healthy: Cluster, leader: u64) -> Result<(), DriverError> {
+        let entries = healthy.log(leader);
+        let is_noop =
             |entry: &&raft_core::Entry| !matches!(entry.payload, raft_core::Payload::Command(_));
-        let has_blank =
-            entries.iter().filter(is_blank).any(|it| it.term.0 == calm.view(leader).term);
-        let mut packets = calm.network.letters.iter().map(|letter| &*letter.packet.arrival);
+        let has_noop =
+            entries.iter().filter(is_noop).any(|it| it.term.0 == healthy.view(leader).term);
+        let mut packets =
+            healthy.network.envelopes.iter().map(|envelope| &*envelope.packet.arrival);
         let has_calls = packets.any(|it| matches!(it, Input::Receive { answers: Some(_), .. }));
         // Some Rafts take no snapshot of a short log.
         let mut counts_writes = false;
         for command in ["a", "b", "c"] {
             let input = Stimulus::from(Input::Propose { command: command.to_owned() });
-            if calm.allows(leader, &input) {
-                calm.take(self.hosts, leader, input, |reaction| {
+            if healthy.allows(leader, &input) {
+                healthy.take(self.target, leader, input, |response| {
                     counts_writes |=
-                        matches!(reaction, Reaction::Done { output, .. } if output.writes > 0);
+                        matches!(response, Response::Done { output, .. } if output.writes > 0);
                     None
                 })?;
             }
         }
-        self.settle(&mut calm)?;
-        let others: Vec<u64> = calm.ids().filter(|id| *id != leader).collect();
-        let snapshot = self.try_input(&calm, leader, Input::Snapshot);
-        let read = self.try_input(&calm, leader, Input::Read { id: 1 });
+        self.settle(&mut healthy)?;
+        let others: Vec<u64> = healthy.ids().filter(|id| *id != leader).collect();
+        let snapshot = self.try_input(&healthy, leader, Input::Snapshot);
+        let read = self.try_input(&healthy, leader, Input::Read { id: 1 });
         let mut found = vec![
-            (Feature::BlankEntries, has_blank),
+            (Feature::BlankEntries, has_noop),
             (Feature::CountedWrites, counts_writes),
             (Feature::Calls, has_calls),
             (Feature::Snapshots, snapshot.is_some_and(|it| it.view(leader).snapshot.index > 0)),
-            (Feature::Reads, read.is_some_and(|it| it.ledger.history.common.reads.is_empty())),
+            (Feature::Reads, read.is_some_and(|it| it.ghost.history.common.reads.is_empty())),
         ];
         if let Some(&other) = others.last() {
-            found.extend(self.try_members(&calm, leader, other));
-            found.extend(self.try_leadership(&calm, leader, other)?);
+            found.extend(self.try_members(&healthy, leader, other));
+            found.extend(self.try_leadership(&healthy, leader, other)?);
         }
         self.capabilities.features = found.into_iter().filter(|it| it.1).map(|it| it.0).collect();
         Ok(())
     }
 
     fn try_readers(&mut self, size: u64) {
-        // The long runs will meet whatever goes wrong here.
-        let seats = self.readers(size).unwrap_or_default();
-        self.capabilities.readers.extend(seats);
+        // Errors are ignored here: the random runs will find and report them.
+        let roles = self.readers(size).unwrap_or_default();
+        self.capabilities.readers.extend(roles);
     }
 
-    /// Returns the seats at which a read ends in a calm cluster of this size.
-    fn readers(&mut self, size: u64) -> Result<Vec<Seat>, DriverError> {
+    /// Returns the roles in which a server serves or refuses a read, in a healthy cluster of this size.
+    fn readers(&mut self, size: u64) -> Result<Vec<MemberRole>, DriverError> {
         let conventions = self.capabilities.conventions;
-        let new = Cluster::start(self.hosts, Roster::of_founders(size), conventions)?;
-        let mut calm = self.calm(new)?;
-        let Some(leader) = calm.ids().find(|id| calm.leads(*id)) else { return Ok(Vec::new()) };
+        let new = Cluster::start(self.target, Topology::all_members(size), conventions)?;
+        let mut healthy = self.healthy(new)?;
+        let Some(leader) = healthy.ids().find(|id| healthy.leads(*id)) else {
+            return Ok(Vec::new());
+        };
         let other = leader % size + 1;
-        let mut seats = Vec::new();
-        seats.extend(self.ends_read(&calm, leader)?.then_some(Seat::Leader));
+        let mut roles = Vec::new();
+        roles.extend(self.ends_read(&healthy, leader)?.then_some(MemberRole::Leader));
         if conventions.asks_any_server && other != leader {
-            seats.extend(self.ends_read(&calm, other)?.then_some(Seat::Follower));
-            let voters = calm.ids().filter(|id| *id != other).collect();
-            self.give(&mut calm, leader, Input::ChangeMembers { voters, learners: vec![other] })?;
-            self.settle(&mut calm)?;
-            if calm.members(other).learners.contains(&NodeId(other)) {
-                seats.extend(self.ends_read(&calm, other)?.then_some(Seat::Learner));
+            roles.extend(self.ends_read(&healthy, other)?.then_some(MemberRole::Follower));
+            let voters = healthy.ids().filter(|id| *id != other).collect();
+            self.give(
+                &mut healthy,
+                leader,
+                Input::ChangeMembers { voters, learners: vec![other] },
+            )?;
+            self.settle(&mut healthy)?;
+            if healthy.members(other).learners.contains(&NodeId(other)) {
+                roles.extend(self.ends_read(&healthy, other)?.then_some(MemberRole::Learner));
             }
         }
-        Ok(seats)
+        Ok(roles)
     }
 
-    fn ends_read(&mut self, calm: &Cluster, server: u64) -> Result<bool, DriverError> {
-        let mut cluster = calm.clone();
+    fn ends_read(&mut self, healthy: &Cluster, server: u64) -> Result<bool, DriverError> {
+        let mut cluster = healthy.clone();
         self.give(&mut cluster, server, Input::Read { id: 1 })?;
-        let was_asked = cluster.steps > calm.steps;
+        let was_asked = cluster.steps > healthy.steps;
         self.settle(&mut cluster)?;
         Ok(was_asked && cluster.open_reads.is_empty())
     }
 
-    fn try_members(&mut self, calm: &Cluster, leader: u64, other: u64) -> [(Feature, bool); 2] {
-        let voters: Vec<u64> = calm.ids().filter(|id| *id != other).collect();
+    fn try_members(&mut self, healthy: &Cluster, leader: u64, other: u64) -> [(Feature, bool); 2] {
+        let voters: Vec<u64> = healthy.ids().filter(|id| *id != other).collect();
         let count = |it: &Cluster| configurations(it.log(leader)).count();
         let mut change = |learners| {
             let input = Input::ChangeMembers { voters: voters.clone(), learners };
-            let after = self.try_input(calm, leader, input)?;
-            let is_shown = count(&after) > count(calm);
-            (after.view(leader).applied > calm.view(leader).applied || is_shown).then_some(is_shown)
+            let after = self.try_input(healthy, leader, input)?;
+            let is_shown = count(&after) > count(healthy);
+            (after.view(leader).applied > healthy.view(leader).applied || is_shown)
+                .then_some(is_shown)
         };
         let (removal, demotion) = (change(Vec::new()), change(vec![other]));
         self.capabilities.conventions.hides_members = removal != Some(true);
@@ -246,32 +255,32 @@ impl Survey<'_, '_> {
 
     fn try_leadership(
         &mut self,
-        calm: &Cluster,
+        healthy: &Cluster,
         leader: u64,
         other: u64,
     ) -> Result<[(Feature, bool); 3], DriverError> {
-        let transfer = self.try_input(calm, leader, Input::Transfer { to: other });
-        self.try_input(calm, leader, Input::EndTransfer);
-        let (mut silent, mut alone) = (calm.clone(), calm.clone());
+        let transfer = self.try_input(healthy, leader, Input::Transfer { to: other });
+        self.try_input(healthy, leader, Input::EndTransfer);
+        let (mut silent, mut alone) = (healthy.clone(), healthy.clone());
         self.give(&mut silent, other, Input::LeaderSilent)?;
-        self.try_input(calm, leader, Input::CheckQuorum);
+        self.try_input(healthy, leader, Input::CheckQuorum);
         for _ in 0..3 {
             self.give(&mut alone, leader, Input::CheckQuorum)?;
         }
-        // A target that campaigns and never wins is a finding, not a lack of the feature.
+        // If the transferee campaigns but never wins, transfers are supported and have a bug.
         let takes_over = |after: Cluster| {
-            let mut new = after.network.letters[calm.network.letters.len()..].iter();
-            let campaigns = |it: &Letter| it.is_of_pre_candidate || it.packet.candidate.is_some();
+            let mut new = after.network.envelopes[healthy.network.envelopes.len()..].iter();
+            let campaigns = |it: &Envelope| it.is_of_pre_candidate || it.packet.candidate.is_some();
             after.leads(other) || new.any(|it| it.packet.from == other && campaigns(it))
         };
         Ok([
             (Feature::Transfers, transfer.is_some_and(takes_over)),
             (Feature::CheckQuorum, !alone.leads(leader)),
-            (Feature::LeaderSilent, silent.view(other) != calm.view(other)),
+            (Feature::LeaderSilent, silent.view(other) != healthy.view(other)),
         ])
     }
 
-    /// Returns the cluster some heartbeats after an input. If the driver fails at the input itself, it is refused.
+    /// Returns the cluster a few heartbeats after an input. An input that makes the driver fail is marked as unsupported.
     fn try_input(&mut self, cluster: &Cluster, server: u64, input: Input) -> Option<Cluster> {
         let (mut cluster, optional) = (cluster.clone(), Optional::of(&input)?);
         let known = cluster.violations.all.len();
@@ -291,7 +300,7 @@ impl Survey<'_, '_> {
             return None;
         }
         self.capabilities.taken.insert(optional);
-        // The long runs will meet whatever goes wrong here.
+        // Errors are ignored here: the random runs will find and report them.
         self.settle(&mut cluster).ok().map(|()| cluster)
     }
 
@@ -302,11 +311,11 @@ impl Survey<'_, '_> {
         input: Input,
     ) -> Result<(), DriverError> {
         let is_taken = self.capabilities.takes(&input);
-        // A server that compacts by itself may have nothing to replace now. Its driver has to be asked all the same.
+        // A server that compacts automatically may have nothing to compact now, but the input must still be tried.
         let is_snapshot = input == Input::Snapshot && !cluster.is_over;
         let stimulus = Stimulus::from(input);
         if is_taken && (is_snapshot || cluster.allows(server, &stimulus)) {
-            cluster.take(self.hosts, server, stimulus, |_| None)?;
+            cluster.take(self.target, server, stimulus, |_| None)?;
         }
         Ok(())
     }
@@ -315,12 +324,13 @@ impl Survey<'_, '_> {
     fn settle(&mut self, cluster: &mut Cluster) -> Result<(), DriverError> {
         for _ in 0..6 {
             for _ in 0..100 {
-                let Some(letter) = cluster.network.under_way().next() else { break };
-                let (to, arrival) = (cluster.network.packet(letter).to, Stimulus::Arrival(letter));
+                let Some(envelope) = cluster.network.in_flight().next() else { break };
+                let (to, arrival) =
+                    (cluster.network.packet(envelope).to, Stimulus::Arrival(envelope));
                 if cluster.allows(to, &arrival) {
-                    cluster.take(self.hosts, to, arrival, |_| None)?;
+                    cluster.take(self.target, to, arrival, |_| None)?;
                 }
-                cluster.network.lose(letter);
+                cluster.network.lose(envelope);
             }
             for server in cluster.ids().filter(|id| cluster.leads(*id)).collect::<Vec<_>>() {
                 self.give(cluster, server, Input::Heartbeat)?;

@@ -1,25 +1,29 @@
-//! Lends the connections of a thread to its searches, so that those need not wait for a driver to start.
+//! Lends a worker's driver connections to the exhaustive searches, which saves starting new driver processes.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_driver::{About, Answer, Connection, Driver, DriverError, Request};
 
-use crate::fuzzer::shared_state::Board;
-use crate::target::deadline::out_of_time;
+use crate::fuzzer::shared_state::SharedState;
+use crate::target::out_of_time;
 
 type Connections<'d> = Vec<Box<dyn Connection + 'd>>;
 
-/// A driver whose requests count as progress, and fail when the hunt ends: a search looks at its own control only
-/// between two states, which may be hundreds of requests apart.
-pub(crate) struct Lender<'l, 'd> {
+/// A driver whose requests count as progress, and fail at the deadline. A search checks its own time limit only between
+/// two states, which may be hundreds of requests apart.
+pub(crate) struct ConnectionPool<'l, 'd> {
     driver: &'d dyn Driver,
-    board: &'l Board<'l>,
+    shared: &'l SharedState<'l>,
     free: Mutex<Connections<'d>>,
 }
 
-impl<'l, 'd> Lender<'l, 'd> {
-    pub(crate) fn new(driver: &'d dyn Driver, board: &'l Board<'l>, free: Connections<'d>) -> Self {
-        Lender { driver, board, free: Mutex::new(free) }
+impl<'l, 'd> ConnectionPool<'l, 'd> {
+    pub(crate) fn new(
+        driver: &'d dyn Driver,
+        shared: &'l SharedState<'l>,
+        free: Connections<'d>,
+    ) -> Self {
+        ConnectionPool { driver, shared, free: Mutex::new(free) }
     }
 
     /// Returns the connections that have not failed.
@@ -32,22 +36,22 @@ impl<'l, 'd> Lender<'l, 'd> {
     }
 }
 
-impl Driver for Lender<'_, '_> {
+impl Driver for ConnectionPool<'_, '_> {
     fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError> {
         let free = self.free().pop();
         let connection = free.map_or_else(|| self.driver.connect(), Ok)?;
-        Ok(Box::new(Loan { lender: self, connection: Some(connection), has_failed: false }))
+        Ok(Box::new(Pooled { pool: self, connection: Some(connection), has_failed: false }))
     }
 }
 
-struct Loan<'l, 'd> {
-    lender: &'l Lender<'l, 'd>,
-    /// It is there until the loan is dropped.
+struct Pooled<'l, 'd> {
+    pool: &'l ConnectionPool<'l, 'd>,
+    /// `None` only during `drop`.
     connection: Option<Box<dyn Connection + 'd>>,
     has_failed: bool,
 }
 
-impl Connection for Loan<'_, '_> {
+impl Connection for Pooled<'_, '_> {
     fn about(&self) -> About {
         self.connection.as_ref().map(|it| it.about()).unwrap_or_default()
     }
@@ -57,16 +61,16 @@ impl Connection for Loan<'_, '_> {
     }
 
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
-        let board = self.lender.board;
-        let connection = self.connection.as_mut().filter(|_| board.is_open());
-        board.clock.control.progress.add(0, 1);
+        let shared = self.pool.shared;
+        let connection = self.connection.as_mut().filter(|_| shared.is_open());
+        shared.deadline.control.progress.add(0, 1);
         connection.ok_or_else(out_of_time)?.ask(request).inspect_err(|_| self.has_failed = true)
     }
 }
 
-impl Drop for Loan<'_, '_> {
+impl Drop for Pooled<'_, '_> {
     fn drop(&mut self) {
-        let sound = self.connection.take().filter(|_| !self.has_failed);
-        self.lender.free().extend(sound);
+        let intact = self.connection.take().filter(|_| !self.has_failed);
+        self.pool.free().extend(intact);
     }
 }

@@ -7,26 +7,26 @@ use std::sync::Arc;
 use fastrand::Rng;
 
 use crate::breach::Breach;
-use crate::generator::scheduler::LongRuns;
-use crate::target::path::{MOST_SERVERS, hash, place};
+use crate::generator::Scheduler;
+use crate::target::{MAX_SERVERS, hash, place};
 
 /// An escalation gets its full share for this many steps, and a quarter of that share afterwards.
 pub(super) const EAGER_STEPS: u64 = 60_000;
 
-pub(super) struct Pursuit {
+pub(super) struct Escalation {
     pub(super) cause: Arc<Breach>,
-    pub(super) runs: LongRuns,
+    pub(super) runs: Scheduler,
     pub(super) steps: u64,
     /// The steps earned so far. The last run may overdraw them.
     budget: u64,
     /// For each cluster size, the value of `steps` at which the next shrunk seed is due.
-    next_shrink: [u64; MOST_SERVERS],
+    next_shrink: [u64; MAX_SERVERS],
 }
 
-impl Pursuit {
-    pub(super) fn new(cause: Arc<Breach>, seed: u64) -> Pursuit {
-        let runs = LongRuns::for_damage(Rng::with_seed(hash(&(seed, cause.name()))));
-        Pursuit { cause, runs, steps: 0, budget: 0, next_shrink: [0; MOST_SERVERS] }
+impl Escalation {
+    pub(super) fn new(cause: Arc<Breach>, seed: u64) -> Escalation {
+        let runs = Scheduler::for_damage(Rng::with_seed(hash(&(seed, cause.name()))));
+        Escalation { cause, runs, steps: 0, budget: 0, next_shrink: [0; MAX_SERVERS] }
     }
 
     pub(super) fn earn(&mut self, steps: u64) {

@@ -1,5 +1,5 @@
-//! The exhaustive searches of a hunt, from small to large. They prove what long runs cannot, and propose runs to the
-//! same judge.
+//! Bounded model checking with growing bounds, which proves what random runs cannot. Its counterexamples are confirmed
+//! by the same oracles as any other run.
 
 use std::time::{Duration, Instant};
 
@@ -15,19 +15,18 @@ use raft_view::history::History;
 use raft_view::obligations::whole_log::{last, up_to};
 use raft_view::{Role, View};
 
-use crate::cluster::capabilities::{Capabilities, Feature};
-use crate::fuzzer::connection_pool::Lender;
-use crate::fuzzer::shared_state::Board;
-use crate::fuzzer::worker::Hunter;
+use crate::cluster::{Capabilities, Feature};
+use crate::fuzzer::connection_pool::ConnectionPool;
+use crate::fuzzer::shared_state::SharedState;
+use crate::fuzzer::worker::Worker;
 use crate::report::{End, Search};
-use crate::safety_oracle::ledger::agreement;
-use crate::safety_oracle::members::{changes, fault};
+use crate::safety_oracle::ghost_state::agreement;
+use crate::safety_oracle::members::{changes, violation};
 use crate::script::Script;
 
-/// A search is stopped when this process holds so many bytes. The drivers need the rest of 2 GB.
-const MOST_MEMORY: usize = 1_200_000_000;
+/// A search stops when this process uses this many bytes, which leaves the rest of 2 GB to the drivers.
+const MAX_MEMORY: usize = 1_200_000_000;
 
-/// Returns the bounds of the searches, in their order.
 fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
     let has = |feature| u8::from(capabilities.has(feature));
     let small = |servers, terms, commands| Bounds {
@@ -41,7 +40,7 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
     };
     let with_features = |bounds: Bounds| Bounds {
         snapshots: has(Feature::Snapshots) * ANY,
-        // A search fires timers by hand, which voids a lease.
+        // A search fires timers early, which invalidates leases.
         reads: has(Feature::Reads) * (1 - has(Feature::Leases)),
         transfers: has(Feature::Transfers) * u8::from(bounds.terms > 1),
         changes: has(Feature::Members),
@@ -73,37 +72,37 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
     all.into_iter().unique().filter(|it| capabilities.sizes.contains(&it.servers)).collect()
 }
 
-/// Searches until the hunt ends, or all searches have.
+/// Runs the planned searches in order, until time runs out.
 pub(crate) fn run<'h>(
     driver: &'h dyn Driver,
-    hunter: &mut Hunter<'h>,
+    worker: &mut Worker<'h>,
     capabilities: &Capabilities,
-    board: &Board<'_>,
+    shared: &SharedState<'_>,
     searches: &mut Vec<Search>,
 ) -> Result<(), DriverError> {
-    let threads = board.options.threads.div_ceil(3);
+    let threads = shared.options.threads.div_ceil(3);
     let mut options = raft_driver::Options { threads, ..raft_driver::Options::default() };
     let mut suspicion = Some(breaks_an_obligation as raft_driver::parts::Suspicion);
-    let mut plan = board.options.shard.take(plan(capabilities)).peekable();
-    while let Some(bounds) = plan.peek().filter(|_| board.is_open()).cloned() {
+    let mut plan = shared.options.shard.take(plan(capabilities)).peekable();
+    while let Some(bounds) = plan.peek().filter(|_| shared.is_open()).cloned() {
         let (control, began) = (Control::default(), Instant::now());
-        let look = || stop_at_limit(&control, board, began.elapsed());
-        let lender = Lender::new(driver, board, hunter.hosts.exchange([]));
-        let search = || check_suspecting(&lender, &bounds, &options, &control, suspicion);
+        let look = || stop_at_limit(&control, shared, began.elapsed());
+        let pool = ConnectionPool::new(driver, shared, worker.target.exchange([]));
+        let search = || check_suspecting(&pool, &bounds, &options, &control, suspicion);
         let result = watched(Duration::from_millis(50), look, search);
-        hunter.hosts.exchange(lender.end());
+        worker.target.exchange(pool.end());
         let Ok((report, suspect)) = result else { break };
-        hunter.hosts.requests += report.requests;
+        worker.target.requests += report.requests;
         let except = options.except.iter().collect();
         let was_suspect = suspect.is_some();
         let run = suspect.or_else(|| {
             Some(report.run.as_ref()?.steps.iter().map(|it| it.action.clone()).collect())
         });
         let end = match run {
-            Some(actions) => examine(hunter, &report, actions)?,
+            Some(actions) => examine(worker, &report, actions)?,
             None => end(&report),
         };
-        // Whatever has ended a search would end the next one too.
+        // Disable the check that stopped this search, or it would stop every later one too.
         suspicion = suspicion.filter(|_| !was_suspect);
         if was_suspect && end != End::Finding {
             continue;
@@ -113,7 +112,7 @@ pub(crate) fn run<'h>(
             .except
             .extend(report.run.iter().flat_map(raft_driver::Run::broken).collect::<PropertySet>());
         searches.push(Search { claim: report.claim(), bounds, end, except });
-        // What stands in the way of one search stands in the way of the larger ones.
+        // An obstacle, such as a driver error, would block the larger searches too.
         if report.obstacle.is_some() {
             break;
         }
@@ -122,10 +121,10 @@ pub(crate) fn run<'h>(
 }
 
 /// One search may take a sixth of the time.
-fn stop_at_limit(control: &Control, board: &Board<'_>, taken: Duration) {
-    if !board.is_open() || taken > board.options.time / 6 {
+fn stop_at_limit(control: &Control, shared: &SharedState<'_>, taken: Duration) {
+    if !shared.is_open() || taken > shared.options.time / 6 {
         control.stop(StopReason::TimeLimit);
-    } else if memory_stats::memory_stats().is_some_and(|it| it.physical_mem > MOST_MEMORY) {
+    } else if memory_stats::memory_stats().is_some_and(|it| it.physical_mem > MAX_MEMORY) {
         control.stop(StopReason::MemoryLimit);
     }
 }
@@ -142,38 +141,38 @@ fn end(report: &Report) -> End {
     End::Incomplete(reason.to_owned())
 }
 
-/// Gives the run of a search to the judge. A search sees the disks, so all servers restart at its end.
+/// Replays a counterexample under the oracles. If they see nothing, all servers restart to expose their disks.
 fn examine(
-    hunter: &mut Hunter<'_>,
+    worker: &mut Worker<'_>,
     report: &Report,
     mut actions: Vec<Action>,
 ) -> Result<End, DriverError> {
     let servers = report.bounds.servers;
-    let mut is_finding = hunter.examine(&Script::of_actions(servers, &actions))?;
+    let mut is_finding = worker.examine(&Script::of_actions(servers, &actions))?;
     if !is_finding {
         actions.extend(
             (1..=servers).map(|server| Action { server, input: Input::Restart { writes: None } }),
         );
-        is_finding = hunter.examine(&Script::of_actions(servers, &actions))?;
+        is_finding = worker.examine(&Script::of_actions(servers, &actions))?;
     }
-    hunter.pursue_eagerly()?;
+    worker.escalate_eagerly()?;
     let broken = report.summary.property.map_or("an obligation", Property::name);
     let reason =
         format!("stopped at a suspected violation of {broken}, which the hunt did not confirm");
     Ok(if is_finding { End::Finding } else { End::Incomplete(reason) })
 }
 
-/// Returns whether one state of a cluster shows a broken obligation. Those that only steps show are properties of the
-/// search already. The judge decides afterwards, on the whole run.
+/// Returns whether a single state suggests a violated obligation. The search already checks the obligations about
+/// steps. This is only a filter: the safety oracle then decides on the whole run.
 fn breaks_an_obligation(servers: &[View<'_>], history: &History) -> bool {
-    let founders = Membership::of_voters(servers.iter().map(|it| it.id).collect());
+    let initial = Membership::of_voters(servers.iter().map(|it| it.id).collect());
     let is_up = |server: &&View<'_>| server.role != Role::Stopped;
     let pairs = itertools::iproduct!(servers.iter().filter(is_up), servers.iter().filter(is_up));
     let mut pairs = pairs.filter(|(one, other)| one.term == other.term && one.id != other.id);
     let has_leader = |term| history.terms_won.contains(&term);
     pairs.any(|(one, other)| {
         believes_wrongly(one, other) || (!has_leader(one.term) && votes_for_older_log(one, other))
-    }) || servers.iter().any(|leader| changes_too_early(leader, &founders))
+    }) || servers.iter().any(|leader| changes_too_early(leader, &initial))
 }
 
 fn believes_wrongly(leader: &View<'_>, follower: &View<'_>) -> bool {
@@ -189,15 +188,15 @@ fn votes_for_older_log(voter: &View<'_>, candidate: &View<'_>) -> bool {
         && end(candidate) < end(voter)
 }
 
-fn changes_too_early(leader: &View<'_>, founders: &Membership) -> bool {
+fn changes_too_early(leader: &View<'_>, initial: &Membership) -> bool {
     let (entries, Some(term)) = (&*leader.log.entries, leader.leads()) else { return false };
     let has_own_commit = last(up_to(entries, leader.commit)).term == term;
     let mut former = Index::ZERO;
-    changes(founders, entries).iter().any(|change| {
+    changes(initial, entries).iter().any(|change| {
         let is_committed = std::mem::replace(&mut former, change.index) <= leader.commit;
         let is_own = last(up_to(entries, change.index)).term == term;
         is_own
-            && fault(change, is_committed, has_own_commit || counts_when_applied(change.to))
+            && violation(change, is_committed, has_own_commit || counts_when_applied(change.to))
                 .is_some()
     })
 }

@@ -1,34 +1,38 @@
-//! A hunt from its beginning to its report, and the replay of one script.
+//! The main loop: starts the drivers, calibrates, replays stored runs, runs one worker per thread, and builds the report.
+//!
+//! Invariants:
+//! - Workers share only the findings and the deadline. Each has its own servers, corpus and random numbers.
+//! - A hunt that was cut short, or whose driver failed, never reports that it found nothing.
 
-pub(crate) mod calibration;
-pub(crate) mod connection_pool;
+mod calibration;
+mod connection_pool;
 mod escalation;
-pub(crate) mod exhaustive_search;
-pub(crate) mod options;
-pub(crate) mod replay;
-pub(crate) mod shared_state;
-pub(crate) mod worker;
+mod exhaustive_search;
+mod options;
+mod replay;
+mod shared_state;
+mod worker;
 
+use crate::fuzzer::calibration::calibrate;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
 use raft_driver::{About, Control, Driver, DriverError};
 use raft_support::quantity::counted;
 
-use crate::cluster::Cluster;
-use crate::cluster::capabilities::Capabilities;
-use crate::coverage::reach::Reach;
-use crate::fuzzer::calibration::survey;
-use crate::fuzzer::options::{Method, Options, names};
-use crate::fuzzer::replay::{Error, follow_exactly, is_size, unused_offers, void_lease};
-use crate::fuzzer::shared_state::{Board, Listener};
-use crate::fuzzer::worker::Hunter;
-use crate::generator::walk::Goal;
-use crate::report::{FEWEST_STEPS, Report, Search};
+use crate::cluster::{Capabilities, Cluster};
+use crate::coverage::Reach;
+use crate::fuzzer::options::names;
+use crate::fuzzer::replay::{follow_exactly, is_size, unused_offers, void_lease};
+use crate::fuzzer::shared_state::SharedState;
+use crate::fuzzer::worker::Worker;
+use crate::generator::Goal;
+use crate::report::{MIN_STEPS, Report, Search};
 use crate::script::Script;
-use crate::target::Hosts;
-use crate::target::deadline::Clock;
-use crate::target::path::place;
+use crate::target::{Deadline, Target, place};
+pub use options::{Method, Options};
+pub use replay::{Error, replay};
+pub use shared_state::Listener;
 
 /// A start of the drivers that takes longer is mentioned in the report.
 const SLOW_START: Duration = Duration::from_secs(2);
@@ -66,20 +70,21 @@ pub fn hunt_with(
     control: &Control,
     listener: Listener<'_>,
 ) -> Result<Report, Error> {
-    let sizes =
-        options.from.as_ref().map_or(options.servers.clone(), |script| vec![script.roster.servers]);
+    let sizes = options
+        .from
+        .as_ref()
+        .map_or(options.servers.clone(), |script| vec![script.topology.servers]);
     if sizes.is_empty() || !sizes.iter().all(|size| is_size(*size)) {
         return Err(Error::Servers);
     }
     let (sizes, began) = (sizes.into_iter().unique().collect_vec(), Instant::now());
     let started = start_drivers(driver, options.threads, sizes.iter().copied().fold(1, u64::max));
-    let (start, clock) = (began.elapsed(), Clock::start(options.time, control));
-    let board = Board::new(options, clock, listener);
-    let hunted =
-        started.map_err(Error::from).and_then(|hosts| hunt_on(driver, hosts, &sizes, &board));
+    let (start, deadline) = (began.elapsed(), Deadline::start(options.time, control));
+    let shared = SharedState::new(options, deadline, listener);
+    let hunted = started.map_err(Error::from).and_then(|all| hunt_on(driver, all, &sizes, &shared));
     // A driver that is stopped while it starts has not failed.
     let mut report = hunted.or_else(|error| match error {
-        Error::Driver(_) if control.stopped().is_some() => Ok(nothing_yet(&board)),
+        Error::Driver(_) if control.stopped().is_some() => Ok(nothing_yet(&shared)),
         error => Err(error),
     })?;
     if start > SLOW_START {
@@ -91,13 +96,13 @@ pub fn hunt_with(
     Ok(report)
 }
 
-/// Returns the servers of each thread, with a connection for each of so many.
+/// Returns one target per thread, each with `servers` connections to the driver.
 fn start_drivers(
     driver: &dyn Driver,
     threads: usize,
     servers: u64,
-) -> Result<Vec<Hosts<'_>>, DriverError> {
-    // The first one starts alone: its command may build a program.
+) -> Result<Vec<Target<'_>>, DriverError> {
+    // The first driver starts alone, because its command may compile a program.
     let first = driver.connect()?;
     let each = place(servers) + 1;
     let others = std::thread::scope(|scope| {
@@ -105,12 +110,12 @@ fn start_drivers(
         starts.collect_vec().into_iter().map(joined).collect::<Result<Vec<_>, _>>()
     })?;
     let connections = std::iter::once(first).chain(others).chunks(each);
-    let hosts = connections.into_iter().map(|connections| {
-        let mut hosts = Hosts::new(driver);
-        hosts.exchange(connections);
-        hosts
+    let targets = connections.into_iter().map(|connections| {
+        let mut target = Target::new(driver);
+        target.exchange(connections);
+        target
     });
-    Ok(hosts.collect())
+    Ok(targets.collect())
 }
 
 fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
@@ -118,8 +123,8 @@ fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
 }
 
 /// Returns the report of a hunt that has not taken a step.
-fn nothing_yet(board: &Board<'_>) -> Report {
-    let options = board.options;
+fn nothing_yet(shared: &SharedState<'_>) -> Report {
+    let options = shared.options;
     Report {
         about: About::default(),
         is_ordered: false,
@@ -134,51 +139,51 @@ fn nothing_yet(board: &Board<'_>) -> Report {
         error: None,
         is_vacuous: false,
         is_too_short: true,
-        was_stopped: board.clock.control.stopped().is_some(),
+        was_stopped: shared.deadline.control.stopped().is_some(),
         seed: options.seed,
         threads: options.threads.max(1),
         shard: options.shard,
-        time: board.clock.elapsed(),
+        time: shared.deadline.elapsed(),
     }
 }
 
-/// Hunts with a thread for each of these hosts.
+/// Hunts with one thread per target.
 fn hunt_on<'h>(
     driver: &'h dyn Driver,
-    mut hosts: Vec<Hosts<'h>>,
+    mut targets: Vec<Target<'h>>,
     sizes: &[u64],
-    board: &Board<'h>,
+    shared: &SharedState<'h>,
 ) -> Result<Report, Error> {
-    let options = board.options;
-    for hosts in &mut hosts {
-        hosts.clock = Some(board.clock);
+    let options = shared.options;
+    for target in &mut targets {
+        target.deadline = Some(shared.deadline);
     }
-    let first = &mut hosts[0];
+    let first = &mut targets[0];
     first.explores = true;
-    let surveyed = survey(first, sizes);
+    let calibrated = calibrate(first, sizes);
     first.explores = false;
-    if first.is_cut_off() {
+    if first.timed_out() {
         let about = first.connection(1)?.about();
-        return Ok(Report { about, requests: first.requests, ..nothing_yet(board) });
+        return Ok(Report { about, requests: first.requests, ..nothing_yet(shared) });
     }
-    let mut capabilities = surveyed?;
+    let mut capabilities = calibrated?;
     capabilities.conventions.never_crashes = !options.crashes;
     capabilities.conventions.never_repeats = !options.repeats;
     capabilities.conventions.recovers_quietly &= options.quiet_recovery;
-    let firsts = match &options.from {
+    let roots = match &options.from {
         Some(script) => vec![follow_exactly(first, &capabilities, script, false)?],
         None => capabilities
-            .rosters()
-            .map(|roster| Cluster::start(first, roster, capabilities.conventions))
+            .topologies()
+            .map(|topology| Cluster::start(first, topology, capabilities.conventions))
             .try_collect()?,
     };
-    let hunters = hosts.into_iter().enumerate();
-    let mut hunters =
-        hunters.map(|(it, hosts)| Hunter::new(hosts, &capabilities, board, it)).collect_vec();
+    let workers = targets.into_iter().enumerate();
+    let mut workers =
+        workers.map(|(it, target)| Worker::new(target, &capabilities, shared, it)).collect_vec();
     let mut notes = capabilities.notes.clone();
-    notes.extend(firsts.iter().find_map(void_lease));
-    match take_stored(&mut hunters[0], &capabilities, options) {
-        Err(_) if hunters[0].hosts.is_cut_off() => {
+    notes.extend(roots.iter().find_map(void_lease));
+    match take_stored(&mut workers[0], &capabilities, options) {
+        Err(_) if workers[0].target.timed_out() => {
             notes.push(
                 "The time limit was reached before all stored runs were replayed.".to_owned(),
             );
@@ -186,11 +191,11 @@ fn hunt_on<'h>(
         taken => notes.extend(taken?),
     }
     let Work { reach, requests, searches, error, is_unfinished } =
-        run_threads(driver, hunters, &firsts, (&capabilities, board));
-    let error = error.filter(|_| board.clock.control.stopped().is_none());
-    let error = error.or_else(|| board.never_confirmed());
-    let findings = board.take_findings();
-    if is_unfinished && board.clock.control.stopped().is_none() {
+        run_threads(driver, workers, &roots, (&capabilities, shared));
+    let error = error.filter(|_| shared.deadline.control.stopped().is_none());
+    let error = error.or_else(|| shared.never_confirmed());
+    let findings = shared.take_findings();
+    if is_unfinished && shared.deadline.control.stopped().is_none() {
         notes.push(
             "The time limit was reached before a suspected violation could be reproduced."
                 .to_owned(),
@@ -199,9 +204,9 @@ fn hunt_on<'h>(
     notes.extend(unused_offers(&capabilities, |it| reach.effects.contains_key(&it)));
     let is_unused = |line: &&String| !findings.iter().any(|it| names(line, &it.cause));
     Ok(Report {
-        is_vacuous: reach.leaders == 0 || firsts.iter().all(|first| Goal::Cause.ends(first)),
+        is_vacuous: reach.leaders == 0 || roots.iter().all(|first| Goal::Cause.ends(first)),
         is_too_short: is_unfinished
-            || reach.steps < FEWEST_STEPS.min(options.most_steps.unwrap_or(u64::MAX)),
+            || reach.steps < MIN_STEPS.min(options.most_steps.unwrap_or(u64::MAX)),
         without_effect: without_effect(&capabilities, &reach),
         about: capabilities.about.clone(),
         is_ordered: capabilities.conventions.is_ordered,
@@ -213,24 +218,24 @@ fn hunt_on<'h>(
         requests,
         notes,
         error,
-        ..nothing_yet(board)
+        ..nothing_yet(shared)
     })
 }
 
-/// Takes the stored runs, and the one at whose end the hunt begins. Returns sentences about the former.
+/// Replays [`Options::from`] and the stored regression runs. Returns notes for the report.
 fn take_stored(
-    hunter: &mut Hunter<'_>,
+    worker: &mut Worker<'_>,
     capabilities: &Capabilities,
     options: &Options,
 ) -> Result<Vec<String>, DriverError> {
-    options.from.iter().try_for_each(|script| hunter.examine(script).map(drop))?;
+    options.from.iter().try_for_each(|script| worker.examine(script).map(drop))?;
     let is_possible = |it: &&Script| {
-        capabilities.sizes.contains(&it.roster.servers)
-            && (capabilities.offers.joining || !it.roster.has_joiners())
-            && it.named().all(|id| (1..=it.roster.servers).contains(&id))
+        capabilities.sizes.contains(&it.topology.servers)
+            && (capabilities.offers.joining || !it.topology.has_new_members())
+            && it.named().all(|id| (1..=it.topology.servers).contains(&id))
     };
     let possible = options.stored.iter().filter(is_possible);
-    let breaks: Vec<bool> = possible.map(|script| hunter.examine(script)).try_collect()?;
+    let breaks: Vec<bool> = possible.map(|script| worker.examine(script)).try_collect()?;
     let (all, still) =
         (counted(breaks.len() as u64, "stored run"), breaks.iter().filter(|it| **it).count());
     let others = (options.stored.len() - breaks.len()) as u64;
@@ -247,7 +252,6 @@ fn take_stored(
     Ok(notes.into_iter().flatten().collect())
 }
 
-/// What one thread, or all of them, have done.
 #[derive(Default)]
 struct Work {
     reach: Reach,
@@ -255,40 +259,40 @@ struct Work {
     searches: Vec<Search>,
     /// The first failure of the driver.
     error: Option<DriverError>,
-    /// Whether the time was over in the middle of a confirmation.
+    /// Whether time ran out while a violation was being reproduced.
     is_unfinished: bool,
 }
 
-/// Runs the hunters. The first one searches in the last third: long runs find more in the same time, so they go first.
+/// Runs the workers. Worker 0 spends the last third on exhaustive searches, which find fewer bugs per second.
 fn run_threads<'h>(
     driver: &'h dyn Driver,
-    hunters: Vec<Hunter<'h>>,
-    firsts: &[Cluster],
-    (capabilities, board): (&'h Capabilities, &'h Board<'h>),
+    workers: Vec<Worker<'h>>,
+    roots: &[Cluster],
+    (capabilities, shared): (&'h Capabilities, &'h SharedState<'h>),
 ) -> Work {
-    let options = board.options;
-    // A search needs the same answer every time.
+    let options = shared.options;
+    // An exhaustive search needs a deterministic driver.
     let may_search =
         options.method == Method::Whole && options.from.is_none() && !capabilities.offers.threads;
-    let hunt = |thread, mut hunter: Hunter<'h>| {
-        let (mut runs, mut searches) = (hunter.long_runs(firsts), Vec::new());
+    let hunt = |thread, mut worker: Worker<'h>| {
+        let (mut runs, mut searches) = (worker.scheduler(roots), Vec::new());
         let mut work = || {
             if thread == 0 && may_search {
-                // The searches end by the clock, and must not take steps from runs that are counted.
-                hunter.run(&mut runs, if options.most_steps.is_some() { 3 } else { 2 })?;
-                exhaustive_search::run(driver, &mut hunter, capabilities, board, &mut searches)?;
+                // With a step limit, finish the random runs first, so that they do not depend on the searches' speed.
+                worker.run(&mut runs, if options.most_steps.is_some() { 3 } else { 2 })?;
+                exhaustive_search::run(driver, &mut worker, capabilities, shared, &mut searches)?;
             }
-            hunter.run(&mut runs, 3)
+            worker.run(&mut runs, 3)
         };
-        let error = work().inspect_err(|_| board.close()).err();
-        let is_unfinished = error.is_some() && hunter.hosts.is_cut_off();
-        let (error, requests) = (error.filter(|_| !is_unfinished), hunter.hosts.requests);
-        hunter.reach.dropped = hunter.hosts.dropped;
-        Work { reach: hunter.reach, requests, searches, error, is_unfinished }
+        let error = work().inspect_err(|_| shared.close()).err();
+        let is_unfinished = error.is_some() && worker.target.timed_out();
+        let (error, requests) = (error.filter(|_| !is_unfinished), worker.target.requests);
+        worker.reach.dropped = worker.target.dropped;
+        Work { reach: worker.reach, requests, searches, error, is_unfinished }
     };
-    let hunters = hunters.into_iter();
+    let workers = workers.into_iter();
     std::thread::scope(|scope| {
-        let threads = hunters.enumerate().map(|(it, hunter)| scope.spawn(move || hunt(it, hunter)));
+        let threads = workers.enumerate().map(|(it, worker)| scope.spawn(move || hunt(it, worker)));
         threads.collect_vec().into_iter().fold(Work::default(), |all, thread| {
             let own = joined(thread);
             Work {

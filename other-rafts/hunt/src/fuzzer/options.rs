@@ -6,10 +6,10 @@ use raft_support::shard::Shard;
 
 use crate::breach::Breach;
 use crate::script::Script;
-use crate::target::path::MOST_SERVERS;
+use crate::target::MAX_SERVERS;
 
-/// Findings that a known one stands for too. A bug that stops all progress in one run mostly stops it until the next
-/// command in another, and files of known findings that are older than the milder name have to keep working.
+/// Pairs of (milder, worse) findings: listing the worse one as known also covers the milder. One bug usually causes
+/// both, and existing files of known findings may predate the milder name.
 const MILDER: [(&str, &str); 1] = [("can-recover: only by a command", "can-recover: no progress")];
 
 /// The options of a hunt. Begin with the [default](Options::default), and set fields.
@@ -20,33 +20,33 @@ pub struct Options {
     /// The time of the hunt, from the moment at which all drivers have started; 60 s by default. The confirmation of a
     /// finding may take a tenth more, or 2 s.
     pub time: Duration,
-    /// The most steps of the long runs of each thread. With this limit, a slow machine takes the same runs as a fast one.
-    /// The searches of [`Method::Whole`] then have the rest of the time.
+    /// Limits the steps of each thread's random runs, so that slow and fast machines execute the same runs. The
+    /// searches of [`Method::Whole`] then get the remaining time.
     pub most_steps: Option<u64>,
-    /// With one seed and one number of threads, each thread looks for causes in the same runs every time.
+    /// The same seed and number of threads give the same search for root causes.
     pub seed: u64,
     /// The number of threads; one for each processor by default. Each has five connections to the driver.
     pub threads: usize,
-    /// Its part of a hunt that several machines share: some of the sizes and features, and some of the searches.
+    /// This machine's part of a distributed hunt: a subset of the cluster sizes, features and searches.
     pub shard: Shard,
     /// The numbers of servers that clusters may have; 1 to 5 by default.
     pub servers: Vec<u64>,
-    /// The [names](Breach::name) of findings that do not count. The name of a check stands for all its varieties.
-    /// Capital letters make no difference, and a comment may follow after a blank and `#`.
+    /// The [names](Breach::name) of findings that do not fail the hunt. The name of a check covers all its varieties.
+    /// Case is ignored, and a comment may follow after a space and `#`.
     pub known: Vec<String>,
-    /// The runs of earlier findings. They are taken first, as far as they are still possible.
+    /// The scripts of earlier findings. They are replayed first, skipping steps that are no longer possible.
     pub stored: Vec<Script>,
-    /// A run at whose end all long runs begin. There is no search then.
+    /// A prefix for all random runs. It disables the exhaustive searches.
     pub from: Option<Script>,
     /// Whether the hunt ends as soon as it has explained one finding that is not known.
     pub until_first: bool,
-    /// How it looks.
+    /// The search strategy.
     pub method: Method,
-    /// Whether servers crash in long runs. A Raft that stores nothing yet is hunted without.
+    /// Whether random runs crash servers. Disable it for a Raft that has no persistence yet.
     pub crashes: bool,
     /// Whether a message may arrive twice in long runs, where the network is not ordered.
     pub repeats: bool,
-    /// Whether heartbeats alone have to bring all members up to date, before some recoveries propose their command.
+    /// Whether some recovery attempts require heartbeats alone to bring all members up to date.
     pub quiet_recovery: bool,
 }
 
@@ -59,7 +59,7 @@ pub enum Method {
     Whole,
     /// Long runs alone.
     LongRuns,
-    /// For comparisons: single random steps from the first start on, with one mix of faults, and no obligation.
+    /// A baseline for comparisons: unguided random steps at fixed fault rates. Only actual failures are reported.
     PlainSteps,
 }
 
@@ -71,7 +71,7 @@ impl Default for Options {
             seed: 1,
             threads: std::thread::available_parallelism().map_or(1, usize::from),
             shard: Shard::default(),
-            servers: (1..=MOST_SERVERS as u64).collect(),
+            servers: (1..=MAX_SERVERS as u64).collect(),
             known: Vec::new(),
             stored: Vec::new(),
             from: None,
@@ -90,7 +90,7 @@ impl Options {
     }
 }
 
-/// Returns whether a line of [`Options::known`] stands for a cause.
+/// Returns whether a line of [`Options::known`] matches a violation.
 pub(crate) fn names(line: &str, cause: &Breach) -> bool {
     let is_named = |name: &str| {
         line.split_at_checked(name.len()).is_some_and(|(head, rest)| {

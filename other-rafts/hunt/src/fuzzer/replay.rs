@@ -3,17 +3,14 @@
 use itertools::Itertools as _;
 use raft_driver::{Driver, DriverError, HostInput, Run};
 
-use crate::cluster::Cluster;
-use crate::cluster::capabilities::{Capabilities, Optional};
-use crate::cluster::playback::{self, Fit};
-use crate::fuzzer::calibration::survey_for_replay;
+use crate::cluster::playback::{self, Matching};
+use crate::cluster::{Capabilities, Cluster, Optional};
+use crate::fuzzer::calibration::calibrate_for_replay;
 use crate::report::Replay;
 use crate::script::{Script, Trigger};
-use crate::shrink::execution::{self, Incident};
-use crate::shrink::finding::Finding;
-use crate::shrink::reproducer::Claim;
-use crate::target::Hosts;
-use crate::target::path::MOST_SERVERS;
+use crate::shrink::execution::{self, Execution};
+use crate::shrink::{Finding, Reproducer};
+use crate::target::{MAX_SERVERS, Target};
 
 /// The reason why a hunt cannot begin, or a script cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,16 +18,16 @@ use crate::target::path::MOST_SERVERS;
 pub enum Error {
     /// The options or the script name a number of servers that is not possible.
     #[error(
-        "a cluster must have 1 to {MOST_SERVERS} servers, and a run may name only those servers"
+        "a cluster must have 1 to {MAX_SERVERS} servers, and a run may name only those servers"
     )]
     Servers,
-    /// The driver does not answer as it should.
+    /// The driver failed, or violated the protocol.
     #[error(transparent)]
     Driver(#[from] DriverError),
-    /// These servers do not take the script.
+    /// A step of the script cannot be executed on these servers.
     #[error("step {step} is not possible: {reason}")]
     NotPossible {
-        /// The step, from 1 on.
+        /// The step, counted from 1.
         step: usize,
         /// The reason.
         reason: String,
@@ -43,35 +40,35 @@ pub enum Error {
 ///
 /// If the driver fails, or if a step is not possible.
 pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
-    let mut hosts = Hosts::new(driver);
-    let size = script.roster.servers;
-    let capabilities = survey_for_replay(&mut hosts, is_size(size).then_some(size))?;
-    let surveyed = std::mem::take(&mut hosts.tally);
-    let mut cluster = follow_exactly(&mut hosts, &capabilities, script, true)?;
-    let (tally, replies) = (hosts.tally, cluster.replies.clone());
-    // Whether jobs wait and operations fail is up to the script.
+    let mut target = Target::new(driver);
+    let size = script.topology.servers;
+    let capabilities = calibrate_for_replay(&mut target, is_size(size).then_some(size))?;
+    let calibrated = std::mem::take(&mut target.tally);
+    let mut cluster = follow_exactly(&mut target, &capabilities, script, true)?;
+    let (tally, replies) = (target.tally, cluster.replies.clone());
+    // Delayed jobs and I/O errors occur only if the script asks for them.
     let unused = unused_offers(&capabilities, |offer| match offer {
-        Optional::TIMER => hosts.shows_timers,
-        Optional::DONE => surveyed.and(tally).outcomes > 0,
+        Optional::TIMER => target.shows_timers,
+        Optional::DONE => calibrated.and(tally).outcomes > 0,
         _ => true,
     });
     let void = void_lease(&cluster).filter(|_| tally.skipped_reads > 0);
     let notes = unused.into_iter().chain(void).collect();
     let run = Run {
         violation: None,
-        ..Incident::new(cluster.clone(), None).run(&mut hosts, &capabilities)?
+        ..Execution::new(cluster.clone(), None).run(&mut target, &capabilities)?
     };
-    cluster.story = None;
+    cluster.trace = None;
     let is_cut_short = cluster.is_over && cluster.violations.cause().is_none();
     let mut findings: Vec<Finding> = Vec::new();
-    for incident in execution::at_end(&mut hosts, &capabilities, cluster)? {
-        for cause in incident.causes() {
+    for execution in execution::at_end(&mut target, &capabilities, cluster)? {
+        for cause in execution.causes() {
             let is_told =
-                |it: &Finding| it.cause.is_like(cause) && it.harm() <= incident.rank(cause).harm;
-            let claim = Claim::of(&incident, cause, &capabilities);
+                |it: &Finding| it.cause.is_like(cause) && it.harm() <= execution.rank(cause).harm;
+            let reproducer = Reproducer::of(&execution, cause, &capabilities);
             if !findings.iter().any(is_told)
                 && let Some((finding, _)) =
-                    Finding::confirmed(&mut hosts, &claim, &claim.script(&incident))?
+                    Finding::confirmed(&mut target, &reproducer, &reproducer.script(&execution))?
             {
                 findings.retain(|it| !it.cause.is_like(cause));
                 findings.push(finding);
@@ -83,23 +80,24 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
 }
 
 pub(super) fn follow_exactly(
-    hosts: &mut Hosts<'_>,
+    target: &mut Target<'_>,
     capabilities: &Capabilities,
     script: &Script,
-    tells: bool,
+    traced: bool,
 ) -> Result<Cluster, Error> {
-    let roster = script.roster;
-    if !is_size(roster.servers) || script.named().any(|id| !(1..=roster.servers).contains(&id)) {
+    let topology = script.topology;
+    if !is_size(topology.servers) || script.named().any(|id| !(1..=topology.servers).contains(&id))
+    {
         return Err(Error::Servers);
     }
     let not_offered = |step, what: &str| {
         Err(Error::NotPossible { step, reason: format!("the driver does not offer {what}") })
     };
-    if roster.has_joiners() && !capabilities.offers.joining {
+    if topology.has_new_members() && !capabilities.offers.joining {
         return not_offered(1, "servers that start outside the cluster");
     }
-    let mut cluster = Cluster::start(hosts, roster, capabilities.conventions)?;
-    cluster.story = tells.then(Vec::new);
+    let mut cluster = Cluster::start(target, topology, capabilities.conventions)?;
+    cluster.trace = traced.then(Vec::new);
     for event in &script.events {
         let step = cluster.steps + 1;
         if !capabilities.offers(&event.trigger) {
@@ -112,7 +110,7 @@ pub(super) fn follow_exactly(
             };
             return not_offered(step, what);
         }
-        if !cluster.is_over && !playback::take(&mut cluster, hosts, event, Fit::Exact)? {
+        if !cluster.is_over && !playback::take(&mut cluster, target, event, Matching::Exact)? {
             return Err(Error::NotPossible { step, reason: playback::obstacle(&cluster, event) });
         }
     }
@@ -120,10 +118,10 @@ pub(super) fn follow_exactly(
 }
 
 pub(super) fn is_size(servers: u64) -> bool {
-    (1..=MOST_SERVERS as u64).contains(&servers)
+    (1..=MAX_SERVERS as u64).contains(&servers)
 }
 
-/// Returns the sentence about offers of the greeting that no answer has made good.
+/// Returns a note about the features that the handshake declares but no response has used.
 pub(super) fn unused_offers(
     capabilities: &Capabilities,
     is_used: impl Fn(Optional) -> bool,
@@ -138,7 +136,7 @@ pub(super) fn unused_offers(
     })
 }
 
-/// Returns the sentence about a script after which no read is judged.
+/// Returns a note if the script's clock jumps have disabled the check of reads.
 pub(super) fn void_lease(cluster: &Cluster) -> Option<String> {
     Some(format!("In the script, {}. Later reads are not checked.", cluster.voids_lease()?))
 }

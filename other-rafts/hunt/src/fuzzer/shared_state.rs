@@ -1,4 +1,4 @@
-//! What the threads of a hunt share: the findings so far, and the time.
+//! The state that all workers share: the deduplicated findings, and the deadline.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,53 +9,55 @@ use raft_driver::DriverError;
 
 use crate::breach::{Breach, Harm};
 use crate::fuzzer::options::Options;
+use crate::shrink::Finding;
 use crate::shrink::execution::Rank;
-use crate::shrink::finding::Finding;
-use crate::target::deadline::Clock;
+use crate::target::Deadline;
 
-/// The most findings. A driver that makes up a new name for each failure would fill the memory.
-const MOST_FINDINGS: usize = 50;
+/// Without a limit, a driver that invents a new name for each failure would exhaust memory.
+const MAX_FINDINGS: usize = 50;
 
-/// The most time at the end in which runs are only shortened.
+/// At most this much time is reserved for shrinking at the end of a hunt.
 const RESERVE: Duration = Duration::from_secs(2);
 
 const UNREPEATED: &str =
     "look for clocks, random numbers, hash map order, or state left by an earlier server";
 
-/// Gets each finding when it is new, and again whenever it has a better run.
+/// A callback for each new finding. It is called again whenever the finding gets a better counterexample.
 pub type Listener<'l> = &'l (dyn Fn(&Finding) + Sync);
 
-pub(crate) struct Board<'b> {
+pub(crate) struct SharedState<'b> {
     pub(crate) options: &'b Options,
-    pub(crate) clock: Clock<'b>,
+    pub(crate) deadline: Deadline<'b>,
     listener: Listener<'b>,
-    /// The runs of each cause, each better than the one before it.
+    /// The counterexamples of each root cause, from worst to best.
     findings: Mutex<BTreeMap<String, Vec<Finding>>>,
     is_closed: AtomicBool,
-    /// The names of the breaches that new servers have not repeated, each with a request that has got two answers.
+    /// The violations that did not reproduce on fresh servers, each with any evidence of nondeterminism.
     unconfirmed: Mutex<BTreeMap<String, Option<DriverError>>>,
 }
 
-impl<'b> Board<'b> {
-    pub(crate) fn new(options: &'b Options, clock: Clock<'b>, listener: Listener<'b>) -> Board<'b> {
+impl<'b> SharedState<'b> {
+    pub(crate) fn new(
+        options: &'b Options,
+        deadline: Deadline<'b>,
+        listener: Listener<'b>,
+    ) -> SharedState<'b> {
         let (findings, is_closed, unconfirmed) = Default::default();
-        Board { options, clock, listener, findings, is_closed, unconfirmed }
+        SharedState { options, deadline, listener, findings, is_closed, unconfirmed }
     }
 
     /// Returns whether there is time for another run.
     pub(crate) fn is_open(&self) -> bool {
         let reserve = RESERVE.min(self.options.time / 20);
-        !self.is_closed.load(Ordering::Relaxed) && self.clock.has_time(reserve)
+        !self.is_closed.load(Ordering::Relaxed) && self.deadline.has_time(reserve)
     }
 
-    /// Returns whether less than so many thirds of the time are over.
     pub(crate) fn is_before(&self, thirds: u32) -> bool {
-        self.clock.elapsed() < (self.options.time / 3).saturating_mul(thirds)
+        self.deadline.elapsed() < (self.options.time / 3).saturating_mul(thirds)
     }
 
-    /// Returns whether there is time to shorten a run.
-    pub(crate) fn may_shorten(&self) -> bool {
-        self.clock.has_time(RESERVE.min(self.options.time / 20) / 2)
+    pub(crate) fn may_shrink(&self) -> bool {
+        self.deadline.has_time(RESERVE.min(self.options.time / 20) / 2)
     }
 
     /// Ends all runs and searches.
@@ -68,12 +70,11 @@ impl<'b> Board<'b> {
         self.findings().get(&cause.name())?.last().map(|finding| finding.rank)
     }
 
-    /// Returns whether a run would tell more than those so far. Of a known finding, one run is enough, and so
-    /// it is when the time is over.
+    /// Returns whether a counterexample would improve the report. One is enough for a known finding, or after the deadline.
     pub(crate) fn wants(&self, cause: &Breach, rank: Rank) -> bool {
         match self.rank(cause) {
-            Some(best) => rank < best && !self.options.knows(cause) && !self.clock.is_over(),
-            None => self.findings().len() < MOST_FINDINGS,
+            Some(best) => rank < best && !self.options.knows(cause) && !self.deadline.is_over(),
+            None => self.findings().len() < MAX_FINDINGS,
         }
     }
 
@@ -85,22 +86,21 @@ impl<'b> Board<'b> {
         if earlier.is_some_and(|earlier| worth(earlier) <= worth(&finding)) {
             return;
         }
-        finding.found_after = earlier.map_or_else(|| self.clock.elapsed(), |it| it.found_after);
+        finding.found_after = earlier.map_or_else(|| self.deadline.elapsed(), |it| it.found_after);
         finding.is_known = self.options.knows(&finding.cause);
         (self.listener)(&finding);
         runs.push(finding);
     }
 
-    /// Notes a breach that new servers have not repeated.
-    pub(crate) fn doubt(&self, cause: &Breach, difference: Option<DriverError>) {
+    pub(crate) fn note_unconfirmed(&self, cause: &Breach, difference: Option<DriverError>) {
         let mut names = self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner);
-        if names.len() < MOST_FINDINGS {
+        if names.len() < MAX_FINDINGS {
             let known = names.entry(cause.name()).or_default();
             *known = known.take().or(difference);
         }
     }
 
-    /// Returns the error of the driver, if a breach was seen that new servers have never repeated.
+    /// Returns a driver error if some violation never reproduced on fresh servers.
     pub(crate) fn never_confirmed(&self) -> Option<DriverError> {
         let names = self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner);
         let all = names.iter().filter(|(name, _)| !self.findings().contains_key(*name));
@@ -112,9 +112,9 @@ impl<'b> Board<'b> {
         })
     }
 
-    /// Returns the findings: the new ones first, and of those the worst.
+    /// Returns the findings: new before known, then by severity.
     ///
-    /// A panic or a stall that also happens by itself is not shown as the effect of another cause.
+    /// A panic or a stall that also occurs by itself is not shown as the effect of another cause.
     pub(crate) fn take_findings(&self) -> Vec<Finding> {
         let runs = std::mem::take(&mut *self.findings());
         let is_alone =

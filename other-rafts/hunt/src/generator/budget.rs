@@ -1,35 +1,34 @@
 //! Divides the steps of one profile among the kinds of run. It counts steps, not time, so a seed decides every run.
 
-use crate::cluster::capabilities::{Capabilities, Feature, Theme};
+use crate::cluster::{Capabilities, Feature, FeatureSet};
 use crate::generator::walk::Goal;
 
-/// The share of the steps that attempts to recover may have, in percent. Those of an absence count half.
+/// The percentage of steps for recovery attempts. Attempts within an isolation scenario count half.
 const RECOVERY_SHARE: u64 = 30;
 
-/// The share of the steps that plain runs have, in percent. They reach what no move aims at.
+/// The percentage of steps for unguided runs, which reach states that no scenario targets.
 const PLAIN_SHARE: u64 = 10;
 
-/// The share of the steps that absences have, in percent. In runs for damage they have a third of it.
-const ABSENCE_SHARE: u64 = 45;
+/// The percentage of steps for isolation scenarios. Escalations use a third of it.
+const ISOLATION_SHARE: u64 = 45;
 
-/// The share of the steps that overlaps have, in percent, where the members change. Where time passes, they have twice
-/// that. The shares above are of the other steps.
+/// The percentage of steps for overlap scenarios in profiles with membership changes. Timed profiles use twice as much.
 const OVERLAP_SHARE: u64 = 20;
 
-/// The share of the steps that late jobs have, in percent, where a driver has jobs. Like overlaps, they take it first.
+/// The percentage of steps for late jobs. This and overlaps are deducted first; the other shares divide the rest.
 const LATE_JOB_SHARE: u64 = 15;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Single steps from the first cluster on.
+    /// Unguided random steps from the initial cluster.
     Plain,
-    /// The absence of a server, and what follows from it.
-    Absence,
-    /// Some moves after a rare shape or a rare step.
+    /// One server is partitioned away, and later reconnected.
+    Isolation,
+    /// A few random moves from a seed of the corpus.
     Moves,
-    /// A rare pair of features, and a failover.
+    /// Two features overlap, and then the leader fails.
     Overlap,
-    /// A job that waits while the cluster moves on.
+    /// A background job stays pending while the cluster moves on.
     LateJob,
 }
 
@@ -50,12 +49,11 @@ impl Budget {
         self.steps_by_kind[kind as usize] += steps;
         self.steps_in_recovery += match kind {
             Kind::Overlap | Kind::LateJob => 0,
-            Kind::Absence => in_recovery / 2,
+            Kind::Isolation => in_recovery / 2,
             Kind::Plain | Kind::Moves => in_recovery,
         };
     }
 
-    /// Returns the steps without those of the kinds that take their share first.
     fn remaining_steps(&self) -> u64 {
         self.steps
             - self.steps_by_kind[Kind::Overlap as usize]
@@ -66,21 +64,26 @@ impl Budget {
         self.steps_in_recovery <= self.remaining_steps() * RECOVERY_SHARE / 100
     }
 
-    /// Returns the kind of run that has had less than its share.
-    pub(super) fn due(&self, goal: Goal, theme: Theme, capabilities: &Capabilities) -> Kind {
+    /// Chooses the kind of the next run: the first that is below its share.
+    pub(super) fn due(
+        &self,
+        goal: Goal,
+        features: FeatureSet,
+        capabilities: &Capabilities,
+    ) -> Kind {
         let lacks = |kind, share| {
             let goes_first = matches!(kind, Kind::Overlap | Kind::LateJob);
             let all = if goes_first { self.steps } else { self.remaining_steps() };
             self.steps_by_kind[kind as usize] * 100 < all * share
         };
-        let overlaps = if theme.is_timed { 2 } else { u64::from(theme.members) };
+        let overlaps = if features.is_timed { 2 } else { u64::from(features.members) };
         let has_jobs = capabilities.has(Feature::Jobs);
         match goal {
             Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
-            Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
+            Goal::Cause if lacks(Kind::Isolation, ISOLATION_SHARE) => Kind::Isolation,
             Goal::Cause if lacks(Kind::Overlap, overlaps * OVERLAP_SHARE) => Kind::Overlap,
             Goal::Cause if has_jobs && lacks(Kind::LateJob, LATE_JOB_SHARE) => Kind::LateJob,
-            Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
+            Goal::Damage if lacks(Kind::Isolation, ISOLATION_SHARE / 3) => Kind::Isolation,
             _ => Kind::Moves,
         }
     }

@@ -1,10 +1,10 @@
-//! The faults of one run. Each run leaves most kinds out: where all happen, none has time to work (swarm testing, by
-//! Groce and others, 2012).
+//! Chooses the fault rates of one run. Most rates are 0, because frequent faults of all kinds mask each other (swarm
+//! testing: Groce et al., 2012).
 
 use fastrand::Rng;
 use raft_driver::Offers;
 
-use crate::cluster::capabilities::{Capabilities, Feature, Theme};
+use crate::cluster::{Capabilities, Feature, FeatureSet};
 
 /// The order in which messages arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -12,29 +12,29 @@ pub(crate) enum Order {
     /// As they were sent.
     #[default]
     Sent,
-    /// Any that keeps the order between each two servers.
+    /// Any order that keeps each connection FIFO.
     OfConnections,
     Any,
 }
 
-/// How often each fault happens where it can, in percent. The default has none.
+/// The probability of each fault at each opportunity, in percent. The default is no faults.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Mix {
+pub(crate) struct FaultRates {
     pub(crate) order: Order,
     /// A message is lost.
     pub(crate) loss: u8,
-    /// A message that was lost, or has arrived before, arrives.
+    /// A lost or already delivered message arrives.
     pub(crate) late: u8,
-    /// Messages stay under way when an election begins.
+    /// Messages in flight are kept, rather than dropped, when an election begins.
     pub(crate) delay: u8,
     /// A leader sends heartbeats before it has the answers to earlier ones.
-    pub(crate) haste: u8,
-    /// In a spell of replication, a follower is not heard.
+    pub(crate) early_heartbeat: u8,
+    /// A one-way partition hides a follower's responses during replication.
     pub(crate) mute: u8,
     pub(crate) crash: u8,
     /// A server crashes between its writes.
     pub(crate) torn: u8,
-    /// Whether it does so more often in a rare situation.
+    /// Whether crashes between writes are more likely in steps that have rarely had one.
     pub(crate) tears_rare_steps: bool,
     /// A second server campaigns at the same time.
     pub(crate) rival: u8,
@@ -44,38 +44,39 @@ pub(crate) struct Mix {
     pub(crate) transfer: u8,
     /// A leader checks its quorum, or a follower finds its leader silent.
     pub(crate) timer: u8,
-    /// An absence takes a stage that it seldom takes, and one that it mostly takes.
+    /// The probabilities of the unusual (`seldom`) and the usual (`mostly`) stages of an isolation scenario.
     pub(crate) seldom: u8,
     pub(crate) mostly: u8,
-    pub(crate) host: HostMix,
+    pub(crate) host: HostFaultRates,
 }
 
-/// How often each fault of the host happens where it can, in percent. The default has none.
+/// The rates of the faults outside the protocol: in background jobs, I/O and clients. In percent.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct HostMix {
-    /// A server begins to hold a kind of jobs, before a step.
+pub(crate) struct HostFaultRates {
+    /// A server starts to delay one kind of background job.
     pub(crate) hold: u8,
-    /// A job is left waiting when all messages have arrived.
+    /// A delayed job stays pending even after all messages are delivered.
     pub(crate) lag: u8,
     /// A server crashes while a job waits.
     pub(crate) cut: u8,
-    /// An operation fails. Unless this is 0, it does so more often in a rare situation.
+    /// An I/O operation fails. Unless this is 0, the rate is higher in steps that have rarely failed.
     pub(crate) error: u8,
-    /// Whether holds come more often in a rare situation.
+    /// Whether delays are more likely in steps that have rarely had one.
     pub(crate) favours_rare_steps: bool,
     /// A proposal is a retry.
     pub(crate) retry: u8,
-    /// A request goes to any server.
+    /// A client sends its request to a random server.
     pub(crate) stray: u8,
 }
 
-impl HostMix {
-    /// Draws no random number for a driver that offers nothing.
-    fn draw(rng: &mut Rng, offers: &Offers) -> HostMix {
+impl HostFaultRates {
+    /// Consumes random numbers only for features that the driver offers.
+    fn draw(rng: &mut Rng, offers: &Offers) -> HostFaultRates {
         let (holds, fails) = (!offers.jobs.is_empty() && rng.bool(), offers.errors && rng.bool());
-        let mut rate =
-            |is_on: bool, rates: &[u8]| if is_on { rates[rng.usize(..rates.len())] } else { 0 };
-        HostMix {
+        let mut rate = |is_on: bool, choices: &[u8]| {
+            if is_on { choices[rng.usize(..choices.len())] } else { 0 }
+        };
+        HostFaultRates {
             hold: rate(holds, &[2, 5, 15, 40]),
             lag: rate(holds, &[0, 30, 70, 95]),
             cut: rate(holds, &[0, 0, 5, 25]),
@@ -86,10 +87,10 @@ impl HostMix {
         }
     }
 
-    fn plain(offers: &Offers) -> HostMix {
+    fn plain(offers: &Offers) -> HostFaultRates {
         let rate = |is_on, rate| if is_on { rate } else { 0 };
         let holds = !offers.jobs.is_empty();
-        HostMix {
+        HostFaultRates {
             hold: rate(holds, 3),
             lag: rate(holds, 30),
             cut: rate(holds, 3),
@@ -101,32 +102,37 @@ impl HostMix {
     }
 }
 
-impl Mix {
-    pub(crate) fn draw(rng: &mut Rng, capabilities: &Capabilities, theme: Theme) -> Mix {
-        // An input may have an effect that a calm cluster does not show.
-        let is_curious = rng.u8(..32) == 0;
-        let has = |feature| is_curious || capabilities.has(feature);
+impl FaultRates {
+    pub(crate) fn draw(
+        rng: &mut Rng,
+        capabilities: &Capabilities,
+        features: FeatureSet,
+    ) -> FaultRates {
+        // Occasionally try all inputs: one may have an effect that calibration missed.
+        let tries_all = rng.u8(..32) == 0;
+        let has = |feature| tries_all || capabilities.has(feature);
         let is_orderly = capabilities.conventions.is_ordered || rng.u8(..5) < 2;
         let orders = [Order::Sent, Order::Sent, Order::OfConnections, Order::Any];
         let order = orders[rng.usize(..orders.len() - usize::from(is_orderly))];
-        let host = HostMix::draw(rng, &capabilities.offers);
-        let mut rate =
-            |is_on: bool, rates: &[u8]| if is_on { rates[rng.usize(..rates.len())] } else { 0 };
-        let is_new = |feature| is_curious && !capabilities.has(feature);
-        Mix {
+        let host = HostFaultRates::draw(rng, &capabilities.offers);
+        let mut rate = |is_on: bool, choices: &[u8]| {
+            if is_on { choices[rng.usize(..choices.len())] } else { 0 }
+        };
+        let is_new = |feature| tries_all && !capabilities.has(feature);
+        FaultRates {
             order,
             loss: rate(true, &[0, 0, 0, 15]),
             late: rate(!is_orderly, &[0, 5, 20, 40]),
             delay: rate(true, &[0, 0, 50, 100]),
-            haste: rate(true, &[0, 0, 0, 0, 20]),
+            early_heartbeat: rate(true, &[0, 0, 0, 0, 20]),
             mute: rate(true, &[0, 0, 0, 70]),
             crash: rate(true, &[0, 0, 0, 8]),
             torn: rate(true, &[0, 0, 0, 0, 5, 20]),
             tears_rare_steps: rate(true, &[0, 1]) == 1,
             rival: rate(true, &[0, 0, 0, 60]),
-            snapshot: rate(theme.snapshots || is_new(Feature::Snapshots), &[0, 10, 30, 60]),
+            snapshot: rate(features.snapshots || is_new(Feature::Snapshots), &[0, 10, 30, 60]),
             read: rate(has(Feature::Reads), &[0, 0, 20, 60]),
-            change: rate(theme.members || is_new(Feature::Members), &[0, 30, 70, 70]),
+            change: rate(features.members || is_new(Feature::Members), &[0, 30, 70, 70]),
             transfer: rate(has(Feature::Transfers), &[0, 0, 0, 30]),
             timer: rate(has(Feature::CheckQuorum) || has(Feature::LeaderSilent), &[0, 0, 0, 10]),
             seldom: rate(true, &[10, 25, 40]),
@@ -135,10 +141,10 @@ impl Mix {
         }
     }
 
-    /// Returns the one mix of plain random steps: a little of all that the driver offers.
-    pub(crate) fn plain(capabilities: &Capabilities) -> Mix {
+    /// Returns the fixed rates of unguided runs: a low rate for every fault that the driver supports.
+    pub(crate) fn plain(capabilities: &Capabilities) -> FaultRates {
         let rate = |feature, rate| if capabilities.has(feature) { rate } else { 0 };
-        Mix {
+        FaultRates {
             order: if capabilities.conventions.is_ordered {
                 Order::OfConnections
             } else {
@@ -153,31 +159,34 @@ impl Mix {
             change: rate(Feature::Members, 20),
             transfer: rate(Feature::Transfers, 5),
             timer: rate(Feature::CheckQuorum, 5).max(rate(Feature::LeaderSilent, 20)),
-            host: HostMix::plain(&capabilities.offers),
-            ..Mix::default()
+            host: HostFaultRates::plain(&capabilities.offers),
+            ..FaultRates::default()
         }
     }
 
-    /// Returns the mix without the faults that would cut an absence short. That has faults of its own.
-    pub(crate) fn mild(self) -> Mix {
-        let Mix { order, delay, seldom, mostly, host, .. } = self;
-        let host = HostMix {
+    /// Removes the faults that would derail a scenario, which injects its own.
+    pub(crate) fn mild(self) -> FaultRates {
+        let FaultRates { order, delay, seldom, mostly, host, .. } = self;
+        let host = HostFaultRates {
             hold: host.hold.min(5),
             cut: host.cut.min(5),
             error: host.error.min(3),
             ..host
         };
-        Mix { order, delay, seldom, mostly, host, ..Mix::default() }
+        FaultRates { order, delay, seldom, mostly, host, ..FaultRates::default() }
     }
 
-    /// Returns the mix without further holds, and without the crashes and errors that would drop a waiting job.
-    pub(crate) fn sparing_jobs(self) -> Mix {
-        Mix { host: HostMix { hold: 0, cut: 0, error: 0, ..self.host }, ..self.mild() }
+    /// Also removes further job delays, and the crashes and errors that would cancel a pending job.
+    pub(crate) fn sparing_jobs(self) -> FaultRates {
+        FaultRates {
+            host: HostFaultRates { hold: 0, cut: 0, error: 0, ..self.host },
+            ..self.mild()
+        }
     }
 
-    /// Returns the mix without the features that a theme lacks.
-    pub(crate) fn within(self, theme: Theme) -> Mix {
-        let snapshot = if theme.snapshots { self.snapshot } else { 0 };
-        Mix { snapshot, change: if theme.members { self.change } else { 0 }, ..self }
+    /// Disables snapshots and membership changes unless `features` has them.
+    pub(crate) fn within(self, features: FeatureSet) -> FaultRates {
+        let snapshot = if features.snapshots { self.snapshot } else { 0 };
+        FaultRates { snapshot, change: if features.members { self.change } else { 0 }, ..self }
     }
 }

@@ -1,32 +1,32 @@
-//! What a long run does to the hosts of its servers: jobs that wait, retries, and time that passes.
+//! Chooses the faults outside the protocol: delayed background jobs, misdirected requests, and clock drift.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{HostInput, Input, Role};
 
-use crate::cluster::capabilities::Feature;
+use crate::cluster::Feature;
 use crate::generator::step_faults::RARE;
 use crate::generator::walk::{Group, Stop, Walk};
 use crate::safety_oracle::time::TIMEOUTS_TO_CAMPAIGN;
-use crate::target::path::hash;
+use crate::target::hash;
 
-/// A server waits for at least this part of an election timeout in one step. Many timers only count ticks.
+/// A wait for a timer lasts at least the election timeout divided by this. Many timers fire at every tick.
 const PARTS_OF_A_TIMEOUT: u64 = 20;
 
 impl Walk<'_, '_> {
-    /// Lets a server hold a kind of jobs, now and then, before a step with this outline.
-    pub(crate) fn may_hold(&mut self, server: u64, outline: u64) -> Result<(), Stop> {
-        let (mix, kinds) = (self.mix.host, &self.capabilities.offers.jobs);
-        if mix.hold == 0 {
+    /// Sometimes makes a server delay a kind of job. `signature` is that of its next step.
+    pub(crate) fn may_hold(&mut self, server: u64, signature: u64) -> Result<(), Stop> {
+        let (rates, kinds) = (self.rates.host, &self.capabilities.offers.jobs);
+        if rates.hold == 0 {
             return Ok(());
         }
         let kind = kinds[self.rng.usize(..kinds.len())].clone();
-        let delay = hash(&(outline, &kind));
-        let is_rare = mix.favours_rare_steps && self.situations.occurrences(delay) < RARE;
-        if !self.chance(mix.hold.max(if is_rare { 30 } else { 0 })) {
+        let delay = hash(&(signature, &kind));
+        let is_rare = rates.favours_rare_steps && self.transitions.occurrences(delay) < RARE;
+        if !self.chance(rates.hold.max(if is_rare { 30 } else { 0 })) {
             return Ok(());
         }
-        self.situations.count(delay);
+        self.transitions.count(delay);
         let others = kinds.iter().filter(|_| self.rng.u8(..4) == 0).cloned().collect_vec();
         others
             .into_iter()
@@ -34,12 +34,12 @@ impl Walk<'_, '_> {
             .try_for_each(|kind| self.give(server, HostInput::Hold { kind }))
     }
 
-    /// Lets a job end at a server of a group, unless it is left waiting. Returns whether one has.
+    /// Finishes a random pending job within a group. Returns whether it did.
     pub(crate) fn finish_job(&mut self, group: Group) -> Result<bool, Stop> {
         let busy = self.cluster.up().filter(|id| group.has(*id) && self.stalled != Some(*id));
         let jobs = busy.flat_map(|id| self.cluster.host(id).jobs.iter().map(move |job| (id, job)));
-        // Some kinds lag at some servers for a whole run, so that the others get on.
-        let (lag, salt) = (u64::from(self.mix.host.lag), self.salt);
+        // Some job kinds stay slow at some servers for the whole run, so that other work overtakes them.
+        let (lag, salt) = (u64::from(self.rates.host.lag), self.salt);
         let lags = |id: u64, job: &str| hash(&(salt, id, job.split(' ').next())) % 100 < lag;
         let all = jobs.map(|(id, job)| (id, job.clone(), lags(id, job))).collect_vec();
         if all.is_empty() {
@@ -48,7 +48,7 @@ impl Walk<'_, '_> {
         let is_lucky = self.chance(8);
         let due = all.iter().filter(|(.., lags)| is_lucky || !lags).collect_vec();
         let Some((server, job, _)) = self.rng.choice(due).cloned() else { return Ok(false) };
-        // A server that stays slow makes a run long.
+        // Sometimes stop delaying, since every delayed job costs extra steps.
         let may_release =
             !all.iter().any(|(id, _, lags)| *id == server && *lags) && self.chance(20);
         let input = if may_release { HostInput::Release } else { HostInput::Finish { job } };
@@ -56,27 +56,26 @@ impl Walk<'_, '_> {
         Ok(true)
     }
 
-    /// Lets the faults of the host happen at a server, between two steps.
-    pub(crate) fn disturb_host(&mut self, server: u64) -> Result<(), Stop> {
-        let mix = self.mix.host;
+    pub(crate) fn inject_host_faults(&mut self, server: u64) -> Result<(), Stop> {
+        let rates = self.rates.host;
         if !self.cluster.host(server).jobs.is_empty() {
-            if self.chance(mix.cut) {
+            if self.chance(rates.cut) {
                 self.restart(server)?;
             } else if self.chance(20) {
                 self.finish_job(Group::of([server]))?;
             }
         }
-        if self.chance(mix.stray) {
+        if self.chance(rates.stray) {
             match self.rng.u8(..8) {
-                0 if self.mix.change > 0 => self.change(server, None)?,
-                1 if self.mix.transfer > 0 => self.transfer(server)?,
+                0 if self.rates.change > 0 => self.change(server, None)?,
+                1 if self.rates.transfer > 0 => self.transfer(server)?,
                 2..5 => self.read(server)?,
                 _ => self.propose(server)?,
             }
         }
         if self.is_timed && self.has(Feature::Leases) {
-            // A lease is wrong only for a short time, so a client has to be there.
-            let decided = self.cluster.ledger.decided().0;
+            // A buggy lease is wrong only briefly, so read at a stale leader whenever there is one.
+            let decided = self.cluster.ghost.decided().0;
             let is_stale =
                 |id: &u64| self.cluster.leads(*id) && self.cluster.view(*id).commit < decided;
             if let Some(stale) = self.cluster.ids().find(is_stale)
@@ -88,22 +87,23 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Lets a leader add a server that has started outside the cluster, if there is one.
+    /// Asks a leader to add a server that started outside the cluster, if there is one.
     pub(crate) fn admit(&mut self, leader: u64) -> Result<(), Stop> {
-        let (members, founders) = (self.cluster.members(leader), self.cluster.roster.founders);
-        let joiner = self.cluster.ids().find(|id| *id > founders && !members.is_voter(NodeId(*id)));
-        let Some(joiner) = joiner.map(NodeId) else { return Ok(()) };
+        let (members, initial) = (self.cluster.members(leader), self.cluster.topology.initial);
+        let outsider =
+            self.cluster.ids().find(|id| *id > initial && !members.is_voter(NodeId(*id)));
+        let Some(outsider) = outsider.map(NodeId) else { return Ok(()) };
         let mut members = members.clone();
         let may_learn = self.has(Feature::Learners) && self.rng.bool();
-        if members.learners.remove(&joiner) || !may_learn {
-            members.voters.insert(joiner);
+        if members.learners.remove(&outsider) || !may_learn {
+            members.voters.insert(outsider);
         } else {
-            members.learners.insert(joiner);
+            members.learners.insert(outsider);
         }
         self.change_to(leader, &members)
     }
 
-    /// In a timed run: lets time pass until a server's timer fires, in the place of an input that would fire it by hand.
+    /// In a timed run, advances the clocks until the timer fires that `input` would fire directly.
     pub(crate) fn await_timer(&mut self, server: u64, input: &Input) -> Result<(), Stop> {
         let Some(timeout) = self.cluster.clocks.map(|it| it.timeout()) else { return Ok(()) };
         match input {
@@ -111,16 +111,17 @@ impl Walk<'_, '_> {
             Input::EndTransfer => self.give(server, HostInput::Wait { ms: timeout })?,
             _ => {}
         }
-        self.end_passage()
+        self.end_interval()
     }
 
-    /// Lets one server wait until it sends a message, or for so many ms.
+    /// Advances one server's clock until it sends a message or changes its role, by about `most` ms at most.
     fn wait_for_action(&mut self, server: u64, most: u64) -> Result<(), Stop> {
-        let (letters, role) = (self.cluster.network.letters.len(), self.cluster.view(server).role);
+        let (envelopes, role) =
+            (self.cluster.network.envelopes.len(), self.cluster.view(server).role);
         let (least, mut waited) = (most.div_ceil(PARTS_OF_A_TIMEOUT), 0);
         while waited < most
-            && (self.cluster.network.letters.len(), self.cluster.view(server).role)
-                == (letters, role)
+            && (self.cluster.network.envelopes.len(), self.cluster.view(server).role)
+                == (envelopes, role)
         {
             let ms = self.cluster.host(server).timer.map_or(most, |timer| timer.clamp(least, most));
             self.give(server, HostInput::Wait { ms })?;
@@ -129,18 +130,18 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// In a timed run: lets some time pass, up to an election timeout, in which no message arrives.
+    /// In a timed run, advances the clocks by up to an election timeout without delivering messages.
     pub(crate) fn pass_time(&mut self, server: u64) -> Result<(), Stop> {
         let Some(timeout) = self.cluster.clocks.map(|it| it.timeout()) else { return Ok(()) };
         let most = timeout.div_ceil(self.pick(&[1, 3, 10]));
         let ms = self.rng.u64(1..=most);
         self.give(server, HostInput::Wait { ms })?;
-        self.end_passage()
+        self.end_interval()
     }
 
-    /// Lets as much time pass on all servers as on those that have waited. The clocks of leaders are mostly the slow ones:
-    /// that is worst for a lease.
-    pub(crate) fn end_passage(&mut self) -> Result<(), Stop> {
+    /// Advances all clocks to match the server that waited longest, with the maximum drift. Leaders usually get the
+    /// slow clock, which is the worst case for a lease.
+    pub(crate) fn end_interval(&mut self) -> Result<(), Stop> {
         let Some(clocks) = self.cluster.clocks else { return Ok(()) };
         let slow = if self.salt.is_multiple_of(4) {
             Group::of(self.cluster.ids().filter(|id| hash(&(self.salt, id)).is_multiple_of(2)))
@@ -159,8 +160,8 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Lets a server that hears nobody ask another one for its pre-vote, again and again, while time passes there.
-    pub(crate) fn pester(&mut self) -> Result<(), Stop> {
+    /// Sends a follower repeated pre-vote requests while its clock advances. They must not reset its election timer.
+    pub(crate) fn repeat_pre_votes(&mut self) -> Result<(), Stop> {
         let Some(timeout) = self.cluster.clocks.map(|it| it.timeout()) else { return Ok(()) };
         let (candidate, follower) = (self.any_server(), self.any_server());
         self.depose(candidate, Group::ALL)?;

@@ -1,48 +1,45 @@
-//! One long run: its moves, the clusters that it keeps for later runs, and what it tries on the side.
+//! One run: plays a scenario, adds new states to the corpus, and forks the cluster to check liveness.
 
 use std::ops::RangeInclusive;
 
 use itertools::Itertools as _;
 
-use crate::cluster::capabilities::{Feature, Theme};
-use crate::coverage::pairs::Activity;
-use crate::coverage::states::Shapes;
-use crate::coverage::transitions::{self, Situations};
-use crate::generator::fault_rates::Mix;
-use crate::generator::scenarios::isolation::Absence;
+use crate::cluster::{Feature, FeatureSet};
+use crate::coverage::transitions::{self, TransitionCorpus};
+use crate::coverage::{Activity, StateCorpus};
+use crate::generator::fault_rates::FaultRates;
+use crate::generator::scenarios::isolation::Isolation;
 use crate::generator::walk::{Goal, Group, Stop, Walk};
-use crate::liveness_oracle::{self, Manner, Trial};
-use crate::safety_oracle::ledger::log;
-use crate::script::Mishap;
-use crate::shrink::execution::Incident;
+use crate::liveness_oracle::{self, Recovery, Workload};
+use crate::safety_oracle::ghost_state::log;
+use crate::script::StepFault;
+use crate::shrink::execution::Execution;
 
-/// The single steps of a plain run.
 const PLAIN_STEPS: usize = 200;
 
-/// The ways in which one run lets its pair meet. They share the steps that prepare it.
+/// The number of forks in an overlap scenario. They share its set-up steps.
 const OVERLAPS: usize = 3;
 
-/// The most episodes that a late job outlasts.
 const EPISODES: usize = 3;
 
-pub(crate) struct LongRun<'r, 'd> {
+pub(crate) struct Run<'r, 'd> {
     pub(crate) walk: Walk<'r, 'd>,
-    pub(crate) shapes: &'r mut Shapes,
-    /// The [majorities](transitions::majority) that overlaps have left.
-    pub(crate) majorities: &'r mut Situations,
-    /// Whether attempts to recover have had less than their share of the steps.
+    pub(crate) states: &'r mut StateCorpus,
+    /// Hit counts of the [majority signatures](transitions::majority) seen after overlap scenarios.
+    pub(crate) majorities: &'r mut TransitionCorpus,
+    /// Whether the budget has steps left for recovery attempts.
     pub(crate) may_recover: bool,
     pub(crate) in_recovery: u64,
-    pub(crate) incidents: Vec<Incident>,
+    pub(crate) executions: Vec<Execution>,
 }
 
-impl LongRun<'_, '_> {
+impl Run<'_, '_> {
     pub(crate) fn plain(&mut self) -> Result<(), Stop> {
         (0..PLAIN_STEPS).try_for_each(|_| self.walk.single_step())?;
         self.recover(self.last())
     }
 
-    /// Goes on from the step of a server, for which a run has done so some times before.
+    /// Continues from a seed in which `server` took a rare step. The seed was chosen `before` times already.
     pub(crate) fn after_rare_step(&mut self, server: u64, before: u32) -> Result<(), Stop> {
         if before == 0 && self.walk.goal == Goal::Damage {
             self.probe()?;
@@ -51,68 +48,73 @@ impl LongRun<'_, '_> {
         if is_fresh {
             self.recover(server)?;
         }
-        match self.walk.cluster.events.last().and_then(|it| it.mishap.as_ref()) {
-            Some(Mishap::Crash(_)) if is_fresh => self.aside(|run| run.walk.rival_of(server))?,
-            Some(Mishap::Error(_)) if is_fresh => {
-                (0..3).try_for_each(|_| self.aside(|run| run.walk.rival_after_restart(server)))?;
+        match self.walk.cluster.events.last().and_then(|it| it.fault.as_ref()) {
+            Some(StepFault::Crash(_)) if is_fresh => {
+                self.in_fork(|run| run.walk.rival_of(server))?
+            }
+            Some(StepFault::Error(_)) if is_fresh => {
+                (0..3)
+                    .try_for_each(|_| self.in_fork(|run| run.walk.rival_after_restart(server)))?;
             }
             _ => {}
         }
         self.walk.move_after(server)?;
-        self.look_around(if is_fresh { 50 } else { 10 })?;
+        self.update_corpus(if is_fresh { 50 } else { 10 })?;
         self.moves(0..=2)
     }
 
-    /// Lets the messages arrive that are under way, without faults, in a few ways.
+    /// Delivers the messages in flight, without faults, in three forks.
     pub(crate) fn flush(&mut self) -> Result<(), Stop> {
-        self.walk.mix = Mix::default();
-        (0..3).try_for_each(|_| self.aside(|run| run.walk.flush()))
+        self.walk.rates = FaultRates::default();
+        (0..3).try_for_each(|_| self.in_fork(|run| run.walk.flush()))
     }
 
-    /// Makes some moves, and looks at the shapes that they lead to.
+    /// Makes a random number of moves, and updates the corpus after each.
     pub(crate) fn moves(&mut self, number: RangeInclusive<u8>) -> Result<(), Stop> {
-        // The messages that a wrong step has sent are often enough for its damage, and most moves lose them.
+        // The messages of the buggy step often cause the damage by themselves, but most moves would drop them.
         if self.walk.goal == Goal::Damage && self.walk.chance(15) {
-            self.aside(|run| run.walk.flush())?;
+            self.in_fork(|run| run.walk.flush())?;
         }
         for _ in 0..self.walk.rng.u8(number) {
             self.walk.any_move()?;
-            self.look_around(5)?;
+            self.update_corpus(5)?;
         }
         Ok(())
     }
 
-    /// Lets a server be absent, come back, and show in several ways what it has made of that.
-    pub(crate) fn absence(&mut self, theme: Theme) -> Result<(), Stop> {
-        let Some(absence) = self.walk.absence(theme, None)? else { return Ok(()) };
-        if self.walk.capabilities.has(Feature::Reads) && self.walk.cluster.leads(absence.server) {
-            (0..3).try_for_each(|_| self.aside(|run| run.walk.stale_read(absence.server)))?;
+    /// Isolates a server, reconnects it, and tests its resulting state in several forks.
+    pub(crate) fn isolation(&mut self, features: FeatureSet) -> Result<(), Stop> {
+        let Some(isolation) = self.walk.isolation(features, None)? else { return Ok(()) };
+        if self.walk.capabilities.has(Feature::Reads) && self.walk.cluster.leads(isolation.server) {
+            (0..3).try_for_each(|_| self.in_fork(|run| run.walk.stale_read(isolation.server)))?;
         }
-        self.look_around(0)?;
+        self.update_corpus(0)?;
         let mut is_stuck = false;
         if self.walk.chance(90) {
-            is_stuck = self.walk.return_of(absence)?;
-            self.look_around(0)?;
+            is_stuck = self.walk.reconnect(isolation)?;
+            self.update_corpus(0)?;
         }
         if is_stuck || self.walk.chance(40) {
-            self.try_recovery(absence.server, if is_stuck { 0 } else { 60 })?;
+            self.try_recovery(isolation.server, if is_stuck { 0 } else { 60 })?;
         }
-        self.aside(|run| run.walk.aftermath(absence))?;
-        if (theme.snapshots || theme.members) && self.walk.chance(60) {
-            self.aside(|run| run.walk.sequel(absence).and_then(|()| run.takeover(absence)))?;
+        self.in_fork(|run| run.walk.deliver_delayed(isolation))?;
+        if (features.snapshots || features.members) && self.walk.chance(60) {
+            self.in_fork(|run| {
+                run.walk.revisit_old_state(isolation).and_then(|()| run.takeover(isolation))
+            })?;
         }
-        self.takeover(absence)
+        self.takeover(isolation)
     }
 
-    /// Keeps a job waiting for some episodes. After each, it ends in a copy of the cluster.
-    pub(crate) fn late_job(&mut self, theme: Theme) -> Result<(), Stop> {
-        let Some(server) = self.walk.begin_late_job(theme)? else { return Ok(()) };
+    /// Keeps a job pending through several cluster events. After each, the job finishes in a fork.
+    pub(crate) fn late_job(&mut self, features: FeatureSet) -> Result<(), Stop> {
+        let Some(server) = self.walk.begin_late_job(features)? else { return Ok(()) };
         for _ in 0..EPISODES {
             if !self.walk.has_job(server) {
                 break;
             }
-            self.walk.episode(server, theme)?;
-            self.aside(|run| {
+            self.walk.episode(server, features)?;
+            self.in_fork(|run| {
                 run.walk.end_late_job(server)?;
                 run.sometimes_recover(server)?;
                 // Only a restart shows what the job has done to the disk, and the next write may repair that.
@@ -127,25 +129,25 @@ impl LongRun<'_, '_> {
         if self.walk.chance(15) { self.try_recovery(server, 50) } else { Ok(()) }
     }
 
-    /// Lets a rare pair of activities meet, and the leader fail then.
-    pub(crate) fn overlaps(&mut self, theme: Theme) -> Result<(), Stop> {
+    /// Overlaps a rarely covered pair of activities, and then fails the leader.
+    pub(crate) fn overlaps(&mut self, features: FeatureSet) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        let activities = Activity::possible(walk.capabilities, theme);
-        let pair = walk.reach.pairs.rare(&activities, theme.is_timed, walk.rng);
+        let activities = Activity::possible(walk.capabilities, features);
+        let pair = walk.reach.pairs.rare(&activities, features.is_timed, walk.rng);
         let Some(pair) = pair else { return Ok(()) };
         let Some(leader) = walk.prepare(pair)? else { return Ok(()) };
         (0..OVERLAPS).try_for_each(|_| {
-            self.aside(|run| run.walk.overlap(leader, pair).and_then(|()| run.failover(leader)))
+            self.in_fork(|run| run.walk.overlap(leader, pair).and_then(|()| run.failover(leader)))
         })
     }
 
-    /// Replaces a leader. Its successor reaches only one server, or else commits while the former leader has clients.
+    /// Elects a new leader. In forks it reaches one server each. In the main run it commits, and the old leader gets a read.
     fn failover(&mut self, former: u64) -> Result<(), Stop> {
         self.recover_if_rare()?;
         let others = self.walk.cut_off_from(former);
         let Some(leader) = self.walk.replace(former, others)? else { return Ok(()) };
         for server in self.walk.cluster.ids().filter(|id| *id != leader) {
-            self.aside(|run| {
+            self.in_fork(|run| {
                 run.walk.deliver_all(Group::of([leader, server]))?;
                 run.recover_if_rare()
             })?;
@@ -158,42 +160,42 @@ impl LongRun<'_, '_> {
         if walk.capabilities.has(Feature::Reads) {
             walk.stale_read(former)?;
         }
-        self.look_around(0)
+        self.update_corpus(0)
     }
 
-    /// Tries each recovery without the leader, if its like has seldom occurred: the 1st, the 8th, the 64th time.
+    /// Checks liveness for each majority without the leader, at the 1st, 8th, 64th, ... occurrence of its signature.
     fn recover_if_rare(&mut self) -> Result<(), Stop> {
         let leader = self.walk.newest_leader(Group::ALL);
-        let mut trials = liveness_oracle::hardest_trials(self.walk.cluster);
-        trials.retain(|trial| leader.is_none_or(|id| !trial.up.contains(&id)));
-        for mut trial in trials {
-            let count = self.majorities.count(transitions::majority(self.walk.cluster, &trial.up));
+        let mut recoveries = liveness_oracle::hardest_recoveries(self.walk.cluster);
+        recoveries.retain(|recovery| leader.is_none_or(|id| !recovery.up.contains(&id)));
+        for mut recovery in recoveries {
+            let count =
+                self.majorities.count(transitions::majority(self.walk.cluster, &recovery.up));
             if count == 8_u32.pow(count.ilog(8)) {
-                self.walk.rng.shuffle(&mut trial.up);
-                self.attempt(trial)?;
+                self.walk.rng.shuffle(&mut recovery.up);
+                self.attempt(recovery)?;
             }
         }
         Ok(())
     }
 
-    fn takeover(&mut self, absence: Absence) -> Result<(), Stop> {
-        if self.walk.takeover(absence)? {
-            self.try_recovery(absence.server, 100)?;
+    fn takeover(&mut self, isolation: Isolation) -> Result<(), Stop> {
+        if self.walk.takeover(isolation)? {
+            self.try_recovery(isolation.server, 100)?;
         }
-        self.look_around(10)
+        self.update_corpus(10)
     }
 
-    /// Keeps the cluster after a move if it is rare in some way, and tries what may follow from it. A recovery is
-    /// due in so many percent of the moves.
-    fn look_around(&mut self, percent: u8) -> Result<(), Stop> {
+    /// Adds the cluster to the corpus if its state is new, and checks liveness with a probability of `percent`.
+    fn update_corpus(&mut self, percent: u8) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        if self.shapes.keep(walk.cluster, walk.rng) && walk.goal == Goal::Damage {
+        if self.states.keep(walk.cluster, walk.rng) && walk.goal == Goal::Damage {
             self.probe()?;
         }
         if self.walk.cluster.clocks.is_some() && !self.walk.is_timed && self.walk.chance(5) {
-            let mix = std::mem::take(&mut self.walk.mix);
-            self.aside(|run| run.walk.pester())?;
-            self.walk.mix = mix;
+            let rates = std::mem::take(&mut self.walk.rates);
+            self.in_fork(|run| run.walk.repeat_pre_votes())?;
+            self.walk.rates = rates;
         }
         if self.walk.chance(percent) { self.recover(self.last()) } else { Ok(()) }
     }
@@ -203,68 +205,69 @@ impl LongRun<'_, '_> {
         self.walk.cluster.events.last().map_or(0, |event| event.server)
     }
 
-    /// Tries a recovery, unless those have had their share of the steps.
+    /// Checks liveness, if the budget allows.
     fn recover(&mut self, server: u64) -> Result<(), Stop> {
         if self.may_recover { self.try_recovery(server, 50) } else { Ok(()) }
     }
 
-    /// Lets a copy of the cluster recover, if possible with a certain server. A leader repairs what the others get
-    /// wrong, so `without_leader` percent of the recoveries go without it.
+    /// Checks liveness in a fork, preferring a majority that contains `server`. A live leader masks its followers'
+    /// bugs, so it is down in `without_leader` percent of the attempts.
     fn try_recovery(&mut self, server: u64, without_leader: u8) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        let mut trials = liveness_oracle::hardest_trials(walk.cluster);
-        walk.rng.shuffle(&mut trials);
+        let mut recoveries = liveness_oracle::hardest_recoveries(walk.cluster);
+        walk.rng.shuffle(&mut recoveries);
         let (leader, is_down) = (walk.newest_leader(Group::ALL), walk.chance(without_leader));
-        let unfitness = |Trial { up, .. }: &Trial| {
+        let unfitness = |Recovery { up, .. }: &Recovery| {
             (!up.contains(&server), leader.is_some_and(|it| up.contains(&it) == is_down))
         };
-        let Some(mut trial) = trials.into_iter().min_by_key(unfitness) else { return Ok(()) };
-        // That server gets the first chance to lead, half of the time.
-        let first = trial.up.iter().position(|id| *id == server && walk.rng.bool());
-        let first = first.unwrap_or_else(|| walk.rng.usize(..trial.up.len()));
-        trial.up.rotate_left(first);
+        let Some(mut recovery) = recoveries.into_iter().min_by_key(unfitness) else {
+            return Ok(());
+        };
+        // Half of the time, `server` campaigns first.
+        let first = recovery.up.iter().position(|id| *id == server && walk.rng.bool());
+        let first = first.unwrap_or_else(|| walk.rng.usize(..recovery.up.len()));
+        recovery.up.rotate_left(first);
         // A recovery by timers takes many steps.
         let percent = if walk.is_timed { 50 } else { 10 };
         if walk.cluster.clocks.is_some() && walk.chance(percent) {
-            trial.manner = Manner::Timed;
+            recovery.workload = Workload::Timed;
         } else if walk.capabilities.conventions.recovers_quietly && walk.rng.bool() {
-            trial.manner = Manner::Quiet;
+            recovery.workload = Workload::Quiet;
         }
-        self.attempt(trial)
+        self.attempt(recovery)
     }
 
-    fn attempt(&mut self, trial: Trial) -> Result<(), Stop> {
+    fn attempt(&mut self, recovery: Recovery) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        let (mut cluster, began) = (walk.cluster.clone(), walk.hosts.steps);
-        liveness_oracle::attempt(&mut cluster, walk.hosts, walk.capabilities, &trial)
+        let (mut cluster, began) = (walk.cluster.clone(), walk.target.steps);
+        liveness_oracle::attempt(&mut cluster, walk.target, walk.capabilities, &recovery)
             .map_err(Stop::Driver)?;
-        self.in_recovery += walk.hosts.steps - began;
+        self.in_recovery += walk.target.steps - began;
         walk.reach.recoveries += 1;
-        self.incidents.push(Incident::new(cluster, Some((walk.cluster.events.len(), trial))));
+        self.executions.push(Execution::new(cluster, Some((walk.cluster.events.len(), recovery))));
         Ok(())
     }
 
-    /// Makes some moves in a copy of the cluster, and notes what they find.
-    fn aside(&mut self, moves: impl FnOnce(&mut Self) -> Result<(), Stop>) -> Result<(), Stop> {
+    /// Runs `moves` on a clone of the cluster, and keeps the resulting execution.
+    fn in_fork(&mut self, moves: impl FnOnce(&mut Self) -> Result<(), Stop>) -> Result<(), Stop> {
         let (cluster, ongoing) = (self.walk.cluster.clone(), self.walk.ongoing.clone());
         let ended = moves(self);
         self.walk.ongoing = ongoing;
         if let Err(Stop::Driver(_)) = ended {
             return ended;
         }
-        self.incidents.push(Incident::new(std::mem::replace(self.walk.cluster, cluster), None));
+        self.executions.push(Execution::new(std::mem::replace(self.walk.cluster, cluster), None));
         Ok(())
     }
 
-    /// Tries to elect each server that lacks a decided entry, in a copy of the cluster without faults.
+    /// Tries to elect each server that lacks a committed entry, in a fork without faults.
     fn probe(&mut self) -> Result<(), Stop> {
-        let (ledger, mix) = (&self.walk.cluster.ledger, std::mem::take(&mut self.walk.mix));
-        let lacking =
-            ledger.servers.iter().filter(|it| ledger.decided_in(log(it)) < ledger.decided());
+        let (ghost, rates) = (&self.walk.cluster.ghost, std::mem::take(&mut self.walk.rates));
+        let lacking = ghost.servers.iter().filter(|it| ghost.decided_in(log(it)) < ghost.decided());
         for server in lacking.map(|it| it.id.0).collect_vec() {
-            self.aside(|run| run.walk.campaign(server, Group::ALL, 3))?;
+            self.in_fork(|run| run.walk.campaign(server, Group::ALL, 3))?;
         }
-        self.walk.mix = mix;
+        self.walk.rates = rates;
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The random steps of a long run: messages that arrive, and the faults of its mix between them.
+//! The random walk: the single steps from which moves and scenarios are built. Each step updates the coverage.
 
 use std::sync::Arc;
 
@@ -7,25 +7,19 @@ use itertools::Itertools as _;
 use raft_core::{Membership, NodeId};
 use raft_driver::{DriverError, Input, View};
 
-use crate::cluster::capabilities::{Capabilities, Feature, Optional};
-use crate::cluster::network::Fate;
-use crate::cluster::{Cluster, Stimulus};
-use crate::coverage::pairs::{Activity, Pair};
-use crate::coverage::reach::Reach;
-use crate::coverage::transitions::{self, Situations};
-use crate::generator::fault_rates::{Mix, Order};
-use crate::generator::step_faults::{Choice, errors};
-use crate::safety_oracle::time::is_by_hand;
+use crate::cluster::{Capabilities, Cluster, Delivery, Feature, Optional, Stimulus};
+use crate::coverage::transitions::{self, TransitionCorpus};
+use crate::coverage::{Activity, Pair, Reach};
+use crate::generator::fault_rates::{FaultRates, Order};
+use crate::generator::step_faults::{FaultChooser, errors};
+use crate::safety_oracle::time::forces_timer;
 use crate::script::Trigger;
-use crate::target::Hosts;
-use crate::target::packet::Packet;
-use crate::target::path::hash;
-use crate::target::response::Reaction;
+use crate::target::{Packet, Response, Target, hash};
 
-/// The most commands, reads and changes of the members in a run.
-const MOST_COMMANDS: usize = 8;
-const MOST_READS: u64 = 6;
-const MOST_CHANGES: usize = 6;
+/// Limits per run, which keep logs short.
+const MAX_COMMANDS: usize = 8;
+const MAX_READS: u64 = 6;
+const MAX_CHANGES: usize = 6;
 
 /// The reason why a move ends early.
 pub(crate) enum Stop {
@@ -34,12 +28,11 @@ pub(crate) enum Stop {
     Found,
 }
 
-/// What a run looks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Goal {
-    /// The first wrong step.
+    /// The first violation.
     Cause,
-    /// What follows from it.
+    /// The failure that a violated obligation leads to.
     Damage,
 }
 
@@ -49,10 +42,10 @@ impl Goal {
     }
 }
 
-/// Servers that can talk to each other, or only in one direction.
+/// One side of a network partition. Links may be one-way.
 #[derive(Clone, Copy)]
 pub(crate) struct Group {
-    /// The servers that are heard, and those that hear, as sets of bits.
+    /// Bit sets of the servers that can send and that can receive.
     senders: u8,
     receivers: u8,
 }
@@ -88,20 +81,20 @@ impl Group {
 
 pub(crate) struct Walk<'w, 'd> {
     pub(crate) cluster: &'w mut Cluster,
-    pub(crate) hosts: &'w mut Hosts<'d>,
+    pub(crate) target: &'w mut Target<'d>,
     pub(crate) capabilities: &'w Capabilities,
     pub(crate) reach: &'w mut Reach,
     pub(crate) rng: &'w mut Rng,
-    pub(crate) situations: &'w mut Situations,
-    /// The most steps of a cluster that is kept.
-    pub(crate) longest: usize,
-    pub(crate) mix: Mix,
+    pub(crate) transitions: &'w mut TransitionCorpus,
+    /// Clusters with more steps are not added to the corpus.
+    pub(crate) max_steps: usize,
+    pub(crate) rates: FaultRates,
     pub(crate) goal: Goal,
-    /// Whether timers fire only because time passes.
+    /// Whether timers fire only through virtual time.
     pub(crate) is_timed: bool,
     /// A number that decides which jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
-    /// The server with a [late job](crate::generator::scenarios::late_job). None of its held jobs ends by chance.
+    /// The server of a late-job scenario. Only that scenario finishes its delayed jobs.
     pub(crate) stalled: Option<u64>,
     /// The activities since the last commit.
     pub(crate) ongoing: Vec<Activity>,
@@ -128,7 +121,7 @@ impl Walk<'_, '_> {
         self.give(server, Input::Restart { writes: None })
     }
 
-    /// Gives a server a stimulus, if the protocol allows that now, and notes its situation.
+    /// Executes one step if it is allowed now, perhaps with an injected fault, and records its coverage.
     pub(crate) fn give(&mut self, server: u64, stimulus: impl Into<Stimulus>) -> Result<(), Stop> {
         let stimulus = stimulus.into();
         let input =
@@ -138,58 +131,59 @@ impl Walk<'_, '_> {
         {
             return Ok(());
         }
-        if let Some(input) = input.as_ref().filter(|it| self.is_timed && is_by_hand(it)) {
+        if let Some(input) = input.as_ref().filter(|it| self.is_timed && forces_timer(it)) {
             return self.await_timer(server, input);
         }
-        let mut outline = transitions::before(self.cluster, server, &stimulus);
+        let mut signature = transitions::before(self.cluster, server, &stimulus);
         if !matches!(stimulus, Stimulus::Host(_)) {
-            self.may_hold(server, outline)?;
-            // A server may stop at any input.
+            self.may_hold(server, signature)?;
+            // The `hold` input may have stopped the server.
             if !self.cluster.allows(server, &stimulus) {
                 return Ok(());
             }
         }
         let before = Arc::clone(self.cluster.view(server));
-        self.situations.count(outline);
-        let (activity, ledger) =
-            (Activity::of(self.cluster, server, &stimulus), &self.cluster.ledger);
-        let (decided, reigns) = (ledger.decided(), ledger.reigns.len());
-        let mut mishap = None;
-        let errors = if self.mix.host.error > 0 { errors(self.cluster) } else { Vec::new() };
-        let choose = |reaction: &Reaction| {
-            outline = hash(&(outline, transitions::reaction(&before, reaction)));
-            let mut choice = Choice { mix: self.mix, situations: self.situations, rng: self.rng };
-            mishap = choice
-                .error(reaction, outline, (server, &errors))
-                .or_else(|| choice.crash(reaction, outline));
-            mishap.clone()
+        self.transitions.count(signature);
+        let (activity, ghost) =
+            (Activity::of(self.cluster, server, &stimulus), &self.cluster.ghost);
+        let (decided, tenures) = (ghost.decided(), ghost.tenures.len());
+        let mut fault = None;
+        let errors = if self.rates.host.error > 0 { errors(self.cluster) } else { Vec::new() };
+        let choose = |response: &Response| {
+            signature = hash(&(signature, transitions::response(&before, response)));
+            let mut choice =
+                FaultChooser { rates: self.rates, transitions: self.transitions, rng: self.rng };
+            fault = choice
+                .error(response, signature, (server, &errors))
+                .or_else(|| choice.crash(response, signature));
+            fault.clone()
         };
-        let reaction =
-            self.cluster.take(self.hosts, server, stimulus, choose).map_err(Stop::Driver)?;
+        let response =
+            self.cluster.take(self.target, server, stimulus, choose).map_err(Stop::Driver)?;
         self.reach.note(self.cluster.host(server));
-        let election = (self.cluster.ledger.reigns.len() > reigns).then_some(Activity::Election);
+        let election = (self.cluster.ghost.tenures.len() > tenures).then_some(Activity::Election);
         activity.into_iter().chain(election).for_each(|it| self.meet(it));
-        self.ongoing.retain(|_| self.cluster.ledger.decided() == decided);
+        self.ongoing.retain(|_| self.cluster.ghost.decided() == decided);
         if let Some(optional) = input.as_deref().and_then(Optional::of) {
-            *self.reach.effects.entry(optional).or_default() |= shows_effect(&before, &reaction);
+            *self.reach.effects.entry(optional).or_default() |= shows_effect(&before, &response);
         }
         if self.goal.ends(self.cluster) {
             return Err(Stop::Found);
         }
         let is_timeout = input.as_deref() == Some(&Input::ElectionTimeout);
         let step =
-            transitions::Step { server, before: &before, reaction: &reaction, is_timeout, mishap };
-        let situation = step.situation(self.cluster, outline);
-        if situation.outline != outline {
-            self.situations.count(outline);
+            transitions::Step { server, before: &before, response: &response, is_timeout, fault };
+        let transition = step.transition(self.cluster, signature);
+        if transition.signature != signature {
+            self.transitions.count(signature);
         }
-        if self.cluster.steps <= self.longest {
-            self.situations.note(situation, self.cluster, server, self.rng);
+        if self.cluster.steps <= self.max_steps {
+            self.transitions.note(transition, self.cluster, server, self.rng);
         }
         Ok(())
     }
 
-    /// Counts the meetings of a new activity with those that go on.
+    /// Counts a pair for the new activity with each ongoing one.
     pub(crate) fn meet(&mut self, second: Activity) {
         for &first in &self.ongoing {
             self.reach.pairs.add(Pair { first, second, timed: self.is_timed }, 1);
@@ -199,57 +193,57 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Returns the letters that are under way within a group.
+    /// Returns the messages in flight within a group.
     pub(crate) fn within(&self, group: Group) -> Vec<usize> {
         let network = &self.cluster.network;
-        network.under_way().filter(|letter| group.carries(network.packet(*letter))).collect()
+        network.in_flight().filter(|envelope| group.carries(network.packet(*envelope))).collect()
     }
 
-    /// Lets one message within a group arrive, or be lost; or else a job end. Returns whether there was one.
+    /// Delivers or drops one message within a group, or else finishes a job. Returns whether anything happened.
     pub(crate) fn deliver(&mut self, group: Group) -> Result<bool, Stop> {
-        let letters = self.within(group);
-        let Some(&first) = letters.first() else { return self.finish_job(group) };
-        let letter = match (self.mix.order, self.pick(&letters)) {
+        let envelopes = self.within(group);
+        let Some(&first) = envelopes.first() else { return self.finish_job(group) };
+        let envelope = match (self.rates.order, self.pick(&envelopes)) {
             (Order::Sent, _) => first,
-            (Order::OfConnections, any) => self.cluster.network.first_beside(any),
+            (Order::OfConnections, any) => self.cluster.network.head_of_connection(any),
             (Order::Any, any) => any,
         };
-        if self.chance(self.mix.loss) {
-            self.lose(letter)?;
+        if self.chance(self.rates.loss) {
+            self.lose(envelope)?;
         } else {
-            self.hand_in(letter)?;
+            self.deliver_one(envelope)?;
         }
         Ok(true)
     }
 
-    /// Lets a letter arrive. It is lost if its receiver does not take it.
-    pub(crate) fn hand_in(&mut self, letter: usize) -> Result<(), Stop> {
-        self.give(self.cluster.network.packet(letter).to, Stimulus::Arrival(letter))?;
-        self.cluster.network.lose(letter);
+    /// Delivers a message. It is lost if its receiver cannot accept it.
+    pub(crate) fn deliver_one(&mut self, envelope: usize) -> Result<(), Stop> {
+        self.give(self.cluster.network.packet(envelope).to, Stimulus::Arrival(envelope))?;
+        self.cluster.network.lose(envelope);
         Ok(())
     }
 
-    /// Loses a letter. On an ordered network its connection breaks.
-    pub(crate) fn lose(&mut self, letter: usize) -> Result<(), Stop> {
+    /// Drops a message. On an ordered network, this breaks its connection.
+    pub(crate) fn lose(&mut self, envelope: usize) -> Result<(), Stop> {
         let network = &mut self.cluster.network;
-        let (from, to) = (network.packet(letter).from, network.packet(letter).to);
+        let (from, to) = (network.packet(envelope).from, network.packet(envelope).to);
         if !network.is_ordered {
-            network.lose(letter);
-        } else if network.letters[letter].fate == Fate::UnderWay {
+            network.lose(envelope);
+        } else if network.envelopes[envelope].delivery == Delivery::InFlight {
             self.give(to, Input::broken_connection(from))?;
         }
         Ok(())
     }
 
     pub(crate) fn lose_within(&mut self, group: Group) -> Result<(), Stop> {
-        self.within(group).into_iter().try_for_each(|letter| self.lose(letter))
+        self.within(group).into_iter().try_for_each(|envelope| self.lose(envelope))
     }
 
-    /// Gives a server a new command, or an earlier one again.
+    /// Proposes a new command, or retries an earlier one.
     pub(crate) fn propose(&mut self, leader: u64) -> Result<(), Stop> {
         let proposed = self.cluster.count(|it| matches!(it, Input::Propose { .. }));
-        let mut command = ('a'..='z').take(MOST_COMMANDS).nth(proposed).map(String::from);
-        if command.is_some() && self.chance(self.mix.host.retry) {
+        let mut command = ('a'..='z').take(MAX_COMMANDS).nth(proposed).map(String::from);
+        if command.is_some() && self.chance(self.rates.host.retry) {
             let earlier = self.cluster.events.iter().filter_map(|event| match &event.trigger {
                 Trigger::Local(input) if let Input::Propose { command } = &**input => Some(command),
                 _ => None,
@@ -260,21 +254,21 @@ impl Walk<'_, '_> {
     }
 
     pub(crate) fn read(&mut self, leader: u64) -> Result<(), Stop> {
-        let id = self.cluster.next_read().filter(|id| *id <= MOST_READS);
+        let id = self.cluster.next_read().filter(|id| *id <= MAX_READS);
         id.map_or(Ok(()), |id| self.give(leader, Input::Read { id }))
     }
 
-    /// Asks a leader for [other members](Walk::changed_members).
+    /// Proposes a [random membership change](Walk::changed_members).
     pub(crate) fn change(&mut self, leader: u64, about: Option<u64>) -> Result<(), Stop> {
         let members = self.changed_members(leader, about);
         self.change_to(leader, &members)
     }
 
-    /// Returns a leader's members with a random change: mostly one server more or less, which may be a given one.
+    /// Returns a leader's membership with a random change, usually of one server. `about` fixes that server.
     pub(crate) fn changed_members(&mut self, leader: u64, mut about: Option<u64>) -> Membership {
         let mut members = self.cluster.members(leader).clone();
         for _ in 0..if about.is_some() { 1 } else { self.pick(&[1, 1, 1, 1, 1, 2, 2, 3]) } {
-            // A server that is gone comes back more often than by chance.
+            // Draw twice, to favour adding back a removed server.
             let ids = [self.any_server(), self.any_server()].map(NodeId);
             let id = ids.into_iter().find(|id| !members.voters.contains(id)).unwrap_or(ids[0]);
             let id = about.take().map_or(id, NodeId);
@@ -292,7 +286,7 @@ impl Walk<'_, '_> {
 
     pub(crate) fn change_to(&mut self, leader: u64, members: &Membership) -> Result<(), Stop> {
         let asked = self.cluster.count(|it| matches!(it, Input::ChangeMembers { .. }));
-        if members.voters.is_empty() || asked >= MOST_CHANGES {
+        if members.voters.is_empty() || asked >= MAX_CHANGES {
             return Ok(());
         }
         let [voters, learners] =
@@ -300,7 +294,7 @@ impl Walk<'_, '_> {
         self.give(leader, Input::ChangeMembers { voters, learners })
     }
 
-    /// Asks a leader to hand over. Half of the time its messages are lost, and the time for that runs out.
+    /// Starts a leadership transfer. Half of the time its messages are lost, and it times out.
     pub(crate) fn transfer(&mut self, leader: u64) -> Result<(), Stop> {
         let to = self.any_server();
         self.give(leader, Input::Transfer { to })?;
@@ -311,7 +305,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Lets some open calls of a server into a group fail.
+    /// Fails a server's open RPCs to the members of a group.
     pub(crate) fn fail_calls(&mut self, server: u64, group: Group) -> Result<(), Stop> {
         for call in self.cluster.calls(server) {
             if group.has(self.cluster.network.packet(call).to) {
@@ -332,23 +326,23 @@ impl Walk<'_, '_> {
             if self.chance(40) {
                 self.give(server, Input::ElectionTimeout)?;
             }
-        } else if self.chance(self.mix.change) {
+        } else if self.chance(self.rates.change) {
             self.change(server, None)?;
-        } else if self.chance(self.mix.transfer) {
+        } else if self.chance(self.rates.transfer) {
             self.transfer(server)?;
         } else if self.chance(40) {
             self.propose(server)?;
         } else {
             self.give(server, Input::Heartbeat)?;
         }
-        self.disturb()
+        self.inject_faults()
     }
 }
 
-/// Returns whether others can see that a step has happened.
-fn shows_effect(before: &View, reaction: &Reaction) -> bool {
-    let Reaction::Done { view, sent, output, .. } = reaction else { return true };
-    let outline =
+/// Returns whether a step had a visible effect.
+fn shows_effect(before: &View, response: &Response) -> bool {
+    let Response::Done { view, sent, output, .. } = response else { return true };
+    let signature =
         |it: &View| (it.term, it.role, it.leader, it.snapshot, it.last_index(), it.commit);
-    !sent.is_empty() || !output.reads.is_empty() || outline(view) != outline(before)
+    !sent.is_empty() || !output.reads.is_empty() || signature(view) != signature(before)
 }

@@ -1,4 +1,9 @@
-//! An attempt of a cluster to recover, under the fair schedule of raft-driver, and to go on working afterwards.
+//! Declares stalls. Faults stop, and a majority must elect a leader, commit, and serve requests: see [`attempt`].
+//!
+//! Invariants, which prevent false alarms:
+//! - Only servers that form a majority of every membership in use are required to recover.
+//! - The schedule is fair: raft-driver's [`FairSchedule`] delivers their messages and gives each a turn to campaign.
+//! - Random runs use a short schedule. A stall is reported only if the long, *patient* schedule confirms it.
 
 mod reads;
 
@@ -11,114 +16,115 @@ use raft_driver::{DriverError, HostInput, Input, Role, View};
 use raft_view::properties::Property;
 
 use crate::breach::{Breach, Check};
-use crate::cluster::capabilities::{Capabilities, Feature};
-use crate::cluster::conventions::Conventions;
-use crate::cluster::network::Fate;
-use crate::cluster::{Cluster, Stimulus};
-use crate::safety_oracle::ledger::{decided_log, log};
-use crate::target::Hosts;
-use crate::target::path::place;
+use crate::cluster::{Capabilities, Cluster, Conventions, Delivery, Feature, Stimulus};
+use crate::safety_oracle::ghost_state::{decided_log, log};
 
-/// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
-const MOST_ARRIVALS: usize = 100;
+use crate::target::{Target, place};
+
+/// The limit of deliveries after one input. Some Rafts retry a rejected request immediately, forever.
+const MAX_ARRIVALS: usize = 100;
 
 /// How often a leader is asked for a change before it counts as stuck.
 const REQUESTS_FOR_A_CHANGE: usize = 8;
 
-/// The election timeouts within which a majority recovers by its own timers, unless its driver says otherwise. Where one
-/// server of three can win, and is the first to campaign in a third of all rounds, a right Raft needs more once in 10^10.
+/// The default number of election timeouts within which a timed recovery must succeed. If only one server of three can
+/// win, and it campaigns first in a third of the rounds, a correct Raft exceeds this about once in 10^10 attempts.
 const TIMEOUTS_TO_RECOVER: u16 = 60;
 
-/// The most passages of time in one attempt. Timers that are finer than this allows get no verdict.
-const MOST_PASSAGES: usize = 20_000;
+/// The limit of clock advances in one attempt. If the timers need more, the attempt ends without a verdict.
+const MAX_INTERVALS: usize = 20_000;
 
-/// What a cluster is asked to do.
+/// The parameters of one recovery attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Trial {
+pub(crate) struct Recovery {
     /// The servers that are up, in the order in which they campaign.
     pub(crate) up: Vec<u64>,
-    /// Whether the leader then has to change the members and to hand over, where the driver offers that.
-    pub(crate) goes_on: bool,
+    /// Whether the leader must then also change the membership and transfer leadership, if the driver supports that.
+    pub(crate) does_admin: bool,
     /// Whether the schedule is [patient](FairSchedule::patient). Only then is a failure reported.
     pub(crate) is_patient: bool,
-    pub(crate) manner: Manner,
+    pub(crate) workload: Workload,
 }
 
-/// How servers have to recover. Each way misses stalls that another one shows.
+/// What drives a recovery. Each workload exposes stalls that the others miss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Manner {
+pub(crate) enum Workload {
     /// A leader gets a command at once.
     #[default]
     Busy,
-    /// Heartbeats alone have to bring all up to date [first](FairSchedule::quiet).
+    /// Heartbeats alone must bring all servers up to date [before any command](FairSchedule::quiet).
     Quiet,
-    /// By their own timers.
+    /// Virtual time passes, and the servers' own timers must elect a leader.
     Timed,
 }
 
-impl Manner {
-    /// Returns those in which the servers of a driver can be asked to recover.
-    pub(crate) fn all(conventions: Conventions) -> impl Iterator<Item = Manner> {
-        let quiet = conventions.recovers_quietly.then_some(Manner::Quiet);
-        [Some(Manner::Busy), quiet, conventions.timing.map(|_| Manner::Timed)].into_iter().flatten()
+impl Workload {
+    pub(crate) fn all(conventions: Conventions) -> impl Iterator<Item = Workload> {
+        let quiet = conventions.recovers_quietly.then_some(Workload::Quiet);
+        [Some(Workload::Busy), quiet, conventions.timing.map(|_| Workload::Timed)]
+            .into_iter()
+            .flatten()
     }
 }
 
-/// Returns all trials that a cluster has to pass, those with the most servers first.
+/// Returns all recoveries that must succeed, largest first.
 ///
-/// The servers that are up have a majority of the latest committed configuration, and of every later one that one of
-/// them may use. A server that lags behind has to follow them (thesis, 4.1), unless members count when applied.
-pub(crate) fn trials(cluster: &Cluster) -> Vec<Trial> {
-    let ledger = &cluster.ledger;
-    let decided = decided_log(&ledger.history);
+/// The running servers form a majority of the latest committed configuration, and of every later one that any of them
+/// may use. A lagging server must follow them (thesis, 4.1), unless changes take effect only when applied.
+pub(crate) fn recoveries(cluster: &Cluster) -> Vec<Recovery> {
+    let ghost = &cluster.ghost;
+    let decided = decided_log(&ghost.history);
     let used = |id: &u64| {
-        let server = &ledger.servers[place(*id)];
-        let lags = counts_when_applied(ledger.latest(&decided));
+        let server = &ghost.servers[place(*id)];
+        let lags = counts_when_applied(ghost.latest(&decided));
         let known =
-            if lags { server.commit.min(server.applied) } else { ledger.decided_in(log(server)) };
-        ledger.from(log(server), known).skip(usize::from(!lags))
+            if lags { server.commit.min(server.applied) } else { ghost.decided_in(log(server)) };
+        ghost.from(log(server), known).skip(usize::from(!lags))
     };
     let suffices = |up: &Vec<u64>| {
-        let mut used = up.iter().flat_map(used).chain([ledger.latest(&decided)]);
+        let mut used = up.iter().flat_map(used).chain([ghost.latest(&decided)]);
         used.all(|members| members.has_majority(|id| up.contains(&id.0)))
     };
-    let all = cluster.ids().powerset().filter(|up| !ledger.members_are_hidden && suffices(up));
-    let trial =
-        |up: Vec<u64>| Trial { goes_on: up.len() == ledger.servers.len(), up, ..Trial::default() };
-    all.map(trial).sorted_by_key(|trial| std::cmp::Reverse(trial.up.len())).collect()
+    let all = cluster.ids().powerset().filter(|up| !ghost.members_are_hidden && suffices(up));
+    let recovery = |up: Vec<u64>| Recovery {
+        does_admin: up.len() == ghost.servers.len(),
+        up,
+        ..Recovery::default()
+    };
+    all.map(recovery).sorted_by_key(|recovery| std::cmp::Reverse(recovery.up.len())).collect()
 }
 
-/// Returns the trials in which each server is needed, and the one in which all have to catch up.
-pub(crate) fn hardest_trials(cluster: &Cluster) -> Vec<Trial> {
-    let all = trials(cluster);
-    let has_spare = |Trial { up, .. }: &Trial| {
+/// Returns the recoveries with a minimal majority, and the recovery with all servers.
+pub(crate) fn hardest_recoveries(cluster: &Cluster) -> Vec<Recovery> {
+    let all = recoveries(cluster);
+    let has_spare = |Recovery { up, .. }: &Recovery| {
         all.iter().any(|it| it.up.len() < up.len() && it.up.iter().all(|id| up.contains(id)))
     };
-    all.iter().filter(|trial| trial.goes_on || !has_spare(trial)).cloned().collect()
+    all.iter().filter(|recovery| recovery.does_admin || !has_spare(recovery)).cloned().collect()
 }
 
-/// Returns whether a cluster has to pass a trial with these servers.
-pub(crate) fn is_fair(cluster: &Cluster, trial: &Trial) -> bool {
-    trials(cluster).iter().any(|it| it.up.iter().eq(trial.up.iter().sorted()))
+/// Returns whether this set of servers is required to recover.
+pub(crate) fn is_fair(cluster: &Cluster, recovery: &Recovery) -> bool {
+    recoveries(cluster).iter().any(|it| it.up.iter().eq(recovery.up.iter().sorted()))
 }
 
-/// Makes a trial. A stall is noted as a breach at the step before the attempt.
+/// Attempts a recovery. If it fails, records a stall at the last step before the attempt.
 pub(crate) fn attempt(
     cluster: &mut Cluster,
-    hosts: &mut Hosts<'_>,
+    target: &mut Target<'_>,
     capabilities: &Capabilities,
-    trial: &Trial,
+    recovery: &Recovery,
 ) -> Result<(), DriverError> {
     let step = cluster.steps;
-    // The members may turn out to need a server that is down: a stopped server may have stored a change in its last
-    // step, and any server may pass on an earlier request only now.
+    // The membership may turn out to need a server that is down: a stopped server may have stored a change in its last
+    // step, and any server may forward an old request only now.
     let may_surprise =
-        capabilities.conventions.asks_any_server || cluster.ledger.has_stopped.contains(&true);
-    let mut attempt = Attempt { cluster, hosts, capabilities, trial, load: Load::None };
+        capabilities.conventions.asks_any_server || cluster.ghost.has_stopped.contains(&true);
+    let mut attempt = Attempt { cluster, target, capabilities, recovery, load: Load::None };
     match attempt.release().and_then(|()| attempt.lose_messages()).and_then(|()| attempt.run()) {
         Ok(()) | Err(End::Over) => Ok(()),
         Err(End::Driver(error)) => Err(error),
-        Err(End::Stall(_)) if may_surprise && !is_fair(cluster, trial) => Ok(()),
+        Err(End::Stall(_)) if may_surprise && !is_fair(cluster, recovery) => Ok(()),
         Err(End::Stall(breach)) => {
             cluster.violations.all.push(Arc::new(Breach { step, ..breach }));
             cluster.is_over = true;
@@ -142,27 +148,26 @@ impl End {
 
 struct Attempt<'a, 'd> {
     cluster: &'a mut Cluster,
-    hosts: &'a mut Hosts<'d>,
+    target: &'a mut Target<'d>,
     capabilities: &'a Capabilities,
-    trial: &'a Trial,
-    /// What goes on during the present transfer.
+    recovery: &'a Recovery,
     load: Load,
 }
 
-/// What a leader that hands over has to cope with (thesis, 3.10).
+/// The concurrent work during a leadership transfer (thesis, 3.10).
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Load {
     None,
     /// A client proposes a command before any message has arrived.
     Command,
-    /// The target has jobs for a command still waiting. They end as soon as all messages have arrived.
+    /// The transferee has pending jobs for a command. They finish once all messages are delivered.
     SlowTarget,
 }
 
 impl Attempt<'_, '_> {
     fn schedule(&mut self) -> FairSchedule<'_, Self> {
-        let (size, is_patient) = (self.cluster.ledger.servers.len(), self.trial.is_patient);
-        let is_quiet = self.trial.manner == Manner::Quiet;
+        let (size, is_patient) = (self.cluster.ghost.servers.len(), self.recovery.is_patient);
+        let is_quiet = self.recovery.workload == Workload::Quiet;
         let schedule = FairSchedule::new(self, size);
         let schedule = if is_quiet { schedule.quiet() } else { schedule };
         if is_patient { schedule.patient() } else { schedule }
@@ -170,12 +175,12 @@ impl Attempt<'_, '_> {
 
     fn run(&mut self) -> Result<(), End> {
         let capabilities = self.capabilities;
-        if self.trial.manner == Manner::Timed {
+        if self.recovery.workload == Workload::Timed {
             return self.recover_in_time();
         }
         let leader = self.recover()?;
         self.read_everywhere(leader)?;
-        if self.trial.goes_on
+        if self.recovery.does_admin
             && capabilities.has(Feature::Members)
             && !capabilities.conventions.hides_members
         {
@@ -187,7 +192,7 @@ impl Attempt<'_, '_> {
             (Load::SlowTarget, Feature::Jobs),
         ];
         for (load, feature) in loads {
-            if self.trial.goes_on
+            if self.recovery.does_admin
                 && capabilities.has(Feature::Transfers)
                 && capabilities.has(feature)
             {
@@ -198,21 +203,22 @@ impl Attempt<'_, '_> {
         Ok(())
     }
 
-    /// Asks the leader to hand over, once all voters have its whole log.
+    /// Checks that leadership can be transferred, once all voters have applied the leader's whole log.
     fn transfer(&mut self) -> Result<(), End> {
         let leader = self.recover()?;
         let voters = self.schedule().members(leader, false);
-        let is_calm = |view: &View| view.applied == self.view(leader).last_index();
-        if !voters.contains(&leader) || !voters.iter().all(|voter| is_calm(self.view(*voter))) {
+        let is_caught_up = |view: &View| view.applied == self.view(leader).last_index();
+        if !voters.contains(&leader) || !voters.iter().all(|voter| is_caught_up(self.view(*voter)))
+        {
             return Ok(());
         }
-        let Some(&target) = voters.iter().find(|voter| **voter != leader) else { return Ok(()) };
-        let (from, to) = (self.trial.up[leader], self.trial.up[target]);
-        let (reigns, members) =
-            (self.cluster.ledger.reigns.len(), self.cluster.members(from).clone());
-        let Some(reason) = self.schedule().transfer(leader, target)? else { return Ok(()) };
-        // An earlier request that was passed on only now may have undone or prevented it.
-        let has_led = self.cluster.ledger.reigns.iter().skip(reigns).any(|it| it.leader.0 == to);
+        let Some(&successor) = voters.iter().find(|voter| **voter != leader) else { return Ok(()) };
+        let (from, to) = (self.recovery.up[leader], self.recovery.up[successor]);
+        let (tenures, members) =
+            (self.cluster.ghost.tenures.len(), self.cluster.members(from).clone());
+        let Some(reason) = self.schedule().transfer(leader, successor)? else { return Ok(()) };
+        // An old request that was forwarded only now may have undone or prevented the transfer.
+        let has_led = self.cluster.ghost.tenures.iter().skip(tenures).any(|it| it.leader.0 == to);
         if self.capabilities.conventions.asks_any_server
             && (has_led || *self.cluster.members(from) != members)
         {
@@ -229,13 +235,12 @@ impl Attempt<'_, '_> {
         Err(End::Stall(Breach::new(Property::TransferEnds, reason).by(variety)))
     }
 
-    /// Gives a leader the request to hand over, with the present load.
     fn ask_for_transfer(&mut self, leader: u64, to: u64) -> Result<(), End> {
         let transfer = Stimulus::from(Input::Transfer { to });
         match self.load {
             Load::None => self.take(leader, transfer),
             Load::Command => {
-                let first = self.first_new_letter();
+                let first = self.first_new_envelope();
                 self.step(leader, transfer)?;
                 self.step(leader, Input::Propose { command: "p".to_owned() }.into())?;
                 self.deliver_from(first)
@@ -255,25 +260,25 @@ impl Attempt<'_, '_> {
         self.schedule().recover_or_stall()?.map_err(|stall| End::of(&stall))
     }
 
-    /// Lets time pass from one timer to the next, the same on all servers that are up. Messages take no time.
+    /// Advances all running servers' clocks equally, from one timer to the next. Messages take no time.
     fn recover_in_time(&mut self) -> Result<(), End> {
         // Without `timer`, all timers would fire together, and any Raft would split its votes.
-        let Some(clocks) = self.cluster.clocks.filter(|_| self.hosts.shows_timers) else {
+        let Some(clocks) = self.cluster.clocks.filter(|_| self.target.shows_timers) else {
             return Ok(());
         };
         let stated = u64::from(clocks.timing.recovery.unwrap_or(TIMEOUTS_TO_RECOVER));
-        let timeouts = if self.trial.is_patient { stated } else { stated.div_ceil(3) };
-        let (mut now, mut next_care, mut asked_in) = (0, 0, None);
-        for _ in 0..MOST_PASSAGES {
+        let timeouts = if self.recovery.is_patient { stated } else { stated.div_ceil(3) };
+        let (mut now, mut next_retry, mut asked_in) = (0, 0, None);
+        for _ in 0..MAX_INTERVALS {
             // Once in each election timeout, calls time out, stopped servers start, and the client asks again.
-            if now >= next_care {
-                for place in 0..self.trial.up.len() {
+            if now >= next_retry {
+                for place in 0..self.recovery.up.len() {
                     self.give(place, Prompt::FailCalls)?;
                     if self.view(place).role == Role::Stopped {
                         self.give(place, Prompt::Restart)?;
                     }
                 }
-                (next_care, asked_in) = (now + clocks.timeout(), None);
+                (next_retry, asked_in) = (now + clocks.timeout(), None);
             }
             if let Some(leader) = self.schedule().leader() {
                 let term = self.view(leader).term;
@@ -287,11 +292,11 @@ impl Attempt<'_, '_> {
             if now >= timeouts * clocks.timeout() {
                 // Timers are to blame only if the servers can recover at all.
                 self.recover()?;
-                // No stall is reported before a patient trial has waited the whole time.
+                // Report the full limit: a patient attempt waits that long before the stall is confirmed.
                 return Err(End::of(&Stall::TooLate { timeouts: stated }));
             }
-            let timers = self.trial.up.iter().filter_map(|id| self.cluster.host(*id).timer);
-            let ms = timers.fold(next_care - now, u64::min);
+            let timers = self.recovery.up.iter().filter_map(|id| self.cluster.host(*id).timer);
+            let ms = timers.fold(next_retry - now, u64::min);
             self.pass_time(ms)?;
             now += ms;
         }
@@ -300,18 +305,18 @@ impl Attempt<'_, '_> {
 
     /// Lets all servers that are up wait, and delivers what they send.
     fn pass_time(&mut self, ms: u64) -> Result<(), End> {
-        let first = self.first_new_letter();
-        self.trial.up.iter().try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
+        let first = self.first_new_envelope();
+        self.recovery.up.iter().try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
         self.deliver_from(first)
     }
 
-    /// Asks for the removal of a follower, as long as there are three voters. That has worked in a calm cluster.
+    /// Checks that a follower can be removed, if there are at least three voters. Calibration showed that removal works.
     fn change(&mut self) -> Result<(), End> {
         let mut asked: Option<(u64, Membership)> = None;
         for command in ('a'..='y').rev().take(REQUESTS_FOR_A_CHANGE) {
             let place = self.recover()?;
             let (leader, members) =
-                (self.trial.up[place], self.configurations(place, u64::MAX).remove(0));
+                (self.recovery.up[place], self.configurations(place, u64::MAX).remove(0));
             let other = members.voters.iter().rfind(|id| id.0 != leader);
             let is_asked = members.voters.len() >= 3 && members.voters.contains(&NodeId(leader));
             if !is_asked || asked.as_ref().is_some_and(|(_, before)| *before != members) {
@@ -333,18 +338,18 @@ impl Attempt<'_, '_> {
         Err(End::Stall(Breach::new(Check::MembersCanChange, reason)))
     }
 
-    /// Lets all jobs end: no fault goes on in a recovery.
+    /// Finishes all delayed jobs, since faults stop during a recovery.
     fn release(&mut self) -> Result<(), End> {
-        self.trial.up.iter().try_for_each(|id| self.step(*id, HostInput::Release.into()))
+        self.recovery.up.iter().try_for_each(|id| self.step(*id, HostInput::Release.into()))
     }
 
     fn lose_messages(&mut self) -> Result<(), End> {
-        for letter in self.cluster.network.under_way().collect_vec() {
+        for envelope in self.cluster.network.in_flight().collect_vec() {
             let network = &mut self.cluster.network;
-            let (from, to) = (network.packet(letter).from, network.packet(letter).to);
+            let (from, to) = (network.packet(envelope).from, network.packet(envelope).to);
             if !network.is_ordered {
-                network.lose(letter);
-            } else if network.under_way().contains(&letter) && self.trial.up.contains(&to) {
+                network.lose(envelope);
+            } else if network.in_flight().contains(&envelope) && self.recovery.up.contains(&to) {
                 self.step(to, Input::broken_connection(from).into())?;
             }
         }
@@ -353,33 +358,32 @@ impl Attempt<'_, '_> {
 
     fn step(&mut self, server: u64, stimulus: Stimulus) -> Result<(), End> {
         if self.cluster.allows(server, &stimulus) {
-            self.cluster.take(self.hosts, server, stimulus, |_| None).map_err(End::Driver)?;
+            self.cluster.take(self.target, server, stimulus, |_| None).map_err(End::Driver)?;
         }
         if self.cluster.is_over { Err(End::Over) } else { Ok(()) }
     }
 
     /// Takes a step, and delivers all messages that follow from it.
     fn take(&mut self, server: u64, stimulus: Stimulus) -> Result<(), End> {
-        let first = self.first_new_letter();
+        let first = self.first_new_envelope();
         self.step(server, stimulus)?;
         self.deliver_from(first)
     }
 
-    /// Returns the first letter to deliver after the next step. An ordered network loses nothing, so it may still have
-    /// letters of an earlier one.
-    fn first_new_letter(&self) -> usize {
+    /// Returns the index from which to deliver after the next step. An ordered network must deliver older messages first.
+    fn first_new_envelope(&self) -> usize {
         let network = &self.cluster.network;
-        if network.is_ordered { 0 } else { network.letters.len() }
+        if network.is_ordered { 0 } else { network.envelopes.len() }
     }
 
-    /// Delivers the letters from this one on, and those that follow from them.
+    /// Delivers the messages from index `next` on, including those that they trigger.
     fn deliver_from(&mut self, mut next: usize) -> Result<(), End> {
         let mut arrivals = 0;
-        while let Some(letter) =
-            self.cluster.network.letters.get(next).filter(|_| arrivals < MOST_ARRIVALS)
+        while let Some(envelope) =
+            self.cluster.network.envelopes.get(next).filter(|_| arrivals < MAX_ARRIVALS)
         {
-            let (from, to, up) = (letter.packet.from, letter.packet.to, &self.trial.up);
-            if letter.fate == Fate::UnderWay && up.contains(&from) && up.contains(&to) {
+            let (from, to, up) = (envelope.packet.from, envelope.packet.to, &self.recovery.up);
+            if envelope.delivery == Delivery::InFlight && up.contains(&from) && up.contains(&to) {
                 self.step(to, Stimulus::Arrival(next))?;
                 self.cluster.network.lose(next);
                 arrivals += 1;
@@ -394,20 +398,20 @@ impl Majority for Attempt<'_, '_> {
     type Error = End;
 
     fn servers(&self) -> &[u64] {
-        &self.trial.up
+        &self.recovery.up
     }
 
     fn view(&self, place: usize) -> &Arc<View> {
-        self.cluster.view(self.trial.up[place])
+        self.cluster.view(self.recovery.up[place])
     }
 
     fn configurations(&self, at: usize, index: u64) -> Vec<Membership> {
-        let log = self.cluster.log(self.trial.up[at]);
-        self.cluster.ledger.from(log, Index(index)).cloned().collect()
+        let log = self.cluster.log(self.recovery.up[at]);
+        self.cluster.ghost.from(log, Index(index)).cloned().collect()
     }
 
     fn give(&mut self, place: usize, prompt: Prompt) -> Result<(), End> {
-        let server = self.trial.up[place];
+        let server = self.recovery.up[place];
         let input = match prompt {
             Prompt::FailCalls => {
                 let mut calls = self.cluster.calls(server).into_iter();
@@ -425,7 +429,7 @@ impl Majority for Attempt<'_, '_> {
         let is_needed = match input {
             Input::EndTransfer => self.cluster.count(|it| matches!(it, Input::Transfer { .. })) > 0,
             Input::LeaderSilent => {
-                self.trial.is_patient || self.capabilities.has(Feature::LeaderSilent)
+                self.recovery.is_patient || self.capabilities.has(Feature::LeaderSilent)
             }
             _ => true,
         };

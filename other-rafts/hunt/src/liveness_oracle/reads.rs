@@ -9,52 +9,57 @@ use raft_driver::{Input, Role};
 
 use super::{Attempt, End, TIMEOUTS_TO_RECOVER};
 use crate::breach::{Breach, Check};
-use crate::cluster::capabilities::Seat;
+use crate::cluster::MemberRole;
 
-/// The reads at one server in a trial that is not patient.
+/// The number of reads at each server in a short recovery attempt.
 const TRIES: u16 = 4;
 
-/// An election timeout passes in so many parts, so that heartbeats arrive in time.
+/// An election timeout is split into this many waits, so that heartbeats arrive in time.
 const PARTS_OF_A_TIMEOUT: u64 = 10;
 
-/// The command that a leader gets if reads do not end. It may wait for a commit in its own term (thesis, 6.4).
+/// Proposed if reads hang, because a leader may be waiting for a commit in its own term (thesis, 6.4).
 const COMMAND: &str = "o";
 
 impl Attempt<'_, '_> {
-    /// Reads at each member that is up. `leader` is a place.
+    /// Reads at each running member. `leader` is an index into the running servers.
     pub(super) fn read_everywhere(&mut self, leader: usize) -> Result<(), End> {
         // The leader goes first, because the reads of all others depend on it.
-        let others = (0..self.trial.up.len()).filter(|it| *it != leader);
+        let others = (0..self.recovery.up.len()).filter(|it| *it != leader);
         for place in std::iter::once(leader).chain(others) {
-            let seat = self.seat(leader, place).filter(|it| self.capabilities.readers.contains(it));
-            // New reads may queue behind a lost request. Without a clock, only a leader has a timer to repeat that.
+            let role = self.role(leader, place).filter(|it| self.capabilities.readers.contains(it));
+            // New reads may queue behind a lost request. Without a clock, only a leader has a timer to resend it.
             let may_queue = place != leader
                 && self.cluster.clocks.is_none()
-                && self.cluster.open_reads.iter().any(|(at, _)| *at == self.trial.up[place]);
-            if let Some(seat) = seat.filter(|_| !may_queue) {
-                self.read_until_one_ends(leader, place, seat)?;
+                && self.cluster.open_reads.iter().any(|(at, _)| *at == self.recovery.up[place]);
+            if let Some(role) = role.filter(|_| !may_queue) {
+                self.read_until_one_ends(leader, place, role)?;
             }
         }
         Ok(())
     }
 
-    /// Returns the seat of a running member, as long as the leader leads and votes.
-    fn seat(&mut self, leader: usize, place: usize) -> Option<Seat> {
+    /// Returns the role of a running member, or `None` if `leader` no longer leads and votes.
+    fn role(&mut self, leader: usize, place: usize) -> Option<MemberRole> {
         let leads = self.schedule().leader() == Some(leader);
-        let members = self.cluster.members(self.trial.up[leader]);
-        let id = |place: usize| NodeId(self.trial.up[place]);
+        let members = self.cluster.members(self.recovery.up[leader]);
+        let id = |place: usize| NodeId(self.recovery.up[place]);
         match self.view(place).role {
             _ if !leads || !members.voters.contains(&id(leader)) => None,
             Role::Stopped => None,
-            _ if place == leader => Some(Seat::Leader),
-            _ if members.voters.contains(&id(place)) => Some(Seat::Follower),
-            _ => members.learners.contains(&id(place)).then_some(Seat::Learner),
+            _ if place == leader => Some(MemberRole::Leader),
+            _ if members.voters.contains(&id(place)) => Some(MemberRole::Follower),
+            _ => members.learners.contains(&id(place)).then_some(MemberRole::Learner),
         }
     }
 
-    fn read_until_one_ends(&mut self, leader: usize, place: usize, seat: Seat) -> Result<(), End> {
-        let (server, term) = (self.trial.up[place], self.view(leader).term);
-        let tries = if self.trial.is_patient { TIMEOUTS_TO_RECOVER } else { TRIES };
+    fn read_until_one_ends(
+        &mut self,
+        leader: usize,
+        place: usize,
+        role: MemberRole,
+    ) -> Result<(), End> {
+        let (server, term) = (self.recovery.up[place], self.view(leader).term);
+        let tries = if self.recovery.is_patient { TIMEOUTS_TO_RECOVER } else { TRIES };
         let mut asked = Vec::new();
         for round in 0..tries {
             let Some(id) = self.cluster.next_read() else { return Ok(()) };
@@ -65,7 +70,7 @@ impl Attempt<'_, '_> {
                 self.help_reads(leader, round)?;
             }
             let is_stable =
-                self.view(leader).term == term && self.seat(leader, place) == Some(seat);
+                self.view(leader).term == term && self.role(leader, place) == Some(role);
             if has_ended(self) || !is_stable {
                 return Ok(());
             }
@@ -75,7 +80,7 @@ impl Attempt<'_, '_> {
             return Ok(());
         }
         let reason = format!("n{server} applies commands, but neither serves nor refuses reads.");
-        Err(End::Stall(Breach::new(Check::ReadEnds, reason).by(seat.name())))
+        Err(End::Stall(Breach::new(Check::ReadEnds, reason).by(role.name())))
     }
 
     /// Provides what a read may wait for, the cheapest first: a heartbeat, a commit, and then time.
@@ -83,7 +88,7 @@ impl Attempt<'_, '_> {
         match (round, self.cluster.clocks) {
             (1, _) => {
                 let command = COMMAND.to_owned();
-                self.take(self.trial.up[leader], Input::Propose { command }.into())?;
+                self.take(self.recovery.up[leader], Input::Propose { command }.into())?;
             }
             (2.., Some(clocks)) => {
                 let ms = clocks.timeout().div_ceil(PARTS_OF_A_TIMEOUT);
@@ -91,7 +96,7 @@ impl Attempt<'_, '_> {
             }
             _ => {}
         }
-        (0..self.trial.up.len()).try_for_each(|place| self.give(place, Prompt::FailCalls))?;
+        (0..self.recovery.up.len()).try_for_each(|place| self.give(place, Prompt::FailCalls))?;
         self.give(leader, Prompt::Heartbeat)
     }
 }

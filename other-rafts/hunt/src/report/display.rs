@@ -1,4 +1,4 @@
-//! Findings and reports for people. The result comes last.
+//! Formats findings and reports as text. The verdict comes last.
 
 use std::fmt;
 
@@ -12,13 +12,12 @@ use raft_view::notation::describe_server;
 use raft_view::table::{rows, table_of_rows};
 
 use crate::breach::{Breach, Harm};
-use crate::cluster::capabilities::Feature;
-use crate::report::{End, FEWEST_STEPS, Replay, Report, Search};
-use crate::shrink::finding::Finding;
-use crate::target::path::{Roster, place};
-use crate::target::tally::Tally;
+use crate::cluster::Feature;
+use crate::report::{End, MIN_STEPS, Replay, Report, Search};
+use crate::shrink::Finding;
+use crate::target::{Tally, Topology, place};
 
-/// The steps within which nearly all hunts find the vote that a starter does not store (docs/hunt.md, "Limits").
+/// Nearly all hunts find an unpersisted vote in the starter drivers within this many steps (docs/hunt.md, "Limits").
 const SHORT: u64 = 50_000;
 
 impl Finding {
@@ -44,17 +43,17 @@ impl Finding {
         let mut common = raft_view::run::Run::from(&self.run);
         common.also_wrong = self.steps_between();
         let mut parts = Vec::from_iter(start(&common, style));
-        let Roster { servers, founders } = self.script.roster;
-        let joiners = (founders + 1..=servers).map(|id| format!("n{id}")).join(" and ");
+        let Topology { servers, initial } = self.script.topology;
+        let outsiders = (initial + 1..=servers).map(|id| format!("n{id}")).join(" and ");
         parts.extend(
-            (founders < servers).then(|| format!("Initially outside the cluster: {joiners}\n")),
+            (initial < servers).then(|| format!("Initially outside the cluster: {outsiders}\n")),
         );
         parts.extend(table(&common, &self.replies, style));
         parts.push(self.explanation(style));
         parts.join("\n")
     }
 
-    /// Returns its cause and its effect, and what its run needs of the network.
+    /// Describes the root cause, its effect, and the network faults that the run needs.
     pub fn explanation(&self, style: Style) -> String {
         let mark = if self.run.contradicted.is_some() { '>' } else { 'X' };
         let mut lines = breach(mark, &self.cause, style);
@@ -66,7 +65,7 @@ impl Finding {
                 .flatten()
                 .map(|it| wrap_to(it, "", style.width)),
         );
-        // Of the driver's explanation, only the crashes, the repeated messages and the attempt to recover are left.
+        // Reuse the model checker's explanation only for crashes, duplicated messages and the recovery attempt.
         let violation = self.run.violation.or(Some((0, raft_driver::PropertySet::default())));
         let rest = Run { violation, contradicted: None, ..self.run.clone() }.explanation(style);
         lines.extend(Some(rest.trim_end().to_owned()).filter(|rest| !rest.is_empty()));
@@ -111,7 +110,7 @@ impl Replay {
         parts.into_iter().flatten().join("\n")
     }
 
-    /// Returns what was judged and what was skipped and, without findings, that none of it is broken.
+    /// Summarizes what was checked and what was skipped. Without findings, also states that nothing was violated.
     pub fn verdict(&self, style: Style) -> String {
         let nothing = if self.notes.is_empty() { "nothing" } else { "nothing that was checked" };
         let passed = format!("{} steps, and {nothing} is violated.", self.run.steps.len());
@@ -135,7 +134,7 @@ impl Tally {
     }
 }
 
-/// Describes the servers before the first step, unless they are blank.
+/// Describes the servers' initial states, unless all are empty.
 fn start(run: &raft_view::run::Run, style: Style) -> Option<String> {
     let has_begun = run.start.iter().any(|it| it.term.0 > 0 || it.log.last().index.0 > 0);
     let servers =
@@ -143,7 +142,7 @@ fn start(run: &raft_view::run::Run, style: Style) -> Option<String> {
     has_begun.then(|| wrap_to(&format!("At the start: {servers}"), "", style.width) + "\n")
 }
 
-/// Returns the table of a run that has steps. A reply is in the column of its server, so that the table stays a script.
+/// Formats a non-empty run. Replies go into the server's column, so that the action column still parses as a script.
 fn table(run: &raft_view::run::Run, replies: &[(usize, String)], style: Style) -> Option<String> {
     let mut rows = rows(run, style.colours);
     for (step, reply) in replies.iter().filter(|(step, _)| *step < run.steps.len()) {
@@ -164,7 +163,7 @@ fn breach(mark: char, breach: &Breach, style: Style) -> Vec<String> {
         format!("{mark} {} is violated {when}.", printable_line(breach.check.name())),
         wrap_to(&breach.check.sentence(), "    ", style.width),
     ];
-    // The attempt to recover has the reason of a stall in its title.
+    // The reason for a stall is printed in the title of the recovery attempt.
     let detail = abridged(if breach.harm() == Harm::Stall { "" } else { &breach.detail });
     let detail = printable(&detail);
     let parts = detail.lines().flat_map(|line| wrapped(line, style.width.saturating_sub(4)));
@@ -270,7 +269,7 @@ impl Report {
                 "VACUOUS: no leader is ever elected, or the script violates a check before its end, {hunt}."
             ),
             Exit::Usage => format!("INCOMPLETE: the driver has failed, {hunt}."),
-            _ if !self.was_stopped && self.reach.steps >= FEWEST_STEPS => {
+            _ if !self.was_stopped && self.reach.steps >= MIN_STEPS => {
                 format!(
                     "INCOMPLETE: a suspected violation was not confirmed {hunt}. Give the hunt more time."
                 )
@@ -281,7 +280,7 @@ impl Report {
                  faster.",
                 counted(self.requests, "request"),
                 counted(self.reach.steps, "step"),
-                count(FEWEST_STEPS)
+                count(MIN_STEPS)
             ),
             _ => format!("INCOMPLETE: the hunt was stopped early, {hunt}."),
         }

@@ -1,6 +1,6 @@
-//! The results of a hunt and of a replay.
+//! The results of a hunt and of a replay. Invariant: the printed verdict and the exit code both come from [`Report::exit`].
 
-pub(crate) mod display;
+mod display;
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use raft_driver::{About, Bounds, DriverError, Property, Run};
 use raft_support::shard::Shard;
 use raft_view::exit_code::Exit;
 
-use crate::cluster::capabilities::Feature;
-use crate::coverage::reach::Reach;
-use crate::shrink::finding::Finding;
-use crate::target::tally::Tally;
+use crate::cluster::Feature;
+use crate::coverage::Reach;
+use crate::shrink::Finding;
+use crate::target::Tally;
 
-/// The steps of long runs below which a hunt has tried next to nothing.
-pub(crate) const FEWEST_STEPS: u64 = 1000;
+/// A hunt with fewer random steps is reported as incomplete.
+pub(crate) const MIN_STEPS: u64 = 1000;
 
 /// The result of a hunt. Its [`Display`](std::fmt::Display) is what `raftcheck hunt` prints.
 #[derive(Clone, Debug)]
@@ -27,26 +27,26 @@ pub struct Report {
     pub is_ordered: bool,
     /// What the driver offers.
     pub features: Vec<Feature>,
-    /// The findings: the new ones first, and of those the worst.
+    /// The findings: new before known, then by severity.
     pub findings: Vec<Finding>,
-    /// The lines of [`Options::known`](crate::Options::known) that stand for none of the findings.
+    /// The lines of [`Options::known`](crate::Options::known) that match no finding.
     pub known_not_found: Vec<String>,
     /// The exhaustive searches that were begun.
     pub searches: Vec<Search>,
-    /// How far the long runs have come.
+    /// Coverage statistics of the random runs.
     pub reach: Reach,
     /// The number of requests to the driver, by long runs and searches.
     pub requests: u64,
     /// The inputs of the protocol that have never had an effect.
     pub without_effect: Vec<&'static str>,
-    /// What else a reader should know, in sentences.
+    /// Further remarks for the reader, such as skipped checks.
     pub notes: Vec<String>,
     /// The failure of the driver that has ended the hunt.
     pub error: Option<DriverError>,
-    /// Whether no run could get anywhere: nobody ever led, or the script at whose end they began was broken already.
+    /// Whether the hunt tested nothing: no leader was ever elected, or the prefix script already violated a check.
     pub is_vacuous: bool,
-    /// Whether the time was over before the long runs had taken 1,000 steps, or all that
-    /// [`Options::most_steps`](crate::Options::most_steps) allows if that is less; or before a run was confirmed.
+    /// Whether time ran out before 1,000 random steps (or [`Options::most_steps`](crate::Options::most_steps), if
+    /// less), or while a violation was being reproduced.
     pub is_too_short: bool,
     /// Whether the hunt was stopped from outside.
     pub was_stopped: bool,
@@ -54,7 +54,7 @@ pub struct Report {
     pub seed: u64,
     /// The number of threads.
     pub threads: usize,
-    /// Its part of a larger hunt.
+    /// This machine's part of a distributed hunt.
     pub shard: Shard,
     /// The time that it took, without the start of the drivers.
     pub time: Duration,
@@ -72,8 +72,7 @@ impl Report {
         self.exit() == Exit::Fine
     }
 
-    /// Returns the exit code of a program that ends with this report. A finding counts before a failure of the driver,
-    /// which may follow from it.
+    /// Returns the exit code for this report. A finding takes precedence over a driver failure, which it may have caused.
     pub fn exit(&self) -> Exit {
         if self.new_findings().next().is_some() {
             Exit::Violated
@@ -93,15 +92,15 @@ impl Report {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Replay {
-    /// The run, up to its end or its damage.
+    /// The run, up to its last step or the failure that ended it.
     pub run: Run,
-    /// What it breaks, also in an attempt to recover from its end. The worst comes first.
+    /// The violations in the run and in the recovery attempts after it, worst first.
     pub findings: Vec<Finding>,
-    /// Whether the last view of the run hides what its step has done. Then no later step or recovery was tried.
+    /// Whether the replay stopped because a view hid the effect of a step. No later step or recovery was tried then.
     pub is_cut_short: bool,
     /// The replies to clients in the run.
     pub tally: Tally,
-    /// What was not judged and why, in sentences.
+    /// Explanations of the checks that were skipped.
     pub notes: Vec<String>,
     pub(crate) replies: Vec<(usize, String)>,
 }
@@ -110,13 +109,13 @@ pub struct Replay {
 #[derive(Clone, Debug, serde::Serialize)]
 #[non_exhaustive]
 pub struct Search {
-    /// Its runs, in words.
+    /// A description of the runs that it covers.
     pub claim: String,
     /// Its bounds.
     pub bounds: Bounds,
     /// How it has ended.
     pub end: End,
-    /// The properties that it left out, because an earlier search had ended at them.
+    /// The properties that were not checked, because an earlier search stopped at a violation of them.
     pub except: Vec<Property>,
 }
 
@@ -127,7 +126,7 @@ pub struct Search {
 pub enum End {
     /// It has explored all runs within its bounds, and none breaks a property.
     Complete,
-    /// It has come to a run that is among the findings.
+    /// It stopped at a counterexample, which is among the findings.
     Finding,
     /// It has no result, for this reason.
     Incomplete(String),

@@ -1,4 +1,4 @@
-//! What clients were told about their commands, held against what the servers do.
+//! Checks the results that clients received against what the servers commit and apply.
 
 use std::sync::Arc;
 
@@ -7,15 +7,15 @@ use raft_core::{Entry, Payload};
 use raft_driver::{HostOutput, View};
 
 use crate::breach::{Breach, Check};
-use crate::target::protocol::Misuse;
+use crate::target::ProtocolError;
 
 /// The proposals of one command.
 #[derive(Clone, Default)]
 struct Proposals {
     command: Arc<str>,
-    /// The number of those that were not refused.
+    /// The number of proposals that were not refused.
     standing: usize,
-    /// The number of those without an outcome.
+    /// The number of proposals without an outcome.
     open: usize,
     is_done: bool,
     is_applied: bool,
@@ -39,11 +39,12 @@ impl Clients {
         }
     }
 
-    /// Ends a proposal. Unless it `may_repeat`, one has to be open.
-    pub(crate) fn end(&mut self, command: &str, may_repeat: bool) -> Result<(), Misuse> {
-        let known = self.of(command).ok_or_else(|| Misuse::NotProposed(command.to_owned()))?;
+    /// Records an outcome. Fails if no proposal is open, unless the network may have duplicated it.
+    pub(crate) fn end(&mut self, command: &str, may_repeat: bool) -> Result<(), ProtocolError> {
+        let known =
+            self.of(command).ok_or_else(|| ProtocolError::NotProposed(command.to_owned()))?;
         if known.open == 0 && !may_repeat {
-            return Err(Misuse::EndedBefore(command.to_owned()));
+            return Err(ProtocolError::EndedBefore(command.to_owned()));
         }
         known.open = known.open.saturating_sub(1);
         Ok(())
@@ -63,13 +64,13 @@ impl Clients {
         }
     }
 
-    /// Returns the commands that are done, and neither applied nor among the decided entries.
+    /// Returns the acknowledged commands that are neither applied nor committed.
     fn promised<'c>(&'c self, decided: &'c [Entry]) -> impl Iterator<Item = &'c str> {
         let done = self.0.iter().filter(|it| it.is_done && !it.is_applied);
         done.map(|it| &*it.command).filter(move |command| !has(decided, command))
     }
 
-    /// Judges the commands that a server has just called done.
+    /// Checks the commands that a server has just acknowledged.
     pub(crate) fn done_is_committed(
         &self,
         server: u64,

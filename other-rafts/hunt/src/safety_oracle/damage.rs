@@ -1,4 +1,4 @@
-//! The damage itself: the properties of Figure 3 and linearizable reads, by their definitions in raft-view.
+//! Checks for actual damage: the properties of Figure 3 and linearizable reads, as raft-view defines them.
 
 use raft_core::{Index, ReadId};
 use raft_driver::Output;
@@ -9,24 +9,24 @@ use raft_view::properties::{Property, leader_completeness, log_matching};
 
 use crate::breach::Breach;
 use crate::safety_oracle::commits::Commit;
-use crate::safety_oracle::ledger::{Ledger, Step, agreement, decided_log, log};
-use crate::safety_oracle::{clients, words};
+use crate::safety_oracle::ghost_state::{GhostState, Step, agreement, decided_log, log};
+use crate::safety_oracle::{clients, describe};
 
-/// Records what a step decides. Returns the first property that this breaks.
+/// Records a step's election win, commits and applied entries. Returns the first property that they violate.
 pub(crate) fn record(
-    ledger: &mut Ledger,
+    ghost: &mut GhostState,
     step: &Step<'_>,
     wins: bool,
     commit: Option<Commit>,
 ) -> Result<(), Breach> {
     let (after, entries) = (step.after, log(step.after));
     let (id, term) = (after.id, after.term);
-    if wins && ledger.history.common.record(&Fact::Won(term)).is_some() {
-        let first = ledger.reign(term).map_or(id, |reign| reign.leader);
+    if wins && ghost.history.common.record(&Fact::Won(term)).is_some() {
+        let first = ghost.tenure(term).map_or(id, |tenure| tenure.leader);
         let detail = format!("{id} wins term {term}, which {first} has already won.");
         return Err(Breach::new(Property::ElectionSafety, detail));
     }
-    // What a leader commits is promised, with or without a good reason.
+    // Clients rely on whatever a leader commits, even if the commit was unjustified.
     let leads = step.leads() && after.commit > step.former_commit();
     let commit = commit.or(leads.then_some(Commit { term, index: after.commit }));
     let committed = commit.map(|Commit { term, index }| {
@@ -35,20 +35,20 @@ pub(crate) fn record(
     });
     let applied = step.applies().then(|| Fact::Restored(up_to(entries, after.applied).to_vec()));
     for fact in committed.iter().chain(&applied) {
-        if ledger.history.common.record(fact).is_some() {
-            let (index, other) = (ledger.decided_in(entries).next(), decided_log(&ledger.history));
-            let (own, other) = (words::entry(entries, index), words::entry(&other, index));
+        if ghost.history.common.record(fact).is_some() {
+            let (index, other) = (ghost.decided_in(entries).next(), decided_log(&ghost.history));
+            let (own, other) = (describe::entry(entries, index), describe::entry(&other, index));
             let detail =
                 format!("{id} treats {own} as committed, but {other} was already decided.");
             return Err(Breach::new(Property::StateMachineSafety, detail));
         }
     }
     let (applied, commands) = (step.shown.applied, &step.shown.commands);
-    let wrong = if ledger.has_retries {
+    let wrong = if ghost.has_retries {
         clients::retry_counts_once(id.0, step.shown)?;
-        ledger.history.record_commands_once(applied, commands)
+        ghost.history.record_commands_once(applied, commands)
     } else {
-        ledger.history.record_commands(applied, commands)
+        ghost.history.record_commands(applied, commands)
     };
     match wrong {
         Some(wrong) => Err(Breach::new(Property::StateMachineSafety, format!("{id}: {wrong}"))),
@@ -57,13 +57,13 @@ pub(crate) fn record(
 }
 
 /// Compares the logs after a step.
-pub(crate) fn logs(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+pub(crate) fn logs(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (before, after) = (step.before, step.after);
     if !step.restarts && after.still_leads(before) && !log(after).starts_with(log(before)) {
-        let lost = words::entry(log(before), agreement(log(before), log(after)).next());
+        let lost = describe::entry(log(before), agreement(log(before), log(after)).next());
         return Err(Breach::new(Property::LeaderAppendOnly, format!("{} loses {lost}.", after.id)));
     }
-    if let Some(other) = ledger.servers.iter().find(|it| log_matching::broken(after, it)) {
+    if let Some(other) = ghost.servers.iter().find(|it| log_matching::broken(after, it)) {
         let differs = agreement(log(after), log(other)).next();
         let detail = format!(
             "{} and {} differ at index {differs}, but have the same term there or at a later index.",
@@ -71,20 +71,20 @@ pub(crate) fn logs(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
         );
         return Err(Breach::new(Property::LogMatching, detail));
     }
-    let history = &ledger.history.common;
-    let Some(leader) = ledger.servers.iter().find(|it| leader_completeness::broken(it, history))
+    let history = &ghost.history.common;
+    let Some(leader) = ghost.servers.iter().find(|it| leader_completeness::broken(it, history))
     else {
         return Ok(());
     };
-    let (lacking, decided) = (ledger.decided_in(log(leader)).next(), decided_log(&ledger.history));
-    let (id, term, lacking) = (leader.id, leader.term, words::entry(&decided, lacking));
+    let (lacking, decided) = (ghost.decided_in(log(leader)).next(), decided_log(&ghost.history));
+    let (id, term, lacking) = (leader.id, leader.term, describe::entry(&decided, lacking));
     let detail = format!("{id} leads term {term} without {lacking}, which is committed.");
     Err(Breach::new(Property::LeaderCompleteness, detail))
 }
 
-/// Records the reads that a step ends.
-pub(crate) fn reads(ledger: &mut Ledger, output: &Output) -> Result<(), Breach> {
-    let history = &mut ledger.history.common;
+/// Checks that the reads served in a step are not stale.
+pub(crate) fn reads(ghost: &mut GhostState, output: &Output) -> Result<(), Breach> {
+    let history = &mut ghost.history.common;
     for read in &output.reads {
         let (id, index) = (ReadId(read.id), Index(read.index));
         let committed = history.reads.get(&id).copied().unwrap_or_default();

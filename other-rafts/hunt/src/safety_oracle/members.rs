@@ -1,4 +1,4 @@
-//! The obligations about changes of the members.
+//! The obligations about membership changes.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::breach::{Breach, Check};
-use crate::safety_oracle::ledger::{Ledger, Step, end, log};
-use crate::safety_oracle::words;
-use crate::target::path::MOST_SERVERS;
+use crate::safety_oracle::describe;
+use crate::safety_oracle::ghost_state::{GhostState, Step, end, log};
+use crate::target::MAX_SERVERS;
 
-/// An entry that changes who decides. One that changes only the learners does not.
+/// An entry that changes the voters. Changes to the learners alone do not count.
 pub(crate) struct Change<'l> {
     pub(crate) index: Index,
     pub(crate) from: &'l Membership,
@@ -20,8 +20,8 @@ pub(crate) struct Change<'l> {
 }
 
 /// Returns the changes in a whole log.
-pub(crate) fn changes<'l>(founders: &'l Membership, log: &'l [Entry]) -> Vec<Change<'l>> {
-    let (mut all, mut from) = (Vec::new(), founders);
+pub(crate) fn changes<'l>(initial: &'l Membership, log: &'l [Entry]) -> Vec<Change<'l>> {
+    let (mut all, mut from) = (Vec::new(), initial);
     for (index, entry) in (1..).map(Index).zip(log) {
         let Some(to) = entry.membership() else { continue };
         if (&to.voters, &to.old_voters) != (&from.voters, &from.old_voters) {
@@ -32,8 +32,8 @@ pub(crate) fn changes<'l>(founders: &'l Membership, log: &'l [Entry]) -> Vec<Cha
     all
 }
 
-/// Judges the changes that a leader appends.
-pub(crate) fn appended(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+/// Checks the membership changes that a leader appends.
+pub(crate) fn appended(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (leader, known) = (step.after, end(log(step.before)));
     if !step.leads()
         || step.restarts
@@ -41,13 +41,13 @@ pub(crate) fn appended(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     {
         return Ok(());
     }
-    let all = changes(&ledger.founders, log(leader));
-    let commit = leader.commit.max(ledger.decided_in(log(leader)));
+    let all = changes(&ghost.initial, log(leader));
+    let commit = leader.commit.max(ghost.decided_in(log(leader)));
     let has_own_commit = last(up_to(log(leader), commit)).term == leader.term;
     for (place, change) in all.iter().enumerate().filter(|(_, change)| change.index > known) {
         let former = place.checked_sub(1).map_or(Index::ZERO, |former| all[former].index);
-        if let Some((breach, reason)) = fault(change, former <= commit, has_own_commit) {
-            let (from, to) = (words::voters(change.from), words::voters(change.to));
+        if let Some((breach, reason)) = violation(change, former <= commit, has_own_commit) {
+            let (from, to) = (describe::voters(change.from), describe::voters(change.to));
             let detail = format!("{} changes the voters from {from} to {to}. {reason}", leader.id);
             return Err(Breach { detail, ..breach });
         }
@@ -55,11 +55,11 @@ pub(crate) fn appended(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     Ok(())
 }
 
-/// Returns what is wrong with a change, and why.
+/// Returns the violation in a membership change, with an explanation.
 ///
-/// The theorem asks more of one case: a leader that leaves a joint configuration has nothing else to choose, and so
-/// needs no commit of its own term.
-pub(crate) fn fault(
+/// This is more lenient than the theorem in one case: leaving a joint configuration needs no commit in the leader's own
+/// term, because only one next configuration is possible.
+pub(crate) fn violation(
     Change { from, to, .. }: &Change<'_>,
     former_is_committed: bool,
     has_own_commit: bool,
@@ -68,7 +68,7 @@ pub(crate) fn fault(
     let pending = "The previous change is not committed.";
     let is_majority =
         |members: &Membership, set: u32| members.has_majority(|id| set >> (id.0 - 1) & 1 == 1);
-    let majorities = || (0..1 << MOST_SERVERS).filter(|set| is_majority(to, *set));
+    let majorities = || (0..1 << MAX_SERVERS).filter(|set| is_majority(to, *set));
     if majorities().any(|set| is_majority(from, !set)) {
         Some((broken("majorities"), "The old and new voters have disjoint majorities."))
     } else if counts_when_applied(to) {
@@ -85,25 +85,24 @@ pub(crate) fn fault(
     }
 }
 
-/// Judges a server that wins. One whose removal is not committed may (thesis, 4.2.2), and so may one that the others count
-/// on by a change that it has not seen. So it is enough if any leader's log has ever made it a voter.
-pub(crate) fn only_voters_lead(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+/// Checks that some leader's log has made an election's winner a voter. Its own log is not decisive: its removal may be
+/// uncommitted (thesis, 4.2.2), or it may not have received its promotion.
+pub(crate) fn only_voters_lead(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (id, term) = (step.after.id, step.after.term);
-    let mut all = ledger.reigns.iter().flat_map(|reign| ledger.from(&reign.log, Index::ZERO));
-    let may_lead = |it: &Membership| {
-        it.is_voter(id) || (ledger.learners_campaign && it.learners.contains(&id))
-    };
-    if ledger.members_are_hidden || may_lead(&ledger.founders) || all.any(may_lead) {
+    let mut all = ghost.tenures.iter().flat_map(|tenure| ghost.from(&tenure.log, Index::ZERO));
+    let may_lead =
+        |it: &Membership| it.is_voter(id) || (ghost.learners_campaign && it.learners.contains(&id));
+    if ghost.members_are_hidden || may_lead(&ghost.initial) || all.any(may_lead) {
         return Ok(());
     }
     let detail = format!("{id} leads term {term}, but no configuration has ever made it a voter.");
     Err(Breach::new(Check::OnlyVotersLead, detail))
 }
 
-/// Judges a server that wins. If it counts by members that are two changes old, its majority need not meet another.
-pub(crate) fn candidate_knows_them(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+/// Checks that a winner has at most one unapplied change. Majorities that are two changes apart need not intersect.
+pub(crate) fn candidate_knows_them(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let winner = step.after;
-    let all = changes(&ledger.founders, log(winner));
+    let all = changes(&ghost.initial, log(winner));
     let waits = |it: &&Change<'_>| {
         counts_when_applied(it.to) && it.index > winner.applied && it.index <= end(log(step.before))
     };
@@ -118,22 +117,21 @@ pub(crate) fn candidate_knows_them(ledger: &Ledger, step: &Step<'_>) -> Result<(
     Err(Breach::new(Check::CandidateKnowsItsMembers, detail))
 }
 
-pub(crate) fn snapshot_has_them(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+pub(crate) fn snapshot_has_them(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let index = Index(step.shown.snapshot.index);
-    let is_judged =
-        !log(step.after).is_empty() && index > Index::ZERO && !ledger.members_are_hidden;
+    let is_judged = !log(step.after).is_empty() && index > Index::ZERO && !ghost.members_are_hidden;
     let Some(stored) = step.shown.snapshot_voters().filter(|_| is_judged) else { return Ok(()) };
     let [voters, old_voters] =
         stored.map(|ids| ids.into_iter().map(NodeId).collect::<BTreeSet<_>>());
-    let right = ledger.latest(up_to(log(step.after), index));
+    let right = ghost.latest(up_to(log(step.after), index));
     if (&voters, &old_voters) == (&right.voters, &right.old_voters) {
         return Ok(());
     }
     let detail = format!(
         "The snapshot of {} ends at index {index}, and stores the voters {}. The log up to there has {}.",
         step.after.id,
-        words::voters(&Membership { old_voters, ..Membership::of_voters(voters) }),
-        words::voters(right)
+        describe::voters(&Membership { old_voters, ..Membership::of_voters(voters) }),
+        describe::voters(right)
     );
     Err(Breach::new(Check::SnapshotHasItsMembers, detail))
 }

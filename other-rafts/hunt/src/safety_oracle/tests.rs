@@ -61,7 +61,7 @@ fn view(id: u64, text: &str) -> View {
 /// Judges steps of three servers, such as `n2 F1 v1 [] c0`. A step may begin with `restarts`, with `torn`, with `hears`
 /// (of n2), or with `grants`: it answers the candidate that it has voted for. Returns the names of what the last one breaks.
 fn broken(steps: &str) -> Vec<String> {
-    let (mut ledger, mut names) = (open(&[(); 3].map(|()| Arc::default()), 3), Vec::new());
+    let (mut ghost, mut names) = (open(&[(); 3].map(|()| Arc::default()), 3), Vec::new());
     for line in steps.split(';').map(str::trim) {
         assert_eq!(names, [""; 0], "before {line}");
         let (how, step) =
@@ -70,8 +70,8 @@ fn broken(steps: &str) -> Vec<String> {
         let (server, output) = (server.parse().unwrap(), &Output::default());
         let view = &view(server, step);
         let candidate = view.voted_for.filter(|_| how == "grants");
-        let vote = candidate.map(|id| (NodeId(id), last(log(&ledger.servers[place(id)]))));
-        let shown = Shown {
+        let vote = candidate.map(|id| (NodeId(id), last(log(&ghost.servers[place(id)]))));
+        let shown = Observation {
             server,
             view,
             output,
@@ -84,12 +84,12 @@ fn broken(steps: &str) -> Vec<String> {
             is_in_order: true,
             vote,
         };
-        names = judge(&mut ledger, &shown).breaches.iter().map(Breach::name).collect();
+        names = judge(&mut ghost, &shown).breaches.iter().map(Breach::name).collect();
     }
     names
 }
 
-/// n1 leads term 1, and n2 has its blank entry.
+/// n1 leads term 1, and n2 has its no-op entry.
 const LEADS: &str = "n1 C1 []; grants n2 F1 v1 []; n1 L1 [-1]; n2 F1 v1 [-1]";
 
 /// The same, and the entry is committed.

@@ -1,6 +1,8 @@
-//! A run as a text, in the notation of the tables: written by hand, or stored by a hunt.
+//! Scripts: runs as text, written by hand or saved by a hunt.
+//!
+//! Invariants: a printed script parses to the same steps, and scripts of earlier releases still parse.
 
-pub(crate) mod text;
+mod text;
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,10 +14,9 @@ use raft_support::printable::printable_line;
 use raft_support::text_width::cut;
 
 use crate::script::text::{Paragraph, Statement, paragraphs, without_comment};
-use crate::target::path::{MOST_SERVERS, Roster};
+use crate::target::{MAX_SERVERS, Topology};
 
-/// The most steps of a script.
-const LONGEST: usize = 2000;
+const MAX_STEPS: usize = 2000;
 
 /// The inputs of a run. [`Display`](fmt::Display) writes what [`parse`](Script::parse) reads.
 ///
@@ -32,22 +33,21 @@ const LONGEST: usize = 2000;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    pub(crate) roster: Roster,
+    pub(crate) topology: Topology,
     pub(crate) events: Vec<Event>,
 }
 
-/// An input of a server, and perhaps a mishap in the middle of it.
+/// An input to a server, with an optional fault in the middle of handling it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) server: u64,
     pub(crate) trigger: Trigger,
-    pub(crate) mishap: Option<Mishap>,
+    pub(crate) fault: Option<StepFault>,
 }
 
-/// What goes wrong in the middle of an input.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Mishap {
-    /// The server crashes after so many writes, and restarts.
+pub(crate) enum StepFault {
+    /// The server crashes after this many writes, and restarts.
     Crash(u64),
     /// The first operation of this name fails.
     Error(String),
@@ -55,12 +55,12 @@ pub(crate) enum Mishap {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Trigger {
-    /// An input that is about no message.
+    /// An input other than a message, such as a timeout or a client's request.
     Local(Arc<Input>),
     /// A message arrives.
-    Arrival(Mention),
+    Arrival(MessageRef),
     /// The call with this request fails.
-    Failure(Mention),
+    Failure(MessageRef),
     Host(HostInput),
 }
 
@@ -70,7 +70,7 @@ impl Event {
         if let Trigger::Host(HostInput::Wait { ms }) = self.trigger { Some(ms) } else { None }
     }
 
-    /// Returns the operation that it says will fail, if it is such a line of a text.
+    /// If this is an `ERROR in its next step` line, returns the operation that will fail.
     fn announced_error(&self) -> Option<&String> {
         let Trigger::Host(HostInput::Error { operation }) = &self.trigger else { return None };
         Some(operation)
@@ -83,16 +83,16 @@ impl Event {
     }
 }
 
-/// What a script knows of a message.
+/// How a script refers to a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Mention {
+pub(crate) struct MessageRef {
     /// The server at the other end.
     pub(crate) peer: u64,
-    /// Its words, or their beginning.
+    /// The message's text, or a prefix of it.
     pub(crate) words: Arc<str>,
-    /// Which one it is, from 1 on, if different messages between these servers have the same words.
+    /// Distinguishes different messages with the same text between these servers. Counted from 1.
     pub(crate) number: Option<usize>,
-    /// Its arrival, unless the script is from a text.
+    /// The exact message. `None` if the script was parsed from text.
     pub(crate) exactly: Option<Arc<Input>>,
 }
 
@@ -101,13 +101,13 @@ pub(crate) struct Mention {
 #[error("line {line}: {reason}")]
 #[non_exhaustive]
 pub struct ScriptError {
-    /// The line, from 1 on.
+    /// The line, counted from 1.
     pub line: usize,
     /// What is wrong with it.
     pub reason: String,
 }
 
-/// The inputs without a value.
+/// The inputs without arguments.
 const PLAIN: [Input; 7] = [
     Input::ElectionTimeout,
     Input::Heartbeat,
@@ -118,7 +118,7 @@ const PLAIN: [Input; 7] = [
     Input::EndTransfer,
 ];
 
-/// All actions of a script, for an error.
+/// The list of actions in error messages.
 const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- client: COMMAND`, `<- client: read 1`, \
     `<- operator: members 1,2+3`, `CRASH and restart`, `CRASH and restart, keeps 1`, `takes a snapshot`, \
     `hands over to n2`, `ends the transfer`, `check quorum`, `leader silent`, `call to n2 fails: MESSAGE`, \
@@ -126,7 +126,7 @@ const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- cli
     `ERROR in its next step: OPERATION`, `waits 150 ms`";
 
 /// The longest wait of a script, in ms: a day.
-const LONGEST_WAIT: u64 = 86_400_000;
+const MAX_WAIT: u64 = 86_400_000;
 
 const DANGLING_ERROR: &str =
     "`ERROR in its next step` must be followed immediately by a step of the same server";
@@ -140,8 +140,8 @@ impl Script {
     ///
     /// At the first line that is not a step, or if there are only comments.
     pub fn parse(text: &str) -> Result<Script, ScriptError> {
-        let mut script = Script { roster: Roster::of_founders(3), events: Vec::new() };
-        let (mut servers, mut founders) = (None, None);
+        let mut script = Script { topology: Topology::all_members(3), events: Vec::new() };
+        let (mut servers, mut initial) = (None, None);
         let paragraphs = paragraphs(text);
         let table = paragraphs.iter().position(|it| it.has_table);
         let is_read = |(place, it): &(usize, &Paragraph)| {
@@ -150,7 +150,7 @@ impl Script {
         let read = paragraphs.iter().enumerate().filter(is_read);
         for Statement { line, text } in read.flat_map(|(_, it)| &it.statements) {
             let wrong = |reason: String| ScriptError { line: *line, reason };
-            let counts = [("servers ", &mut servers), ("founders ", &mut founders)];
+            let counts = [("servers ", &mut servers), ("founders ", &mut initial)];
             let counted = counts.into_iter().find_map(|(word, count)| {
                 Some((word, count, after(without_comment(text, false), word)?))
             });
@@ -165,7 +165,7 @@ impl Script {
                 script.read(text).map_err(wrong)?;
             }
             if let Some(servers) =
-                servers.filter(|it| script.named().chain(founders).any(|id| id > *it))
+                servers.filter(|it| script.named().chain(initial).any(|id| id > *it))
             {
                 return Err(wrong(format!("the cluster has only {servers} servers")));
             }
@@ -178,8 +178,8 @@ impl Script {
         if script.events.last().and_then(Event::announced_error).is_some() {
             return Err(at_end(DANGLING_ERROR));
         }
-        let servers = servers.unwrap_or_else(|| script.named().chain(founders).fold(3, u64::max));
-        script.roster = Roster { servers, founders: founders.unwrap_or(servers) };
+        let servers = servers.unwrap_or_else(|| script.named().chain(initial).fold(3, u64::max));
+        script.topology = Topology { servers, initial: initial.unwrap_or(servers) };
         Ok(script)
     }
 
@@ -189,11 +189,11 @@ impl Script {
     }
 
     pub(crate) fn of_actions(servers: u64, actions: &[raft_driver::Action]) -> Script {
-        let mut script = Script { roster: Roster::of_founders(servers), events: Vec::new() };
+        let mut script = Script { topology: Topology::all_members(servers), events: Vec::new() };
         for raft_driver::Action { server, input } in actions {
             let exactly = |peer: &u64, arrival: Input| {
                 let (words, exactly) = (Arc::default(), Some(Arc::new(arrival)));
-                Mention { peer: *peer, words, number: None, exactly }
+                MessageRef { peer: *peer, words, number: None, exactly }
             };
             let trigger = match input {
                 Input::Receive { from, .. } => Trigger::Arrival(exactly(from, input.clone())),
@@ -210,7 +210,7 @@ impl Script {
 
     /// Returns the number of its steps. A crash or an error in the middle of an input is a step of its own.
     pub fn steps(&self) -> usize {
-        self.events.iter().map(|event| 1 + usize::from(event.mishap.is_some())).sum()
+        self.events.iter().map(|event| 1 + usize::from(event.fault.is_some())).sum()
     }
 
     fn read(&mut self, step: &str) -> Result<(), String> {
@@ -231,17 +231,17 @@ impl Script {
                 quoted(step)
             ));
         };
-        if self.events.len() == LONGEST {
-            return Err(format!("a script may have at most {LONGEST} steps"));
+        if self.events.len() == MAX_STEPS {
+            return Err(format!("a script may have at most {MAX_STEPS} steps"));
         }
         let (server, trigger) = (server(name)?, trigger(rest)?);
         let announced = self.events.pop_if(|last| last.announced_error().is_some());
-        let event = Event { server, trigger, mishap: None };
+        let event = Event { server, trigger, fault: None };
         match announced {
             None => self.push(server, event.trigger),
             Some(it) if it.server == server && event.announced_error().is_none() => {
-                let mishap = it.announced_error().cloned().map(Mishap::Error);
-                self.events.push(Event { mishap, ..event });
+                let fault = it.announced_error().cloned().map(StepFault::Error);
+                self.events.push(Event { fault, ..event });
             }
             Some(_) => return Err(DANGLING_ERROR.to_owned()),
         }
@@ -251,14 +251,14 @@ impl Script {
 
     /// Adds a step. A crash that keeps only some writes belongs to the step before it.
     fn push(&mut self, server: u64, trigger: Trigger) {
-        let last = self.events.last_mut().filter(|it| it.server == server && it.mishap.is_none());
+        let last = self.events.last_mut().filter(|it| it.server == server && it.fault.is_none());
         match (&trigger, last) {
             (Trigger::Local(input), Some(last))
                 if let Input::Restart { writes: Some(writes) } = **input =>
             {
-                last.mishap = Some(Mishap::Crash(writes));
+                last.fault = Some(StepFault::Crash(writes));
             }
-            _ => self.events.push(Event { server, trigger, mishap: None }),
+            _ => self.events.push(Event { server, trigger, fault: None }),
         }
     }
 
@@ -279,8 +279,8 @@ impl Script {
     }
 }
 
-/// Returns whether a paragraph beside a table is what a report says about it: a title before it, or sentences after it.
-/// One with anything like a step is not, so that no step is skipped for a slip of the pen.
+/// Returns whether a paragraph is a report's commentary around a table. Anything that resembles a step is not, so that
+/// a typo causes an error rather than a silently skipped step.
 fn is_prose(paragraph: &Paragraph, is_before_table: bool) -> bool {
     let mut lines = paragraph.statements.iter().map(|it| it.text.as_str());
     let is_like_step = |text: &str| {
@@ -297,7 +297,7 @@ fn is_prose(paragraph: &Paragraph, is_before_table: bool) -> bool {
         && !lines.any(is_like_step)
 }
 
-/// Returns what follows on a beginning, in small or capital letters.
+/// Strips a prefix, ignoring ASCII case.
 fn after<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
     let (head, rest) = text.split_at_checked(beginning.len())?;
     head.eq_ignore_ascii_case(beginning).then_some(rest)
@@ -306,7 +306,7 @@ fn after<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
 /// Returns the number in the first word, if that looks like a server.
 fn server_name(step: &str) -> Option<&str> {
     let name = after(step.split(' ').next()?, "n")?;
-    name.starts_with(|letter: char| letter.is_ascii_digit()).then_some(name)
+    name.starts_with(|it: char| it.is_ascii_digit()).then_some(name)
 }
 
 fn quoted(text: &str) -> String {
@@ -314,8 +314,8 @@ fn quoted(text: &str) -> String {
 }
 
 fn server(number: &str) -> Result<u64, String> {
-    let id = number.parse().ok().filter(|id| (1..=MOST_SERVERS as u64).contains(id));
-    id.ok_or_else(|| format!("{} is not a number from 1 to {MOST_SERVERS}", quoted(number)))
+    let id = number.parse().ok().filter(|id| (1..=MAX_SERVERS as u64).contains(id));
+    id.ok_or_else(|| format!("{} is not a number from 1 to {MAX_SERVERS}", quoted(number)))
 }
 
 fn trigger(text: &str) -> Result<Trigger, String> {
@@ -359,13 +359,13 @@ fn trigger(text: &str) -> Result<Trigger, String> {
     Ok(Trigger::Local(Arc::new(input)))
 }
 
-/// Returns the input of the host that an action means, if it begins like one.
+/// Parses an action about jobs, I/O errors or time. Returns `None` for other actions.
 fn host_input(text: &str) -> Option<Result<HostInput, String>> {
     let name = |words: &str| after(text, words).map(str::to_owned);
     if let Some(time) = after(text, "waits ") {
         let ms = time.strip_suffix("ms").and_then(|ms| ms.trim().parse().ok());
-        let wrong = || format!("{} is not a time from `1 ms` to `{LONGEST_WAIT} ms`", quoted(time));
-        let ms = ms.filter(|ms| (1..=LONGEST_WAIT).contains(ms)).ok_or_else(wrong);
+        let wrong = || format!("{} is not a time from `1 ms` to `{MAX_WAIT} ms`", quoted(time));
+        let ms = ms.filter(|ms| (1..=MAX_WAIT).contains(ms)).ok_or_else(wrong);
         return Some(ms.map(|ms| HostInput::Wait { ms }));
     }
     let named = (name("holds: ").map(|kind| HostInput::Hold { kind }))
@@ -376,23 +376,23 @@ fn host_input(text: &str) -> Option<Result<HostInput, String>> {
     named.or(text.eq_ignore_ascii_case("releases its jobs").then_some(HostInput::Release)).map(Ok)
 }
 
-fn mention(peer: &str, words: &str) -> Result<Mention, String> {
+fn mention(peer: &str, words: &str) -> Result<MessageRef, String> {
     let numbered = || {
         let (words, number) = words.strip_suffix(')')?.rsplit_once(" (no. ")?;
         Some((words, Some(number.parse().ok()?)))
     };
     let (words, number) = numbered().unwrap_or((words, None));
-    Ok(Mention { peer: server(peer)?, words: words.trim().into(), number, exactly: None })
+    Ok(MessageRef { peer: server(peer)?, words: words.trim().into(), number, exactly: None })
 }
 
 impl fmt::Display for Script {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(out, "servers {}", self.roster.servers)?;
-        if self.roster.has_joiners() {
-            writeln!(out, "founders {}", self.roster.founders)?;
+        writeln!(out, "servers {}", self.topology.servers)?;
+        if self.topology.has_new_members() {
+            writeln!(out, "founders {}", self.topology.initial)?;
         }
-        for Event { server, trigger, mishap } in &self.events {
-            if let Some(Mishap::Error(operation)) = mishap {
+        for Event { server, trigger, fault } in &self.events {
+            if let Some(StepFault::Error(operation)) = fault {
                 writeln!(out, "n{server} {}", HostInput::Error { operation: operation.clone() })?;
             }
             match trigger {
@@ -403,7 +403,7 @@ impl fmt::Display for Script {
                     writeln!(out, "n{server} call to n{} fails: {it}", it.peer)?;
                 }
             }
-            if let Some(Mishap::Crash(writes)) = mishap {
+            if let Some(StepFault::Crash(writes)) = fault {
                 let crash = Input::Restart { writes: Some(*writes) };
                 writeln!(out, "{}", describe(*server, &crash, None))?;
             }
@@ -412,7 +412,7 @@ impl fmt::Display for Script {
     }
 }
 
-impl fmt::Display for Mention {
+impl fmt::Display for MessageRef {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.words)?;
         self.number.map_or(Ok(()), |number| write!(out, " (no. {number})"))

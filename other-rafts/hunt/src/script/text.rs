@@ -1,12 +1,12 @@
-//! The text of a script as people type and paste it: lines with comments, and tables of runs, whose rows may be wrapped.
+//! Splits a script into statements. People type lines with comments, and paste tables whose rows may be wrapped.
 //!
-//! It knows nothing of actions. Each line becomes a part of a statement, or is blank, a comment or the head of a table.
+//! This file does not parse actions. Each line is part of a statement, or is blank, a comment or a table header.
 
 use itertools::Itertools as _;
 
-/// A line, or the action of a row, with single blanks.
+/// A line, or the action column of a table row, with normalized spaces.
 pub(crate) struct Statement {
-    /// Its first line, from 1 on.
+    /// Its first line, counted from 1.
     pub(crate) line: usize,
     pub(crate) text: String,
 }
@@ -20,7 +20,7 @@ pub(crate) struct Paragraph {
 
 pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
     let (mut all, mut open) = (Vec::new(), Paragraph::default());
-    // The number of bars in the latest head of a table, and whether the line before belongs to a row.
+    // The number of `|` in the latest table header, and whether the previous line belongs to a row.
     let (mut bars, mut is_in_row) = (None, false);
     for (line, whole) in (1..).zip(text.lines()) {
         let follows_row = std::mem::take(&mut is_in_row);
@@ -45,8 +45,8 @@ pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
     without_recovery_attempts(all)
 }
 
-/// Drops the attempt to recover with which a report may end: a title, a table and the last states. Its table is no
-/// script, because it may be abridged, and a replay makes its own attempt.
+/// Drops a pasted report's recovery attempt: a title, a table and the final states. That table may be abridged, and a
+/// replay makes its own attempt.
 fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
     let text = |it: &Paragraph| it.statements.iter().map(|it| &it.text).join(" ");
     let is_attempt = |(title, table, end): (&Paragraph, &Paragraph, &Paragraph)| {
@@ -71,16 +71,16 @@ fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
     all
 }
 
-/// Returns whether a line begins with what follows a server's log, such as `c2`.
+/// Returns whether a line begins with an index of a server's state, such as `c2`.
 fn begins_with_index(line: &str) -> bool {
     matches!(line.as_bytes(), [b'c' | b'a' | b'w', b'0'..=b'9', ..])
 }
 
-/// Returns a row of a table without its mark and its number. The rest of a wrapped row can begin with a number too,
-/// but no action follows on that.
+/// Strips the marker and the step number from a table row. A wrapped line may also begin with a number, but is not
+/// followed by an action.
 fn row(line: &str) -> Option<&str> {
     let numbered = line.trim_start_matches(['X', '>', ' ', '\t']);
-    let rest = numbered.trim_start_matches(|letter: char| letter.is_ascii_digit());
+    let rest = numbered.trim_start_matches(|it: char| it.is_ascii_digit());
     let first = rest.split_whitespace().next()?;
     let is_server = first.strip_prefix('n').is_some_and(|id| id.parse::<u64>().is_ok());
     let is_action = is_server || first == "lost" || first == "repeated";
@@ -88,7 +88,7 @@ fn row(line: &str) -> Option<&str> {
         .then_some(rest)
 }
 
-/// Returns the first column of a row. A message may have a bar itself, so they are counted from the right.
+/// Returns the first column of a row. A message may contain `|`, so columns are counted from the right.
 fn action(row: &str, bars: Option<usize>) -> String {
     let from_right = bars.and_then(|bars| row.rmatch_indices(" |").nth(bars.checked_sub(1)?));
     let end = from_right.map(|(place, _)| place).or_else(|| row.find(" |"));
@@ -99,8 +99,7 @@ fn single_blanks(text: &str) -> String {
     text.split_whitespace().join(" ")
 }
 
-/// Returns a statement without the comment at its end. A message may have words like `#3`, so a comment after one
-/// needs a blank behind its `#`.
+/// Strips a trailing comment. A message may contain words like `#3`, so a comment after one must begin with `# `.
 pub(crate) fn without_comment(text: &str, has_message: bool) -> &str {
     let is_comment = |place: &usize| {
         !has_message || matches!(text[place + 2..].chars().next(), None | Some(' '))

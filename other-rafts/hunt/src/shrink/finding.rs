@@ -1,28 +1,28 @@
-//! A cause that a hunt has found, with the run that tells most about it.
+//! A confirmed root cause, with its best counterexample.
 
 use std::time::Duration;
 
 use raft_driver::{DriverError, Run};
 
 use crate::breach::{Breach, Harm};
-use crate::cluster::network::Disorder;
+use crate::cluster::Disorder;
 use crate::script::Script;
-use crate::shrink::execution::{Incident, Rank};
-use crate::shrink::reproducer::Claim;
-use crate::target::Hosts;
+use crate::shrink::execution::{Execution, Rank};
+use crate::shrink::reproducer::Reproducer;
+use crate::target::Target;
 
-/// A mistake of a Raft, or of its driver. New servers have taken its run, from their first starts on.
+/// A bug in a Raft or in its driver. Its run has been reproduced on fresh servers.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Finding {
     /// The first wrong step. Its [name](Breach::name) is that of the finding.
     pub cause: Breach,
-    /// What follows on a broken obligation, if the hunt has found that: damage, or else a panic or a stall.
+    /// The failure that the violated obligation leads to, if one was found: damage, or else a panic or a stall.
     pub effect: Option<Breach>,
     /// The other obligations that are broken after the cause and up to the effect. If there are any, the effect may be
     /// due to one of them.
     pub between: Vec<Breach>,
-    /// What the run needs that TCP does not do.
+    /// The run's network faults that TCP would prevent.
     pub disorder: Disorder,
     /// The inputs of the run.
     pub script: Script,
@@ -37,42 +37,42 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Returns the finding of a script, if new servers meet a claim in it.
+    /// Returns a finding if the script reproduces the failure on fresh servers.
     pub(crate) fn confirmed(
-        hosts: &mut Hosts<'_>,
-        claim: &Claim<'_>,
+        target: &mut Target<'_>,
+        reproducer: &Reproducer<'_>,
         script: &Script,
-    ) -> Result<Option<(Finding, Incident)>, DriverError> {
-        let confirmed = claim.confirm(hosts, script);
-        let Some(Some(incident)) = hosts.unless_dropped(confirmed)? else { return Ok(None) };
-        let Some(cause) = incident.causes().find(|it| it.is_like(claim.cause)) else {
+    ) -> Result<Option<(Finding, Execution)>, DriverError> {
+        let confirmed = reproducer.confirm(target, script);
+        let Some(Some(execution)) = target.unless_dropped(confirmed)? else { return Ok(None) };
+        let Some(cause) = execution.causes().find(|it| it.is_like(reproducer.cause)) else {
             return Ok(None);
         };
-        let mut run = incident.run(hosts, claim.capabilities)?;
+        let mut run = execution.run(target, reproducer.capabilities)?;
         run.contradicted = cause.step.checked_sub(1).filter(|place| place + 1 < run.steps.len());
-        let effect = incident.effect(cause).map(|effect| Breach::clone(effect));
-        let between = incident.cluster.violations.later.iter().filter(|_| effect.is_some());
+        let effect = execution.effect(cause).map(|effect| Breach::clone(effect));
+        let between = execution.cluster.violations.later.iter().filter(|_| effect.is_some());
         let finding = Finding {
             cause: Breach::clone(cause),
             between: between.map(|it| Breach::clone(it)).collect(),
             effect,
-            disorder: incident.cluster.network.disorder,
-            script: incident.script(),
+            disorder: execution.cluster.network.disorder,
+            script: execution.script(),
             run,
             is_known: false,
             found_after: Duration::ZERO,
-            rank: incident.rank(cause),
-            replies: incident.cluster.replies.clone(),
+            rank: execution.rank(cause),
+            replies: execution.cluster.replies.clone(),
         };
-        Ok(Some((finding, incident)))
+        Ok(Some((finding, execution)))
     }
 
-    /// Returns the steps of its run, from 0 on, that break the obligations [between](Finding::between).
+    /// Returns the zero-based steps of the violations in [`Finding::between`].
     pub fn steps_between(&self) -> Vec<usize> {
         self.between.iter().filter_map(|it| it.step.checked_sub(1)).collect()
     }
 
-    /// Returns the worst that its run shows.
+    /// Returns the severity of the worst violation in its run.
     pub fn harm(&self) -> Harm {
         self.rank.harm
     }

@@ -6,112 +6,114 @@ use raft_driver::{DriverError, HostInput};
 use raft_support::shrink::delta_debug;
 
 use crate::breach::{Breach, Harm};
-use crate::cluster::Cluster;
-use crate::cluster::capabilities::Capabilities;
-use crate::cluster::playback::{self, Fit};
-use crate::liveness_oracle::{self, Trial};
+use crate::cluster::playback::{self, Matching};
+use crate::cluster::{Capabilities, Cluster};
+use crate::liveness_oracle::{self, Recovery};
 use crate::script::{Event, Script, Trigger};
-use crate::shrink::execution::Incident;
-use crate::target::Hosts;
+use crate::shrink::execution::Execution;
+use crate::target::Target;
 
-/// What another run has to show to stand for an incident: the same cause, and as much harm.
-pub(crate) struct Claim<'c> {
+/// The test that a candidate script must pass: the same root cause, and at least the same severity.
+pub(crate) struct Reproducer<'c> {
     pub(crate) capabilities: &'c Capabilities,
     pub(crate) cause: &'c Breach,
     harm: Harm,
-    trial: Option<Trial>,
+    recovery: Option<Recovery>,
 }
 
-impl<'c> Claim<'c> {
+impl<'c> Reproducer<'c> {
     pub(crate) fn of(
-        incident: &Incident,
+        execution: &Execution,
         cause: &'c Breach,
         capabilities: &'c Capabilities,
-    ) -> Claim<'c> {
-        let harm = incident.rank(cause).harm;
-        let trial =
-            incident.stall.as_ref().filter(|_| harm == Harm::Stall).map(|(_, trial)| trial.clone());
-        Claim { capabilities, cause, harm, trial }
+    ) -> Reproducer<'c> {
+        let harm = execution.rank(cause).harm;
+        let recovery = execution
+            .stall
+            .as_ref()
+            .filter(|_| harm == Harm::Stall)
+            .map(|(_, recovery)| recovery.clone());
+        Reproducer { capabilities, cause, harm, recovery }
     }
 
-    /// Returns the script of the incident that this claim is about.
-    pub(crate) fn script(&self, incident: &Incident) -> Script {
-        if self.trial.is_some() { incident.script() } else { incident.cluster.script() }
+    pub(crate) fn script(&self, execution: &Execution) -> Script {
+        if self.recovery.is_some() { execution.script() } else { execution.cluster.script() }
     }
 
-    fn is_met(&self, incident: &Incident) -> bool {
-        let mut causes = incident.causes().filter(|cause| cause.is_like(self.cause));
-        causes.any(|cause| incident.rank(cause).harm <= self.harm)
+    fn is_met(&self, execution: &Execution) -> bool {
+        let mut causes = execution.causes().filter(|cause| cause.is_like(self.cause));
+        causes.any(|cause| execution.rank(cause).harm <= self.harm)
     }
 
-    /// Follows a script until the claim is met. Returns the incident then.
+    /// Plays a script until the failure occurs. Returns `None` if it does not.
     fn play(
         &self,
-        hosts: &mut Hosts<'_>,
+        target: &mut Target<'_>,
         script: &Script,
-        trial: Option<&Trial>,
-        tells: bool,
-    ) -> Result<Option<Incident>, DriverError> {
-        let cluster = Cluster::start(hosts, script.roster, self.capabilities.conventions)?;
-        let mut incident = Incident::new(cluster, None);
-        incident.cluster.story = tells.then(Vec::new);
+        recovery: Option<&Recovery>,
+        traced: bool,
+    ) -> Result<Option<Execution>, DriverError> {
+        let cluster = Cluster::start(target, script.topology, self.capabilities.conventions)?;
+        let mut execution = Execution::new(cluster, None);
+        execution.cluster.trace = traced.then(Vec::new);
         for event in &script.events {
-            if self.is_met(&incident) || incident.cluster.is_over {
+            if self.is_met(&execution) || execution.cluster.is_over {
                 break;
             }
-            playback::take(&mut incident.cluster, hosts, event, Fit::Loose)?;
+            playback::take(&mut execution.cluster, target, event, Matching::Loose)?;
         }
-        let is_due = |trial: &&Trial| {
-            !self.is_met(&incident)
-                && !incident.cluster.is_over
-                && liveness_oracle::is_fair(&incident.cluster, trial)
+        let is_due = |recovery: &&Recovery| {
+            !self.is_met(&execution)
+                && !execution.cluster.is_over
+                && liveness_oracle::is_fair(&execution.cluster, recovery)
         };
-        if let Some(trial) = trial.filter(is_due) {
-            let events = incident.cluster.events.len();
-            liveness_oracle::attempt(&mut incident.cluster, hosts, self.capabilities, trial)?;
-            incident = Incident::new(incident.cluster, Some((events, trial.clone())));
+        if let Some(recovery) = recovery.filter(is_due) {
+            let events = execution.cluster.events.len();
+            liveness_oracle::attempt(&mut execution.cluster, target, self.capabilities, recovery)?;
+            execution = Execution::new(execution.cluster, Some((events, recovery.clone())));
         }
-        Ok(self.is_met(&incident).then_some(incident))
+        Ok(self.is_met(&execution).then_some(execution))
     }
 
-    /// Lets new servers take a script. Returns the incident with its story, if they meet the claim.
+    /// Replays a script on fresh servers, bypassing the cache. Returns the traced execution if the failure recurs.
     pub(crate) fn confirm(
         &self,
-        hosts: &mut Hosts<'_>,
+        target: &mut Target<'_>,
         script: &Script,
-    ) -> Result<Option<Incident>, DriverError> {
-        hosts.forget();
-        if let Some(trial) = self.trial.clone() {
-            let patient = Trial { is_patient: true, ..trial };
-            if self.play(hosts, script, Some(&patient), false)?.is_none() {
+    ) -> Result<Option<Execution>, DriverError> {
+        target.forget();
+        if let Some(recovery) = self.recovery.clone() {
+            let patient = Recovery { is_patient: true, ..recovery };
+            if self.play(target, script, Some(&patient), false)?.is_none() {
                 return Ok(None);
             }
         }
-        // Threads may do a strange thing twice, and hardly three times.
-        if hosts.has_threads {
-            if self.play(hosts, script, self.trial.as_ref(), false)?.is_none() {
+        // A race between threads may recur once by chance, so require a third occurrence.
+        if target.has_threads {
+            if self.play(target, script, self.recovery.as_ref(), false)?.is_none() {
                 return Ok(None);
             }
-            hosts.forget();
+            target.forget();
         }
-        self.play(hosts, script, self.trial.as_ref(), true)
+        self.play(target, script, self.recovery.as_ref(), true)
     }
 
-    /// Leaves out the steps that an incident does not need, as long as `has_time`. It gets no disorder that it lacks.
-    pub(crate) fn shorten(
+    /// Minimizes a script by delta debugging, then merges waits and removes faults. Stops when `has_time` is false.
+    pub(crate) fn shrink(
         &self,
-        hosts: &mut Hosts<'_>,
-        incident: &Incident,
+        target: &mut Target<'_>,
+        execution: &Execution,
         has_time: impl Fn() -> bool,
     ) -> Script {
         let (mut best, mut needs_disorder) =
-            (incident.script(), incident.cluster.network.disorder.is_needed());
+            (execution.script(), execution.cluster.network.disorder.is_needed());
         let mut try_instead = |best: &mut Script, script: Script| {
-            // A driver that fails in another run has not failed in this one.
-            let played = self.play(hosts, &script, self.trial.as_ref(), false).ok().flatten()?;
+            // A driver error only disqualifies this candidate.
+            let played =
+                self.play(target, &script, self.recovery.as_ref(), false).ok().flatten()?;
             let (shorter, disorder) =
                 (played.script(), played.cluster.network.disorder.is_needed());
-            let size = |it: &Script| (it.steps(), it.roster);
+            let size = |it: &Script| (it.steps(), it.topology);
             (size(&shorter) < size(best) && disorder <= needs_disorder).then(|| {
                 (*best, needs_disorder) = (shorter, disorder);
                 best.events.len()
@@ -125,7 +127,7 @@ impl<'c> Claim<'c> {
             });
             let steps = best.steps();
             for place in (0..best.events.len()).rev().take_while(|_| has_time()) {
-                let scripts = [without_passage(&best, place), with_one_wait_each(&best, place)];
+                let scripts = [without_interval(&best, place), with_one_wait_each(&best, place)];
                 scripts.into_iter().flatten().find_map(|script| try_instead(&mut best, script));
             }
             if best.steps() == steps {
@@ -134,7 +136,7 @@ impl<'c> Claim<'c> {
         }
         for place in (0..best.events.len()).rev().take_while(|_| has_time()) {
             let mut script = best.clone();
-            if script.events.get_mut(place).and_then(|event| event.mishap.take()).is_some() {
+            if script.events.get_mut(place).and_then(|event| event.fault.take()).is_some() {
                 try_instead(&mut best, script);
             }
         }
@@ -142,30 +144,30 @@ impl<'c> Claim<'c> {
     }
 }
 
-/// Returns the waits in a row that begin at a place of a script, if some do. A lease needs all of them, or none.
-fn passage(script: &Script, place: usize) -> Option<Range<usize>> {
+/// Returns the consecutive waits that start at index `place`. Removing only some would exceed a lease's drift.
+fn interval(script: &Script, place: usize) -> Option<Range<usize>> {
     let waits = |event: &Event| event.wait().is_some();
     let length = script.events.get(place..)?.iter().take_while(|it| waits(it)).count();
     (length > 1 && !script.events[..place].last().is_some_and(waits))
         .then_some(place..place + length)
 }
 
-fn without_passage(script: &Script, place: usize) -> Option<Script> {
-    let (passage, mut script) = (passage(script, place)?, script.clone());
-    script.events.drain(passage);
+fn without_interval(script: &Script, place: usize) -> Option<Script> {
+    let (interval, mut script) = (interval(script, place)?, script.clone());
+    script.events.drain(interval);
     Some(script)
 }
 
 fn with_one_wait_each(script: &Script, place: usize) -> Option<Script> {
-    let (passage, mut script) = (passage(script, place)?, script.clone());
+    let (interval, mut script) = (interval(script, place)?, script.clone());
     let mut sums: Vec<Event> = Vec::new();
-    for event in &script.events[passage.clone()] {
+    for event in &script.events[interval.clone()] {
         if let Some(sum) = sums.iter_mut().find(|it| it.server == event.server) {
             sum.trigger = Trigger::Host(HostInput::Wait { ms: sum.wait()? + event.wait()? });
         } else {
             sums.push(event.clone());
         }
     }
-    script.events.splice(passage, sums);
+    script.events.splice(interval, sums);
     Some(script)
 }

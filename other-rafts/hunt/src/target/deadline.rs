@@ -1,22 +1,22 @@
-//! The time of a hunt. It begins when all drivers have started.
+//! The time limit of a hunt, counted from the moment when all drivers have started.
 
 use std::time::{Duration, Instant};
 
 use raft_driver::{Control, DriverError};
 
-/// The least time beyond the end in which what a run has shown may still be confirmed.
+/// The minimum extra time after the limit for confirming a violation.
 const GRACE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy)]
-pub(crate) struct Clock<'c> {
+pub(crate) struct Deadline<'c> {
     pub(crate) control: &'c Control,
     began: Instant,
     time: Duration,
 }
 
-impl<'c> Clock<'c> {
-    pub(crate) fn start(time: Duration, control: &'c Control) -> Clock<'c> {
-        Clock { control, began: Instant::now(), time }
+impl<'c> Deadline<'c> {
+    pub(crate) fn start(time: Duration, control: &'c Control) -> Deadline<'c> {
+        Deadline { control, began: Instant::now(), time }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
@@ -39,7 +39,6 @@ impl<'c> Clock<'c> {
     }
 }
 
-/// Returns what a request gets in the place of its answer when the time is over.
 pub(crate) fn out_of_time() -> DriverError {
     let problem = "the hunt reached its time limit".to_owned();
     DriverError { problem, request: None, advice: "give the hunt more time".to_owned() }

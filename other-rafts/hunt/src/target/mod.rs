@@ -1,77 +1,77 @@
-//! The real servers of one thread: a connection to the driver for each, and a cache of their answers.
+//! The fuzz target: one worker's real servers, behind one driver connection each.
 //!
-//! Only a Raft with threads has its views compared, so they need not be complete.
+//! Invariant: a response depends only on the server's input history, its [`Path`]. That allows caching, and restoring
+//! any server by replay. Multithreaded servers may break this, so their views are compared after each replay.
 
 mod cache;
-pub(crate) mod deadline;
-pub(crate) mod packet;
-pub(crate) mod path;
-pub(crate) mod protocol;
-pub(crate) mod response;
-pub(crate) mod tally;
+mod deadline;
+mod packet;
+mod path;
+mod protocol;
+mod response;
+mod tally;
 
 use std::sync::Arc;
 
 use raft_driver::{Connection, Driver, DriverError};
 
 use crate::target::cache::Cache;
-use crate::target::deadline::{Clock, out_of_time};
-use crate::target::path::{MOST_SERVERS, Path, place};
-use crate::target::response::Reaction;
-use crate::target::tally::Tally;
+pub(crate) use deadline::{Deadline, out_of_time};
+pub(crate) use packet::{Packet, kind};
+pub(crate) use path::{MAX_SERVERS, Path, Topology, hash, place};
+pub(crate) use protocol::ProtocolError;
+pub(crate) use response::Response;
+pub use tally::Tally;
 
-/// How often a server with threads is started for a step that must not be dropped lightly, as one of a confirmation.
+/// How often a multithreaded server is replayed before a confirmation gives up.
 const TRIES: usize = 3;
 
 #[derive(Default)]
-struct Host<'d> {
+struct Slot<'d> {
     connection: Option<Box<dyn Connection + 'd>>,
-    /// The key of the path that its server has taken, if that can go on.
+    /// The key of the path that the live server has executed, or `None` if it must be started again.
     at: Option<u64>,
 }
 
-/// The reason why a step has failed, although the driver keeps the protocol.
+/// A reason for a failed step that is not the driver's fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Excuse {
+pub(crate) enum Interruption {
     TimeIsOver,
-    /// A new server with threads has not got to where the run had seen it.
+    /// Replaying a multithreaded server led to a different state.
     ServerDiffers,
 }
 
-/// The servers of one thread.
-pub(crate) struct Hosts<'d> {
+pub(crate) struct Target<'d> {
     driver: &'d dyn Driver,
-    slots: [Host<'d>; MOST_SERVERS],
+    slots: [Slot<'d>; MAX_SERVERS],
     pub(crate) cache: Cache,
     pub(crate) has_threads: bool,
-    pub(crate) clock: Option<Clock<'d>>,
-    /// Whether steps fail as soon as the time is over, or a server differs. Otherwise they fail when it is overdue, or
-    /// several have differed.
+    pub(crate) deadline: Option<Deadline<'d>>,
+    /// Whether a random run is executing. Unlike a confirmation, it gets no grace period and no second replay.
     pub(crate) explores: bool,
-    /// Why the last step has failed, if it was for one of these reasons.
-    pub(crate) excuse: Option<Excuse>,
-    /// The number of steps, also of those that the cache has answered. So it is the same in every hunt with one seed.
+    pub(crate) interruption: Option<Interruption>,
+    /// The number of steps, including cache hits, so that it depends only on the seed.
     pub(crate) steps: u64,
     /// The number of requests to the driver.
     pub(crate) requests: u64,
-    /// The number of runs that were dropped because a server differed.
+    /// The number of runs discarded because a replay diverged.
     pub(crate) dropped: u64,
     /// The replies to clients since this was last reset.
     pub(crate) tally: Tally,
-    /// Whether any answer has had a `timer`.
+    /// Whether any response has had a `timer` field.
     pub(crate) shows_timers: bool,
 }
 
-impl<'d> Hosts<'d> {
-    pub(crate) fn new(driver: &'d dyn Driver) -> Hosts<'d> {
-        Hosts {
+impl<'d> Target<'d> {
+    pub(crate) fn new(driver: &'d dyn Driver) -> Target<'d> {
+        Target {
             driver,
             slots: Default::default(),
             cache: Cache::default(),
             has_threads: false,
-            clock: None,
+            deadline: None,
             explores: false,
-            excuse: None,
+            interruption: None,
             steps: 0,
             requests: 0,
             dropped: 0,
@@ -80,78 +80,75 @@ impl<'d> Hosts<'d> {
         }
     }
 
-    /// Returns whether the last step has failed because the time was over.
-    pub(crate) fn is_cut_off(&self) -> bool {
-        self.excuse == Some(Excuse::TimeIsOver)
+    pub(crate) fn timed_out(&self) -> bool {
+        self.interruption == Some(Interruption::TimeIsOver)
     }
 
-    /// Returns the result of some runs; none if they have ended at a server that differs.
+    /// Maps the error of a diverged replay to `None`.
     pub(crate) fn unless_dropped<T>(
         &self,
         result: Result<T, DriverError>,
     ) -> Result<Option<T>, DriverError> {
         match result {
-            Err(_) if self.excuse == Some(Excuse::ServerDiffers) => Ok(None),
+            Err(_) if self.interruption == Some(Interruption::ServerDiffers) => Ok(None),
             result => result.map(Some),
         }
     }
 
-    /// Takes connections in the place of its own, which it returns.
+    /// Replaces the driver connections, and returns the old ones.
     pub(crate) fn exchange(
         &mut self,
         connections: impl IntoIterator<Item = Box<dyn Connection + 'd>>,
     ) -> Vec<Box<dyn Connection + 'd>> {
         let mut new = connections.into_iter();
-        let replace = |host| std::mem::replace(host, Host { connection: new.next(), at: None });
+        let replace = |host| std::mem::replace(host, Slot { connection: new.next(), at: None });
         self.slots.iter_mut().map(replace).filter_map(|host| host.connection).collect()
     }
 
-    /// Forgets all answers and servers, so that the next run is taken by new ones.
+    /// Discards the cache and the live servers, so that the next run uses fresh servers.
     pub(crate) fn forget(&mut self) {
         self.cache.invalidate();
         self.slots.iter_mut().for_each(|host| host.at = None);
     }
 
-    /// Returns the connection for a server.
     pub(crate) fn connection(&mut self, server: u64) -> Result<&mut dyn Connection, DriverError> {
         let slot = &mut self.slots[place(server)].connection;
         let connection = slot.take().map_or_else(|| self.driver.connect(), Ok)?;
         Ok(&mut **slot.insert(connection))
     }
 
-    pub(crate) fn reaction(&mut self, path: &Path) -> Result<Arc<Reaction>, DriverError> {
-        self.excuse = None;
-        if let Some(clock) = self.clock {
-            if if self.explores { clock.is_over() } else { clock.is_overdue() } {
-                self.excuse = Some(Excuse::TimeIsOver);
+    pub(crate) fn response(&mut self, path: &Path) -> Result<Arc<Response>, DriverError> {
+        self.interruption = None;
+        if let Some(deadline) = self.deadline {
+            if if self.explores { deadline.is_over() } else { deadline.is_overdue() } {
+                self.interruption = Some(Interruption::TimeIsOver);
                 return Err(out_of_time());
             }
-            clock.control.progress.add(0, 1);
+            deadline.control.progress.add(0, 1);
         }
         self.steps += 1;
-        let reaction = match self.cache.current.get(&path.key) {
+        let response = match self.cache.current.get(&path.key) {
             Some(known) => Arc::clone(known),
-            None => self.new_reaction(path)?,
+            None => self.new_response(path)?,
         };
         if self.has_threads {
-            path.seen.get_or_init(|| reaction.fingerprint());
+            path.seen.get_or_init(|| response.fingerprint());
         }
-        Ok(reaction)
+        Ok(response)
     }
 
-    fn new_reaction(&mut self, path: &Path) -> Result<Arc<Reaction>, DriverError> {
+    fn new_response(&mut self, path: &Path) -> Result<Arc<Response>, DriverError> {
         if self.has_threads {
             self.retrace(path)?;
         }
-        let reaction = Arc::new(self.ask(path)?);
-        self.cache.insert(path, &reaction);
-        Ok(reaction)
+        let response = Arc::new(self.ask(path)?);
+        self.cache.insert(path, &response);
+        Ok(response)
     }
 
-    /// Brings a server with threads to where the run has seen it last, before the end of a path.
+    /// Replays a multithreaded server up to the last observed prefix of `path`, and checks that its state is the same.
     fn retrace(&mut self, path: &Path) -> Result<(), DriverError> {
-        let Some((last, seen)) = path.beginnings().find_map(|it| Some((it, *it.seen.get()?)))
-        else {
+        let Some((last, seen)) = path.prefixes().find_map(|it| Some((it, *it.seen.get()?))) else {
             return Ok(());
         };
         if self.slots[place(path.server)].at == Some(last.key) {
@@ -163,9 +160,9 @@ impl<'d> Hosts<'d> {
             }
             self.slots[place(path.server)].at = None;
         }
-        // The cache may have the rare answer.
+        // The cached response may be the unusual one, so do not keep it.
         self.cache.current.clear();
-        (self.dropped, self.excuse) = (self.dropped + 1, Some(Excuse::ServerDiffers));
+        (self.dropped, self.interruption) = (self.dropped + 1, Some(Interruption::ServerDiffers));
         Err(DriverError {
             problem: "a run of the multithreaded driver does not reproduce on fresh servers"
                 .to_owned(),
@@ -174,23 +171,23 @@ impl<'d> Hosts<'d> {
         })
     }
 
-    fn ask(&mut self, path: &Path) -> Result<Reaction, DriverError> {
+    fn ask(&mut self, path: &Path) -> Result<Response, DriverError> {
         let request = path.request(self.slots[place(path.server)].at.take());
         self.requests += 1;
         let asked = self.connection(path.server).and_then(|connection| {
             let answer = connection.ask(&request)?;
             let request = || Some(request.to_string());
-            Reaction::new(path, answer, connection.host_output())
+            Response::new(path, answer, connection.host_output())
                 .map_err(|error| DriverError { request: request(), ..error })
         });
         let slot = &mut self.slots[place(path.server)];
         match &asked {
-            Ok(Reaction::Done { host, .. }) => {
+            Ok(Response::Done { host, .. }) => {
                 slot.at = Some(path.key);
                 self.shows_timers |= host.timer.is_some();
             }
-            Ok(Reaction::Panicked(_)) => {}
-            Err(_) => *slot = Host::default(),
+            Ok(Response::Panicked(_)) => {}
+            Err(_) => *slot = Slot::default(),
         }
         asked.map_err(|error| {
             let request = error.request.as_ref().map(|_| path.request(None).to_string());

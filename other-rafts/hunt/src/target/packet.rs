@@ -9,7 +9,7 @@ use raft_driver::{Input, Role, Sent, View};
 use raft_support::printable::printable_line;
 use rustc_hash::FxBuildHasher;
 
-/// A message, or the news of a broken connection.
+/// A message, or a connection reset.
 pub(crate) struct Packet {
     pub(crate) from: u64,
     pub(crate) to: u64,
@@ -20,7 +20,7 @@ pub(crate) struct Packet {
     pub(crate) kind: u64,
     /// The term of the sender.
     pub(crate) term: u64,
-    /// Whether it names a term that the sender has left since.
+    /// Whether the message's term is older than its sender's.
     is_of_former_term: bool,
     /// The end of the sender's log, if the sender is a candidate.
     pub(crate) candidate: Option<LogPosition>,
@@ -29,13 +29,13 @@ pub(crate) struct Packet {
     is_call: bool,
 }
 
-/// Returns the words of a message before its first number or list: `append t`.
+/// Returns the text of a message before its first number or list, such as `append t`.
 pub(crate) fn kind(words: &str) -> impl Iterator<Item = char> {
-    words.chars().take_while(|letter| !matches!(letter, '[' | '0'..='9')).take(24)
+    words.chars().take_while(|it| !matches!(it, '[' | '0'..='9')).take(24)
 }
 
 impl Packet {
-    /// Returns a message of a server that has this view afterwards.
+    /// `sender` is the sender's view after the step.
     pub(crate) fn new(from: u64, sender: &View, sent: Sent) -> Arc<Packet> {
         let term = sender.log.last().map_or(sender.snapshot.term, |entry| entry.term);
         let last = LogPosition { term: Term(term), index: Index(sender.last_index()) };
@@ -73,18 +73,18 @@ impl Packet {
         })
     }
 
-    /// Returns whether its words are these, wherever the blanks are: a narrow table breaks a long word.
-    pub(crate) fn has_letters_of(&self, words: &str) -> bool {
-        let is_letter = |letter: &char| *letter != ' ';
-        self.words.chars().filter(is_letter).eq(words.chars().filter(is_letter))
+    /// Spaces are ignored because a narrow table wraps long words.
+    pub(crate) fn matches_ignoring_spaces(&self, words: &str) -> bool {
+        let is_visible = |it: &char| *it != ' ';
+        self.words.chars().filter(is_visible).eq(words.chars().filter(is_visible))
     }
 
-    pub(crate) fn is_break(&self) -> bool {
+    pub(crate) fn is_reset(&self) -> bool {
         self.arrival.breaks_connection_to().is_some()
     }
 
-    /// Returns whether this may be a request, and another packet its answer in the present term of the server that
-    /// answers. Only calls say so for sure.
+    /// Returns whether `other` could be the response to this request, in the responder's current term. Only RPCs make
+    /// the link explicit.
     pub(crate) fn may_be_answered_by(&self, other: &Packet) -> bool {
         let Input::Receive { message, answers: None, .. } = &*self.arrival else { return false };
         let is_named =
@@ -92,7 +92,7 @@ impl Packet {
         other.to == self.from && !other.is_of_former_term && (is_named || !self.is_call)
     }
 
-    /// Returns whether a server with this view takes it. An answer needs an open call.
+    /// Returns whether the receiver accepts this packet. A response needs an open RPC.
     pub(crate) fn reaches(&self, receiver: &View) -> bool {
         let is_awaited = match &*self.arrival {
             Input::Receive { answers: Some(request), .. } => {

@@ -1,5 +1,5 @@
-//! A server of somebody else's Raft cannot be copied. It is known by its *path*, the inputs since its first start, and
-//! reached again by giving them to a new one.
+//! A server under test cannot be cloned. It is identified by its *path*, the inputs since its first start, and restored
+//! by replaying them on a new server.
 
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::sync::{Arc, OnceLock};
@@ -7,10 +7,9 @@ use std::sync::{Arc, OnceLock};
 use raft_driver::parts::Age;
 use raft_driver::{Input, Request, Start};
 
-/// The most servers of a cluster.
-pub(crate) const MOST_SERVERS: usize = 5;
+pub(crate) const MAX_SERVERS: usize = 5;
 
-/// Returns the place of a server, from 0 on.
+/// Converts a server id to a zero-based index.
 pub(crate) fn place(server: u64) -> usize {
     usize::try_from(server).map_or(usize::MAX, |server| server.wrapping_sub(1))
 }
@@ -21,35 +20,35 @@ pub(crate) fn hash(value: &impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// The servers of a run. The first ones found the cluster, and the others start outside it.
+/// The servers of a run. Ids up to `initial` are the initial members, and the others start outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Roster {
+pub(crate) struct Topology {
     pub(crate) servers: u64,
-    pub(crate) founders: u64,
+    pub(crate) initial: u64,
 }
 
-impl Roster {
-    pub(crate) fn of_founders(servers: u64) -> Roster {
-        Roster { servers, founders: servers }
+impl Topology {
+    pub(crate) fn all_members(servers: u64) -> Topology {
+        Topology { servers, initial: servers }
     }
 
-    pub(crate) fn has_joiners(self) -> bool {
-        self.founders < self.servers
+    pub(crate) fn has_new_members(self) -> bool {
+        self.initial < self.servers
     }
 }
 
-/// A server with its inputs since its first start. Paths share their beginnings.
+/// A server's input history, as a persistent linked list: paths share their prefixes.
 #[derive(Clone)]
 pub(crate) struct Path(Arc<Link>);
 
 pub(crate) struct Link {
     pub(crate) server: u64,
-    pub(crate) roster: Roster,
+    pub(crate) topology: Topology,
     last: Option<(Path, Arc<Input>)>,
     pub(crate) age: Age,
-    /// A hash of all the above. Should two paths ever share one, new servers do not confirm what follows from that.
+    /// A hash of the whole path. A collision cannot cause a false alarm, because findings are confirmed on fresh servers.
     pub(crate) key: u64,
-    /// A hash of what the run has seen at its end, where a new server may get elsewhere.
+    /// For a multithreaded server, the fingerprint of the state first observed after this path.
     pub(crate) seen: OnceLock<u64>,
 }
 
@@ -62,24 +61,24 @@ impl std::ops::Deref for Path {
 }
 
 impl Path {
-    pub(crate) fn first_start(server: u64, roster: Roster) -> Path {
-        let (key, seen) = (hash(&(server, roster)), OnceLock::new());
-        Path(Arc::new(Link { server, roster, last: None, age: Age::New, key, seen }))
+    pub(crate) fn first_start(server: u64, topology: Topology) -> Path {
+        let (key, seen) = (hash(&(server, topology)), OnceLock::new());
+        Path(Arc::new(Link { server, topology, last: None, age: Age::New, key, seen }))
     }
 
     pub(crate) fn then(&self, input: &Arc<Input>) -> Path {
-        let Link { server, roster, age, key, .. } = *self.0;
+        let Link { server, topology, age, key, .. } = *self.0;
         let age = age.after(matches!(**input, Input::Restart { .. }));
         let (last, key) = (Some((self.clone(), Arc::clone(input))), hash(&(key, input)));
-        Path(Arc::new(Link { server, roster, last, age, key, seen: OnceLock::new() }))
+        Path(Arc::new(Link { server, topology, last, age, key, seen: OnceLock::new() }))
     }
 
-    /// Returns its beginnings, the longest first.
-    pub(crate) fn beginnings(&self) -> impl Iterator<Item = &Path> {
+    /// Returns the proper prefixes, longest first.
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &Path> {
         std::iter::successors(Some(self), |path| Some(&path.last.as_ref()?.0)).skip(1)
     }
 
-    /// Returns the request that takes a server to the end of this path, from the path that it has taken.
+    /// Returns the request that executes this path. If `from` is the key of a prefix, only the remaining inputs are sent.
     pub(crate) fn request(&self, from: Option<u64>) -> Request {
         let (mut inputs, mut link) = (Vec::new(), &*self.0);
         let is_there = |link: &Link, inputs: &[_]| Some(link.key) == from && !inputs.is_empty();
@@ -88,7 +87,7 @@ impl Path {
             link = &before.0;
         }
         let start = (!is_there(link, &inputs))
-            .then(|| Start { id: link.server, servers: (1..=link.roster.founders).collect() });
+            .then(|| Start { id: link.server, servers: (1..=link.topology.initial).collect() });
         inputs.reverse();
         Request { start, inputs }
     }

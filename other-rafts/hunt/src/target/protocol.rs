@@ -1,4 +1,4 @@
-//! Answers that are well-formed, and do not fit the requests of their run. A check that rests on them would pass unseen.
+//! Responses that are well-formed but match no request. Ignoring them would let checks pass vacuously.
 
 use raft_driver::DriverError;
 
@@ -6,7 +6,7 @@ use crate::target::path::Path;
 
 /// A violation of the driver protocol.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Misuse {
+pub(crate) enum ProtocolError {
     #[error("the job {0:?} is pending, but the server was not told to hold jobs")]
     JobNotHeld(String),
     #[error("read {0} is answered, but was never requested")]
@@ -19,19 +19,21 @@ pub(crate) enum Misuse {
     EndedBefore(String),
 }
 
-impl Misuse {
-    /// Returns the error of the answer at the end of a path.
+impl ProtocolError {
+    /// Returns the driver error for the response to the last input of `path`.
     pub(crate) fn at(&self, path: &Path) -> DriverError {
         let advice = match self {
-            Misuse::JobNotHeld(_) => {
+            ProtocolError::JobNotHeld(_) => {
                 "without a `hold`, finish each job within the input that started it"
             }
-            Misuse::ReadNotAsked(_) => "respond with the `id` from the `read` input",
-            Misuse::OutcomesNotOffered => {
+            ProtocolError::ReadNotAsked(_) => "respond with the `id` from the `read` input",
+            ProtocolError::OutcomesNotOffered => {
                 "set `outcomes` in `host` of the handshake, to have them checked"
             }
-            Misuse::NotProposed(_) => "identify a command by the text from the `propose` input",
-            Misuse::EndedBefore(_) => {
+            ProtocolError::NotProposed(_) => {
+                "identify a command by the text from the `propose` input"
+            }
+            ProtocolError::EndedBefore(_) => {
                 "report each proposal's outcome once, in the input that responds to its client"
             }
         };

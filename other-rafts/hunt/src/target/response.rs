@@ -1,4 +1,4 @@
-//! What a server does at the last input of a path.
+//! A server's response to one input.
 
 use std::sync::Arc;
 
@@ -10,38 +10,37 @@ use raft_support::printable::printable_line;
 use crate::target::packet::Packet;
 use crate::target::path::{Path, hash};
 
-pub(crate) enum Reaction {
+pub(crate) enum Response {
     Done {
         view: Arc<View>,
-        /// The messages.
         sent: Vec<Arc<Packet>>,
-        /// All else that it puts out.
+        /// The remaining output, without the messages.
         output: Output,
         host: Arc<HostOutput>,
     },
     Panicked(String),
 }
 
-impl Reaction {
-    /// Returns the reaction that an answer shows, unless that makes no sense.
+impl Response {
+    /// Validates and normalizes a driver's answer.
     pub(crate) fn new(
         path: &Path,
         answer: Answer,
         host: HostOutput,
-    ) -> Result<Reaction, DriverError> {
+    ) -> Result<Response, DriverError> {
         let (mut output, mut view) = match answer {
             Answer::Done(output, view) => (output, view),
-            Answer::Panicked(text) => return Ok(Reaction::Panicked(text)),
+            Answer::Panicked(text) => return Ok(Response::Panicked(text)),
         };
-        normalise(&mut output, &mut view, path.roster.servers, path.age)?;
+        normalise(&mut output, &mut view, path.topology.servers, path.age)?;
         host.check()?;
         let sent = output.sent.drain(..).map(|it| Packet::new(path.server, &view, it)).collect();
-        Ok(Reaction::Done { view: view.into(), sent, output, host: Arc::new(host) })
+        Ok(Response::Done { view: view.into(), sent, output, host: Arc::new(host) })
     }
 
-    /// Returns what it tells clients, as tables show it.
+    /// Formats the replies to clients for a table.
     pub(crate) fn replies(&self) -> Option<String> {
-        let Reaction::Done { output, host, .. } = self else { return None };
+        let Response::Done { output, host, .. } = self else { return None };
         let outcomes =
             [("done", &host.done), ("refused", &host.refused), ("unknown", &host.unknown)];
         let all = outcomes
@@ -55,14 +54,14 @@ impl Reaction {
         (!all.is_empty()).then(|| format!("-> client: {}", printable_line(&all)))
     }
 
-    /// Returns a hash of the server afterwards.
+    /// Returns a hash of the server's state after the step.
     pub(crate) fn fingerprint(&self) -> u64 {
-        let Reaction::Done { view, host, .. } = self else { return 0 };
-        hash(&(in_the_papers_words(view), &host.jobs))
+        let Response::Done { view, host, .. } = self else { return 0 };
+        hash(&(comparable(view), &host.jobs))
     }
 
-    /// Returns the parts in which two reactions to one request differ, each with both values.
-    pub(crate) fn differences(&self, other: &Reaction) -> Vec<(&'static str, [String; 2])> {
+    /// Returns the fields in which two responses to the same request differ, with both values.
+    pub(crate) fn differences(&self, other: &Response) -> Vec<(&'static str, [String; 2])> {
         let both = self.parts().into_iter().zip(other.parts());
         let all = both.map(|((name, first), (_, second))| (name, [first, second]));
         all.filter(|(_, [first, second])| first != second).collect()
@@ -71,18 +70,18 @@ impl Reaction {
     fn parts(&self) -> [(&'static str, String); 4] {
         let none = || "none".to_owned();
         let [view, sent, host, panic] = match self {
-            Reaction::Panicked(text) => [none(), none(), none(), json(text)],
-            Reaction::Done { view, sent, host, .. } => {
+            Response::Panicked(text) => [none(), none(), none(), json(text)],
+            Response::Done { view, sent, host, .. } => {
                 let sent: Vec<_> = sent.iter().filter_map(|packet| packet.sent()).collect();
-                [json(&in_the_papers_words(view)), json(&sent), json(host), none()]
+                [json(&comparable(view)), json(&sent), json(host), none()]
             }
         };
         [("view", view), ("sent", sent), ("host", host), ("panic", panic)]
     }
 }
 
-/// Returns a view without the fields that a hunt does not read. They may differ between two servers.
-fn in_the_papers_words(view: &View) -> View {
+/// Removes the fields that a hunt does not read, which may differ between replays.
+fn comparable(view: &View) -> View {
     View { disk: None, more: std::collections::BTreeMap::new(), ..view.clone() }
 }
 

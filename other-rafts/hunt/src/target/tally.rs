@@ -1,4 +1,4 @@
-//! Counts of the replies to clients that were judged, and of those that were not.
+//! Counts the replies to clients that were checked, and those that were skipped.
 
 use raft_driver::{HostOutput, Output};
 use serde::Serialize;
@@ -9,7 +9,7 @@ use serde::Serialize;
 pub struct Tally {
     /// The answered reads that were checked for linearizability.
     pub reads: u64,
-    /// The answered reads that were not: the Raft has a lease, and the clocks of their run have not kept to its drift.
+    /// The answered reads that were not checked, because the run's clocks exceeded the drift that the Raft's lease allows.
     pub skipped_reads: u64,
     /// The outcomes `done` and `refused` of proposals.
     pub outcomes: u64,

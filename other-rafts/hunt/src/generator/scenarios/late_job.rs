@@ -1,20 +1,20 @@
-//! A background job that outlasts elections, membership changes and installed snapshots.
+//! The late-job scenario: a background job outlasts elections, membership changes and installed snapshots.
 //!
-//! Such a job ends with assumptions that no longer hold. Random holds seldom get there: they must begin before the job
-//! does, and the job must then miss every chance to end.
+//! The job then finishes with outdated assumptions. Random delays rarely achieve this: they must begin before the job
+//! does, and last through every chance to finish it.
 
 use itertools::Itertools as _;
 use raft_driver::{HostInput, Input};
 
-use crate::cluster::capabilities::Theme;
+use crate::cluster::FeatureSet;
 use crate::generator::walk::{Group, Stop, Walk};
 
-/// The most episodes in which a job can begin.
+/// The number of attempts to make the server start a job.
 const TRIES: usize = 3;
 
 impl Walk<'_, '_> {
-    /// Lets a server hold one kind of jobs, and the cluster work until one waits. Returns that server.
-    pub(crate) fn begin_late_job(&mut self, theme: Theme) -> Result<Option<u64>, Stop> {
+    /// Delays one kind of job at a random server, and runs the cluster until such a job is pending. Returns the server.
+    pub(crate) fn begin_late_job(&mut self, features: FeatureSet) -> Result<Option<u64>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         self.admit(leader)?;
@@ -25,13 +25,13 @@ impl Walk<'_, '_> {
         self.give(server, HostInput::Hold { kind })?;
         self.stalled = Some(server);
         for _ in 0..TRIES {
-            if theme.snapshots && self.rng.bool() {
+            if features.snapshots && self.rng.bool() {
                 self.give(server, Input::Snapshot)?;
             }
             if self.has_job(server) {
                 break;
             }
-            self.episode(server, theme)?;
+            self.episode(server, features)?;
         }
         Ok(Some(server))
     }
@@ -40,16 +40,16 @@ impl Walk<'_, '_> {
         !self.cluster.host(server).jobs.is_empty()
     }
 
-    /// Lets something happen that may start a job at a server, or make one obsolete.
-    pub(crate) fn episode(&mut self, server: u64, theme: Theme) -> Result<(), Stop> {
+    /// Plays a cluster event that may start a job at `server` or make one obsolete: a commit, an election or an isolation.
+    pub(crate) fn episode(&mut self, server: u64, features: FeatureSet) -> Result<(), Stop> {
         match (self.rng.u8(..8), self.newest_leader(Group::ALL)) {
-            (0..2, Some(leader)) => self.commit_request(leader, theme),
+            (0..2, Some(leader)) => self.commit_request(leader, features),
             (2, _) if !self.cluster.leads(server) => self.election_of(server).map(drop),
             (2 | 3, _) => self.any_move(),
             _ => {
                 let absent = self.chance(75).then_some(server);
-                let absence = self.absence(theme, absent)?;
-                absence.map_or(Ok(()), |it| self.return_of(it).map(drop))
+                let isolation = self.isolation(features, absent)?;
+                isolation.map_or(Ok(()), |it| self.reconnect(it).map(drop))
             }
         }
     }

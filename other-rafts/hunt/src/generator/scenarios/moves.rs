@@ -1,25 +1,25 @@
-//! The moves of a long run: a whole election, or a spell of replication, in a group of servers.
+//! Moves: sequences of steps, such as a whole election or a round of replication within a group of servers.
 //!
-//! Single random steps seldom get to a third leader with entries of its own. A few moves do.
+//! Single random steps rarely reach a third leader with entries of its own. A few moves do.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{Input, Role};
 
-use crate::cluster::capabilities::Feature;
+use crate::cluster::Feature;
 use crate::generator::walk::{Group, Stop, Walk};
 
-/// The most messages of one exchange.
-pub(crate) const MOST_MESSAGES: usize = 40;
+/// The limit of deliveries in one exchange, since some Rafts never fall silent.
+pub(crate) const MAX_MESSAGES: usize = 40;
 
 impl Walk<'_, '_> {
     pub(crate) fn any_move(&mut self) -> Result<(), Stop> {
         let leaders = self.cluster.ids().filter(|id| self.cluster.leads(*id));
         let leaders = leaders.sorted_by_key(|id| self.cluster.view(*id).term).collect_vec();
-        let decided = self.cluster.ledger.decided().0;
+        let decided = self.cluster.ghost.decided().0;
         let stale = leaders.iter().find(|id| self.cluster.view(**id).commit < decided);
         if let Some(&stale) =
-            stale.filter(|_| self.has(Feature::Reads) && self.chance(10 + self.mix.read))
+            stale.filter(|_| self.has(Feature::Reads) && self.chance(10 + self.rates.read))
         {
             self.stale_read(stale)?;
         }
@@ -29,33 +29,33 @@ impl Walk<'_, '_> {
             (12..38, _) | (_, None) => self.election(leaders.last().copied()),
             (38..50, _) => {
                 let leader = self.pick(&leaders);
-                self.spell(leader)
+                self.replicate(leader)
             }
-            (_, Some(&newest)) => self.spell(newest),
+            (_, Some(&newest)) => self.replicate(newest),
         }
     }
 
-    /// Makes a move that shows what a rare step has done to a server.
+    /// Makes a move that exercises `server`, to expose any corruption from its last step.
     pub(crate) fn move_after(&mut self, server: u64) -> Result<(), Stop> {
         match self.rng.u8(..15) {
             0..3 => {
                 let group = self.group(server, |walk, most| walk.pick(&[2, most, 5]));
                 self.deliver_all(group)
             }
-            3..7 if self.cluster.leads(server) => self.spell(server),
+            3..7 if self.cluster.leads(server) => self.replicate(server),
             3..7 => self.election_of(server).map(drop),
             7 | 8 => {
                 self.restart(server)?;
                 self.election_of(server).map(drop)
             }
-            9 | 10 => self.barrage(server),
+            9 | 10 => self.stress(server),
             13 => self.restart(server),
             11 | 12 => self.rival_of(server),
             _ => Ok(()),
         }
     }
 
-    /// Lets another server ask this one for its vote, in the term that it has now.
+    /// Makes another server request the vote of `server` in its current term, to provoke a double vote.
     pub(crate) fn rival_of(&mut self, server: u64) -> Result<(), Stop> {
         let (term, vote) = (self.cluster.view(server).term, self.cluster.view(server).voted_for);
         let rival = vote.filter(|_| self.rng.bool()).unwrap_or_else(|| self.any_server());
@@ -67,7 +67,7 @@ impl Walk<'_, '_> {
         self.deliver_all(Group::of([server, rival]))
     }
 
-    /// Lets a server that has gone on after an error restart, and meet a rival.
+    /// Checks that a vote survives an I/O error and a restart.
     pub(crate) fn rival_after_restart(&mut self, server: u64) -> Result<(), Stop> {
         self.restart(server)?;
         self.rival_of(server)
@@ -78,7 +78,7 @@ impl Walk<'_, '_> {
         leaders.max_by_key(|id| self.cluster.view(*id).term)
     }
 
-    /// Lets a deposed leader read, and hear from those who still follow it.
+    /// Reads at a deposed leader, which can reach only the servers that have not seen a later term.
     pub(crate) fn stale_read(&mut self, leader: u64) -> Result<(), Stop> {
         if !self.cluster.leads(leader) {
             return Ok(());
@@ -87,19 +87,19 @@ impl Walk<'_, '_> {
         let term = self.cluster.view(leader).term;
         let loyal = Group::of(self.cluster.ids().filter(|id| self.cluster.view(*id).term <= term));
         if self.rng.bool() {
-            // An answer of one who has left since may still be under way.
+            // An acknowledgement may still be in flight from a server that has since moved to a later term.
             self.deliver_all(Group::ALL.only_to(leader))?;
         }
-        (0..self.pick(&[0, 2, 2])).try_for_each(|_| self.exchange(leader, loyal, MOST_MESSAGES))?;
+        (0..self.pick(&[0, 2, 2])).try_for_each(|_| self.exchange(leader, loyal, MAX_MESSAGES))?;
         let late = if self.cluster.network.is_ordered { 0 } else { self.pick(&[0, 6, 6]) };
         (0..late).try_for_each(|_| self.deliver_late(Some(leader)))
     }
 
-    /// Returns a server with so many others: mostly voters of its own configuration.
+    /// Returns a random group that contains `server`, usually preferring its voters. `size` is given the size of a majority.
     fn group(&mut self, server: u64, size: impl FnOnce(&mut Self, usize) -> usize) -> Group {
         let members = self.cluster.members(server);
         let mut others = self.cluster.ids().filter(|id| *id != server).collect_vec();
-        // At first, all servers are alike.
+        // Initially all servers are symmetric, so shuffling adds nothing.
         if !self.cluster.events.is_empty() {
             self.rng.shuffle(&mut others);
         }
@@ -115,11 +115,11 @@ impl Walk<'_, '_> {
     }
 
     pub(crate) fn deliver_all(&mut self, group: Group) -> Result<(), Stop> {
-        self.talk(group, MOST_MESSAGES, None)
+        self.deliver_up_to(group, MAX_MESSAGES, None)
     }
 
-    /// Lets messages within a group arrive, until none is left or a server leads.
-    pub(crate) fn talk(
+    /// Delivers up to `most` messages within a group, with faults in between. Stops early if the server `until` leads.
+    pub(crate) fn deliver_up_to(
         &mut self,
         group: Group,
         most: usize,
@@ -129,16 +129,16 @@ impl Walk<'_, '_> {
             if until.is_some_and(|id| self.cluster.leads(id)) || !self.deliver(group)? {
                 break;
             }
-            self.disturb()?;
+            self.inject_faults()?;
         }
         Ok(())
     }
 
-    /// Lets the messages arrive that are under way. Candidates may get their votes first, also lost ones.
+    /// Delivers the messages in flight. Candidates usually get theirs first, including lost ones.
     pub(crate) fn flush(&mut self) -> Result<(), Stop> {
         for id in self.cluster.ids() {
             if self.cluster.view(id).role == Role::Candidate && self.chance(80) {
-                self.talk(Group::ALL.only_to(id), MOST_MESSAGES, Some(id))?;
+                self.deliver_up_to(Group::ALL.only_to(id), MAX_MESSAGES, Some(id))?;
                 if !self.cluster.network.is_ordered {
                     (0..3).try_for_each(|_| self.deliver_late(Some(id)))?;
                 }
@@ -170,13 +170,13 @@ impl Walk<'_, '_> {
             self.let_vote(server)?;
         }
         [first, second].into_iter().try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
-        for _ in 0..MOST_MESSAGES {
+        for _ in 0..MAX_MESSAGES {
             let network = &self.cluster.network;
-            let next = network.under_way().find(|it| {
-                network.packet(*it).candidate.is_none() && network.first_beside(*it) == *it
+            let next = network.in_flight().find(|it| {
+                network.packet(*it).candidate.is_none() && network.head_of_connection(*it) == *it
             });
             match next {
-                Some(letter) => self.hand_in(letter)?,
+                Some(envelope) => self.deliver_one(envelope)?,
                 None if self.finish_job(Group::ALL)? => {}
                 None => break,
             }
@@ -192,9 +192,9 @@ impl Walk<'_, '_> {
         self.deliver_all(Group::ALL)
     }
 
-    /// Lets a server campaign. Returns the group in which it has done so.
+    /// Runs an election within a random group, and returns the group.
     pub(crate) fn election_of(&mut self, candidate: u64) -> Result<Group, Stop> {
-        // A server that counts by stale members wins with those who have no vote any more.
+        // A candidate that uses a stale membership could win with the votes of removed servers.
         let members = self.cluster.members(candidate);
         let is_outsider = |id: &u64| *id != candidate && !members.is_voter(NodeId(*id));
         let outsiders = self.cluster.ids().filter(is_outsider).collect_vec();
@@ -207,25 +207,25 @@ impl Walk<'_, '_> {
         }
         let group = self
             .group(candidate, |walk, most| walk.pick(&[most, most, most, most, most, 5, most - 1]));
-        // A server that lacks a decided entry must not win, however often it tries.
-        let ledger = &self.cluster.ledger;
-        let lacks = ledger.decided_in(self.cluster.log(candidate)) < ledger.decided();
+        // A server that lacks a committed entry cannot win in a correct Raft, so spend fewer timeouts on it.
+        let ghost = &self.cluster.ghost;
+        let lacks = ghost.decided_in(self.cluster.log(candidate)) < ghost.decided();
         let timeouts = self.pick(if lacks { &[1, 1, 2, 3] } else { &[1, 3, 3, 4] });
         self.campaign(candidate, group, timeouts)?;
-        if self.cluster.leads(candidate) && self.chance(self.mix.late) {
+        if self.cluster.leads(candidate) && self.chance(self.rates.late) {
             (0..4).try_for_each(|_| self.deliver_late(Some(candidate)))?;
         }
         Ok(group)
     }
 
-    /// Lets a server campaign in a group, until it leads or has had so many timeouts.
+    /// Runs elections within a group until the candidate wins, at most `timeouts` times.
     pub(crate) fn campaign(
         &mut self,
         candidate: u64,
         group: Group,
         timeouts: u8,
     ) -> Result<(), Stop> {
-        if !self.chance(self.mix.delay) {
+        if !self.chance(self.rates.delay) {
             self.lose_within(group)?;
         }
         self.depose(candidate, group)?;
@@ -238,18 +238,18 @@ impl Walk<'_, '_> {
                 voters.collect_vec().into_iter().try_for_each(|id| self.let_vote(id))?;
             }
             self.give(candidate, Input::ElectionTimeout)?;
-            if self.chance(self.mix.rival) {
+            if self.chance(self.rates.rival) {
                 let rival = self.any_server();
                 self.give(rival, Input::ElectionTimeout)?;
                 let all = Group::of(self.cluster.ids().filter(|id| group.has(*id)).chain([rival]));
                 self.deliver_all(all)?;
             }
-            self.talk(group, MOST_MESSAGES, Some(candidate))?;
+            self.deliver_up_to(group, MAX_MESSAGES, Some(candidate))?;
         }
         Ok(())
     }
 
-    /// Ends the contact of a voter with its leader, which would keep it from voting.
+    /// Expires a voter's contact with its leader. Otherwise it would reject vote requests.
     pub(crate) fn let_vote(&mut self, voter: u64) -> Result<(), Stop> {
         self.give(voter, Input::LeaderSilent)?;
         if self.has(Feature::CheckQuorum) {
@@ -258,7 +258,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Makes a server ready to campaign. A leader mostly keeps its memory, because some of that may be stale.
+    /// Makes a leader step down. Prefers a newer term to a restart, which would clear any stale volatile state.
     pub(crate) fn depose(&mut self, server: u64, group: Group) -> Result<(), Stop> {
         let term = self.cluster.view(server).term;
         let newer =
@@ -268,8 +268,8 @@ impl Walk<'_, '_> {
             self.fail_calls(server, pair)?;
             let speaker = if self.cluster.leads(newer) && self.chance(50) { newer } else { server };
             self.give(speaker, Input::Heartbeat)?;
-            let most = self.pick(&[2, MOST_MESSAGES]);
-            self.talk(pair, most, None)?;
+            let most = self.pick(&[2, MAX_MESSAGES]);
+            self.deliver_up_to(pair, most, None)?;
         }
         if matches!(self.cluster.view(server).role, Role::Leader | Role::Stopped) {
             self.restart(server)?;
@@ -277,48 +277,48 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Gives a leader some work, and lets it talk to a group for a while.
-    fn spell(&mut self, leader: u64) -> Result<(), Stop> {
+    /// Gives a leader requests, and replicates them within a random group.
+    fn replicate(&mut self, leader: u64) -> Result<(), Stop> {
         if self.chance(20) {
             self.give(leader, Input::Heartbeat)?;
         }
         self.work(leader)?;
-        let group = if self.chance(self.mix.mute) {
+        let group = if self.chance(self.rates.mute) {
             let mute = self.any_server();
             if mute == leader { Group::ALL } else { Group::ALL.with_mute(mute) }
         } else {
             self.group(leader, |walk, most| walk.pick(&[1, 2, 2, most, most, most, 5]))
         };
-        if !self.chance(self.mix.delay) && self.chance(25) {
+        if !self.chance(self.rates.delay) && self.chance(25) {
             self.lose_within(group)?;
         }
         for _ in 0..self.pick(&[1, 1, 2, 3]) {
-            let most = self.pick(&[1, 2, 4, 8, MOST_MESSAGES, MOST_MESSAGES]);
+            let most = self.pick(&[1, 2, 4, 8, MAX_MESSAGES, MAX_MESSAGES]);
             self.exchange(leader, group, most)?;
         }
-        self.disturb()
+        self.inject_faults()
     }
 
-    /// Lets clients and the operator ask things of a leader.
+    /// Gives a leader random commands, reads, membership changes and transfers.
     fn work(&mut self, leader: u64) -> Result<(), Stop> {
-        if self.cluster.roster.has_joiners() && self.chance(30) {
+        if self.cluster.topology.has_new_members() && self.chance(30) {
             self.admit(leader)?;
         }
         let changes_first = self.rng.bool();
-        if changes_first && self.chance(self.mix.change) {
+        if changes_first && self.chance(self.rates.change) {
             self.change(leader, None)?;
         }
         (0..self.pick(&[0, 0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
-        if !changes_first && self.chance(self.mix.change) {
+        if !changes_first && self.chance(self.rates.change) {
             self.change(leader, None)?;
         }
-        if self.chance(self.mix.read) {
+        if self.chance(self.rates.read) {
             self.read(leader)?;
         }
-        if self.chance(self.mix.transfer) { self.transfer(leader) } else { Ok(()) }
+        if self.chance(self.rates.transfer) { self.transfer(leader) } else { Ok(()) }
     }
 
-    /// Lets at most so many messages arrive within a group. If there are none, the leader's timers run out first.
+    /// Delivers up to `most` messages within a group. If none are in flight, the leader sends heartbeats first.
     pub(crate) fn exchange(&mut self, leader: u64, group: Group, most: usize) -> Result<(), Stop> {
         let is_quiet = self.within(group).is_empty();
         if self.chance(if is_quiet { 90 } else { 20 }) {
@@ -327,6 +327,6 @@ impl Walk<'_, '_> {
         if self.within(group).is_empty() || self.chance(15) {
             self.give(leader, Input::Heartbeat)?;
         }
-        self.talk(group, most, None)
+        self.deliver_up_to(group, most, None)
     }
 }

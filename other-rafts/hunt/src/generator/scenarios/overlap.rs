@@ -1,29 +1,28 @@
-//! Moves that let any [pair](crate::coverage::pairs) of activities meet: the second begins while the first is half done.
+//! The overlap scenario: the second activity of a [`Pair`] begins while the first is half done.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{HostInput, Input};
 
-use crate::cluster::capabilities::Feature;
-use crate::coverage::pairs::{Activity, Pair};
-use crate::generator::scenarios::moves::MOST_MESSAGES;
+use crate::cluster::Feature;
+use crate::coverage::{Activity, Pair};
+use crate::generator::scenarios::moves::MAX_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 use crate::script::Event;
 
-/// The most heartbeats of a partition in a timed run.
-const MOST_HEARTBEATS: usize = 20;
+const MAX_HEARTBEATS: usize = 20;
 
 impl Walk<'_, '_> {
-    /// Brings the cluster to rest, with all that a pair needs. Returns its leader.
+    /// Elects and returns a leader. Also creates a non-voter, if the pair needs one.
     pub(crate) fn prepare(&mut self, pair: Pair) -> Result<Option<u64>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         if !self.has(Feature::BlankEntries) || self.chance(25) {
             self.propose(leader)?;
-            self.exchange(leader, Group::ALL, MOST_MESSAGES)?;
+            self.exchange(leader, Group::ALL, MAX_MESSAGES)?;
         }
         if [pair.first, pair.second].contains(&Activity::Promotion)
-            || self.cluster.roster.has_joiners()
+            || self.cluster.topology.has_new_members()
         {
             let id = NodeId(self.non_voter(leader).unwrap_or_else(|| self.other_than(leader)));
             let mut members = self.cluster.members(leader).clone();
@@ -39,7 +38,7 @@ impl Walk<'_, '_> {
         Ok(Some(leader))
     }
 
-    /// Begins both activities. Half of the time, they are about the same server.
+    /// Starts both activities. Half of the time, they involve the same server.
     pub(crate) fn overlap(&mut self, leader: u64, pair: Pair) -> Result<(), Stop> {
         let mut server = self.other_than(leader);
         for activity in [pair.first, pair.second] {
@@ -53,7 +52,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Returns the servers that lose contact with a leader: all others, or as few as one of them takes for a quorum.
+    /// Chooses the servers to partition from a leader: all others, or the smallest set that one of them considers a quorum.
     pub(crate) fn cut_off_from(&mut self, leader: u64) -> Group {
         let mut others = self.cluster.ids().filter(|id| *id != leader).collect_vec();
         self.rng.shuffle(&mut others);
@@ -64,10 +63,10 @@ impl Walk<'_, '_> {
         Group::of(quorum.filter(|_| self.rng.bool()).unwrap_or(others))
     }
 
-    /// Lets other servers find a leader, while this one hears nothing. Returns the new one.
+    /// Elects and returns a new leader among `others`, while the old leader receives nothing.
     pub(crate) fn replace(&mut self, leader: u64, others: Group) -> Result<Option<u64>, Stop> {
         let group = if self.chance(30) { Group::ALL.with_deaf(leader) } else { others };
-        for _ in 0..MOST_MESSAGES {
+        for _ in 0..MAX_MESSAGES {
             if self.newest_leader(others).is_some() || !self.deliver(group)? {
                 break;
             }
@@ -119,7 +118,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Lets the messages arrive at nobody, at one server, or at all but one. They may take some time.
+    /// Delivers messages to no server, to one, or to all but one. In a timed run, time may pass first.
     fn deliver_some(&mut self, leader: u64) -> Result<(), Stop> {
         if self.is_timed && self.chance(25) {
             self.pass_time(leader)?;
@@ -134,22 +133,22 @@ impl Walk<'_, '_> {
         self.deliver_all(group)
     }
 
-    /// Lets an election timeout pass, in which a leader talks only to a group. Other messages stay under way.
+    /// Restricts a leader to a group for one election timeout. Other messages stay in flight.
     fn partition(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
         self.meet(Activity::Partition);
         let Some(clocks) = self.cluster.clocks.filter(|_| self.is_timed) else {
-            self.exchange(leader, group, MOST_MESSAGES)?;
+            self.exchange(leader, group, MAX_MESSAGES)?;
             let mut others = self.cluster.ids().filter(|id| !group.has(*id));
             others.try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
             return self.give(leader, Input::EndTransfer);
         };
         let began = self.cluster.events.len();
-        for _ in 0..MOST_HEARTBEATS {
+        for _ in 0..MAX_HEARTBEATS {
             let own = self.cluster.events[began..].iter().filter(|it| it.server == leader);
             if own.filter_map(Event::wait).sum::<u64>() > clocks.timeout() {
                 break;
             }
-            self.exchange(leader, group, MOST_MESSAGES)?;
+            self.exchange(leader, group, MAX_MESSAGES)?;
         }
         Ok(())
     }

@@ -1,11 +1,11 @@
-//! Servers and entries in the sentences of a breach.
+//! Formats servers and entries for violation messages.
 
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, Membership, NodeId};
 use raft_view::notation::describe_entry;
 use raft_view::obligations::whole_log::up_to;
 
-use crate::safety_oracle::ledger::Step;
+use crate::safety_oracle::ghost_state::Step;
 
 pub(crate) fn servers(servers: impl IntoIterator<Item = NodeId>) -> String {
     let list = servers.into_iter().join(", ");
@@ -27,7 +27,7 @@ pub(crate) fn entry(log: &[Entry], index: Index) -> String {
     entry.map_or(format!("index {index}"), |it| format!("{} at index {index}", describe_entry(it)))
 }
 
-/// Returns the verb for a server that has lost what it had not stored.
+/// Returns the verb for a step in which a server lost its unsynced state.
 pub(crate) fn after_loss(step: &Step<'_>) -> &'static str {
     if step.restarts { "restarts" } else { "continues" }
 }

@@ -1,4 +1,4 @@
-//! The rules of Figure 2 about numbers on which no obligation rests.
+//! The rules of Figure 2 about indexes that safety does not depend on.
 
 use raft_core::Index;
 use raft_driver::Follower;
@@ -6,12 +6,12 @@ use raft_view::Progress;
 use raft_view::properties::Property;
 
 use crate::breach::{Breach, Check};
-use crate::safety_oracle::ledger::Step;
+use crate::safety_oracle::ghost_state::Step;
 
-/// Returns the rules that a step breaks. `sender` is that of its message.
+/// Returns the rules that a step violates. `sender` sent the message that the step handles.
 ///
-/// A Raft that follows Figure 2 to the letter lowers a next index to the match index if a refusal is repeated or
-/// overtaken. So equal indexes count only in a run that `is_in_order`.
+/// A Raft that follows Figure 2 literally lowers a next index to the match index if a rejection is duplicated or
+/// reordered. So equal indexes are reported only if the run `is_in_order`.
 pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> Vec<Breach> {
     let (before, after, mut slips) = (step.before, step.after, Vec::new());
     let mut rises = |name: &str, of: &dyn std::fmt::Display, was: Index, is: Index| {
@@ -21,11 +21,11 @@ pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> 
         }
     };
     rises("commit index", &after.id, before.commit, after.commit);
-    // One that falls with the commit index is the same mistake.
+    // If both indexes decrease, that is one bug.
     if after.commit >= before.commit {
         rises("applied index", &after.id, before.applied, after.applied);
     }
-    // Unless a follower has just spoken, a leader may forget all about it: when their connection breaks, for example.
+    // A leader may reset a match index to 0, for example on a disconnect, but not on a message from that follower.
     let counts = |it: &&Progress| it.match_index > Index::ZERO || sender == Some(it.follower.0);
     for known in after.followers.iter().filter(counts) {
         if let Some(was) = before.progress(known.follower).filter(|_| after.still_leads(before)) {
