@@ -3,12 +3,12 @@
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use itertools::Itertools as _;
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use raft_cli::file::{Destination, FileError};
 use raft_cli::json::{JsonArgs, JsonFile};
 use raft_cli::output::Output;
-use raft_support::html::escape;
 use raft_support::printable::{printable, printable_line};
 use raft_view::exit_code::Exit;
 
@@ -77,38 +77,38 @@ impl JunitFile {
     }
 }
 
-/// Returns the element within a case that does not pass. An error says that something has hindered the check.
-fn element(case: &Case) -> Option<&'static str> {
-    match case.exit {
-        Exit::Fine => None,
-        Exit::Violated | Exit::Diverged | Exit::Vacuous | Exit::Changed => Some("failure"),
-        Exit::Internal | Exit::Usage | Exit::Incomplete => Some("error"),
+fn test_case(case: &Case, command: &str) -> TestCase {
+    let mut status = match case.exit {
+        Exit::Fine => TestCaseStatus::success(),
+        Exit::Violated | Exit::Diverged | Exit::Vacuous | Exit::Changed => {
+            TestCaseStatus::non_success(NonSuccessKind::Failure)
+        }
+        // An error means that the check did not reach a verdict.
+        Exit::Internal | Exit::Usage | Exit::Incomplete => {
+            TestCaseStatus::non_success(NonSuccessKind::Error)
+        }
+    };
+    let message = printable_line(&case.message);
+    status.set_message(&message).set_description(printable(&case.details));
+    let mut test = TestCase::new(printable_line(&case.name), status);
+    test.set_classname(format!("raftcheck.{command}"));
+    if case.exit == Exit::Fine {
+        test.set_system_out(message);
     }
+    test
 }
 
 fn xml(suite: &Suite) -> String {
-    let line = |line: &str| escape(&printable_line(line));
-    let command = line(&suite.command);
-    let case = |case: &Case| {
-        let (name, message) = (line(&case.name), line(&case.message));
-        let inner = match element(case) {
-            None => format!("<system-out>{message}</system-out>"),
-            Some(it) => {
-                format!("<{it} message=\"{message}\">{}</{it}>", escape(&printable(&case.details)))
-            }
-        };
-        format!(
-            "  <testcase classname=\"raftcheck.{command}\" name=\"{name}\">{inner}</testcase>\n"
-        )
-    };
-    let [failures, errors] = ["failure", "error"]
-        .map(|kind| suite.cases.iter().filter(|case| element(case) == Some(kind)).count());
-    let (tests, time, cases) =
-        (suite.cases.len(), suite.seconds, suite.cases.iter().map(case).join(""));
-    format!(
-        "{HEAD}{command}\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"0\" \
-         time=\"{time:.3}\">\n{cases}</testsuite>\n"
-    )
+    let command = printable_line(&suite.command);
+    let mut tests = TestSuite::new(format!("raftcheck {command}"));
+    tests.set_time(Duration::try_from_secs_f64(suite.seconds).unwrap_or_default());
+    tests.add_test_cases(suite.cases.iter().map(|case| test_case(case, &command)));
+    let xml = Report::new("raftcheck").add_test_suite(tests).to_string().expect("it is in memory");
+    // The released format has the one suite as its root, without the library's `<testsuites>` around it.
+    let lines = xml
+        .split_inclusive('\n')
+        .filter(|it| !it.starts_with("<testsuites") && !it.starts_with("</testsuites"));
+    lines.map(|it| if it.contains("<testsuite ") { it.trim_start() } else { it }).collect()
 }
 
 #[cfg(test)]
@@ -120,10 +120,8 @@ mod tests {
         let case =
             Case::new("a\"b", Exit::Violated, "<x>", "</failure>\u{1b}\u{0}\u{ffff}&".into());
         let xml = xml(&Suite { cases: vec![case], ..Suite::default() });
-        assert!(
-            xml.contains("name=\"a&quot;b\"><failure message=\"&lt;x&gt;\">&lt;/failure&gt;"),
-            "{xml}"
-        );
+        assert!(xml.contains("name=\"a&quot;b\""), "{xml}");
+        assert!(xml.contains("<failure message=\"&lt;x&gt;\">&lt;/failure&gt;"), "{xml}");
         assert!(!xml.contains(['\u{1b}', '\u{0}', '\u{ffff}']), "{xml}");
     }
 
@@ -132,6 +130,7 @@ mod tests {
         let exits = [Exit::Fine, Exit::Violated, Exit::Vacuous, Exit::Incomplete];
         let cases = exits.map(|exit| Case::new("", exit, "", String::new())).to_vec();
         let xml = xml(&Suite { cases, ..Suite::default() });
-        assert!(xml.contains("tests=\"4\" failures=\"2\" errors=\"1\""), "{xml}");
+        assert!(xml.starts_with(HEAD), "{xml}");
+        assert!(xml.contains("tests=\"4\" skipped=\"0\" errors=\"1\" failures=\"2\""), "{xml}");
     }
 }

@@ -79,7 +79,9 @@ fn two_shards_give_one_finding_and_one_failed_test() {
     }
     let merged = raftcheck(&["merge", "1.json", "2.json", "--junit", "all.xml"], python.path());
     assert_says(&merged, 1, &["> one-vote-per-term", "requests", "VIOLATED"]);
-    assert_eq!(python.read("all.xml").matches("name=\"one-vote-per-term\"><failure").count(), 1);
+    let xml: String = python.read("all.xml").lines().map(str::trim).collect();
+    let failure = "name=\"one-vote-per-term\" classname=\"raftcheck.hunt\"><failure";
+    assert_eq!(xml.matches(failure).count(), 1, "{xml}");
 }
 
 #[test]

@@ -89,7 +89,11 @@ fn a_junit_file_replaces_an_earlier_one_and_no_other_file() {
         assert_says(&run("check small.toml --junit out.xml", folder.path()), 0, &["HOLDS"]);
     }
     let xml = std::fs::read_to_string(folder.path().join("out.xml")).unwrap();
-    assert!(xml.contains("tests=\"1\" failures=\"0\"") && xml.contains("name=\"small\""), "{xml}");
+    assert!(
+        xml.contains("tests=\"1\" skipped=\"0\" errors=\"0\" failures=\"0\"")
+            && xml.contains("name=\"small\""),
+        "{xml}"
+    );
     assert_says(&run("check small.toml --junit small.toml", folder.path()), 2, &["already exists"]);
 }
 
