@@ -2,7 +2,7 @@
 
 use raft_checker::config::Catalog;
 use raft_checker::features::{page, pairs};
-use raft_testing::repository;
+use raft_testing::assert_golden;
 
 #[test]
 fn every_two_features_are_in_one_cluster_of_some_configuration() {
@@ -17,13 +17,6 @@ fn every_two_features_are_in_one_cluster_of_some_configuration() {
 
 #[test]
 fn the_page_about_features_is_up_to_date() {
-    let path = repository("specs/features.md");
     let catalog = Catalog::embedded().expect("they are sound");
-    let page = page(catalog.all());
-    if std::env::var_os("UPDATE_PAGES").is_some() {
-        std::fs::write(&path, &page).expect("it can be written");
-    }
-    let there = std::fs::read_to_string(&path).unwrap_or_default();
-    let command = "UPDATE_PAGES=1 cargo test-crate raft-checker features";
-    assert!(there == page, "specs/features.md is out of date: {command}");
+    assert_golden("specs/features.md", &page(catalog.all()));
 }

@@ -149,7 +149,7 @@ fn change(now: &Membership, servers: &BTreeSet<NodeId>, dice: &mut Dice) -> Inpu
 #[test]
 fn servers_with_all_features_at_once_do_what_was_accepted() {
     let path = raft_testing::repository("model/core/tests/golden/long_runs.txt");
-    if std::env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value == "1") {
+    if std::env::var_os("BLESS").is_some() {
         let line =
             |mut run: Run| (0..LETTERS_OF_A_RUN).map(|_| run.next_letter().0).join("") + "\n";
         std::fs::write(&path, (0..RUNS).map(Run::new).map(line).join("")).expect("it is writable");
@@ -165,7 +165,7 @@ fn servers_with_all_features_at_once_do_what_was_accepted() {
                 "run {seed} differs from the accepted one, most likely after the line of dashes:\n\
                  {before}----\n{text}\n\
                  `cargo test -p raft-checker random_schedules` checks the properties on such runs.\n\
-                 If the difference is meant, run this test with UPDATE_GOLDENFILES=1."
+                 If the difference is meant, run this test with BLESS=1."
             );
             before = text;
         }

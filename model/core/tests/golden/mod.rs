@@ -2,7 +2,7 @@
 //! and its results are everything that the servers do.
 //!
 //! A script is a list of commands and, after `---`, the results of each.
-//! `UPDATE_GOLDENFILES=1 cargo test-crate checked-raft-core golden` generates the results. A person
+//! `BLESS=1 cargo test-crate checked-raft-core golden` generates the results. A person
 //! must then compare them with the paper: without that comparison a script shows nothing.
 //!
 //! In the results, a line without indentation is an input of a server. The lines below it are the

@@ -13,6 +13,10 @@ fn scripts() -> PathBuf {
 
 fn run(topic: &str, sentence: &str) -> Outcome {
     let script = scripts().join(topic).join(sentence);
+    if std::env::var_os("BLESS").is_some() {
+        let commands = std::fs::read_to_string(&script)?;
+        std::fs::write(&script, goldenscript::generate(&mut Runner::default(), &commands)?)?;
+    }
     Ok(goldenscript::run(&mut Runner::default(), script)?)
 }
 

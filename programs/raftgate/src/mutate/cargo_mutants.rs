@@ -139,7 +139,7 @@ impl<'a> CargoMutants<'a> {
         // change is built on top of the last one.
         command.env("CARGO_TARGET_DIR", "target").env("CARGO_BUILD_BUILD_DIR", "target");
         command.env("CARGO_INCREMENTAL", "1");
-        command.env_remove("UPDATE_GOLDENFILES");
+        command.env_remove("BLESS").env_remove("UPDATE_GOLDENFILES");
         if let Some(diff) = &self.diff {
             command.arg("--in-diff").arg(diff);
         }

@@ -1,5 +1,5 @@
 //! The published form of `results.json`: `specs/results.schema.json` is made from the types that write
-//! the file, and other programs can rely on it. `UPDATE_SCHEMA=1 cargo test-crate raft-gate schema` writes
+//! the file, and other programs can rely on it. `BLESS=1 cargo test-crate raft-gate schema` writes
 //! it again.
 //!
 //! The schema is that of what this program writes. So every field is there, null where there is nothing
@@ -7,7 +7,7 @@
 //! a part of the program itself.
 
 use boon::{Compiler, Schemas};
-use raft_testing::{json, repository};
+use raft_testing::{assert_golden, json, repository};
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
@@ -32,14 +32,8 @@ fn stored() -> Value {
 
 #[test]
 fn the_schema_is_current() {
-    let path = repository("specs/results.schema.json");
     let text = serde_json::to_string_pretty(&schema()).expect("plain data") + "\n";
-    if std::env::var_os("UPDATE_SCHEMA").is_some() {
-        std::fs::write(&path, &text).expect("the folder is ours");
-    }
-    let found = std::fs::read_to_string(&path).unwrap_or_default();
-    let advice = "it is out of date: UPDATE_SCHEMA=1 cargo test-crate raft-gate schema";
-    assert!(found == text, "{}: {advice}", path.display());
+    assert_golden("specs/results.schema.json", &text);
 }
 
 #[test]

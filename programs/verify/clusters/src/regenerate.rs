@@ -22,16 +22,13 @@ const COMMANDS: [(&str, &str); 2] = [
     ("the rule map", "run --locked --bin raftcheck -- coverage --write specs/rules.md"),
 ];
 
-/// The variables that make a test write what it would otherwise compare.
-const REWRITE: [&str; 3] = ["BLESS", "UPDATE_GOLDENFILES", "UPDATE_PAGES"];
-
 /// `missing` are the checks of the proof that are not on record. Ends with INCOMPLETE if a command cannot do its work.
 pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Error> {
     let (mut out, mut left) = (Output::stdout(), Vec::new());
     for (files, arguments) in COMMANDS {
         writeln!(out, "\nUpdating {files}.");
         let mut command = cargo();
-        command.args(arguments.split(' ')).envs(REWRITE.map(|name| (name, "1")));
+        command.args(arguments.split(' ')).env("BLESS", "1");
         // Cargo shows its progress on stderr. What the tests print matters only if one fails.
         let done = command
             .stderr(Stdio::inherit())
