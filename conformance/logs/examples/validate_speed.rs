@@ -9,6 +9,8 @@ mod cluster;
 #[path = "../tests/validate/logs.rs"]
 #[expect(dead_code, reason = "the tests do more with it")]
 mod logs;
+#[path = "../tests/server.rs"]
+mod server;
 
 use std::time::Instant;
 

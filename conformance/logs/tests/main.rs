@@ -1,4 +1,5 @@
 //! The tests of the column log and of validation, as one program.
 
 mod column_log;
+mod server;
 mod validate;

@@ -1,13 +1,14 @@
 //! A cluster of nodes that keep logs, controlled by a test. The test decides when a message is
 //! delivered, lost or repeated, when a write becomes durable, and when an entry is applied.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use raft_core::{
-    Bytes, Config, Effect, Index, Input, LeaderStability, Limits, Mark, Message, Node, NodeId,
-    Paper, PersistentState, ReadId, Write, step,
+    Bytes, Config, Index, Input, LeaderStability, Limits, Message, NodeId, PersistentState, ReadId,
 };
-use raft_trace::{NodeDigest, NodeRecord};
+use raft_trace::NodeRecord;
+
+use super::server::{Logged, Server};
 
 /// A message on the network.
 #[derive(Clone, Debug)]
@@ -17,21 +18,8 @@ pub(crate) struct Sent {
     pub(crate) message: Message,
 }
 
-/// A record as it was written, with the messages that left in its step.
-#[derive(Clone, Debug)]
-pub(crate) struct Logged {
-    pub(crate) record: NodeRecord,
-    pub(crate) left: Vec<(NodeId, Message)>,
-}
-
 pub(crate) struct Member {
-    pub(crate) node: Node,
-    disk: PersistentState,
-    writes: VecDeque<(Mark, Write)>,
-    waiting: Vec<(Mark, NodeId, Message)>,
-    tasks: VecDeque<(Mark, Index)>,
-    applied: Index,
-    next: u64,
+    server: Server,
     pub(crate) log: Vec<Logged>,
 }
 
@@ -51,7 +39,10 @@ impl Cluster {
             limits,
             stability: LeaderStability::off(),
         };
-        let members = voters.iter().map(config).map(Member::new).collect();
+        let started = voters
+            .iter()
+            .map(|id| Server::start(config(id), PersistentState::default(), Index::ZERO));
+        let members = started.map(|(server, start)| Member { server, log: vec![start] }).collect();
         Cluster { members, network: Vec::new(), reads: 0 }
     }
 
@@ -65,9 +56,10 @@ impl Cluster {
 
     pub(crate) fn input(&mut self, server: usize, input: Input) {
         let member = &mut self.members[server];
-        let from = member.node.id();
-        let left = member.input(input);
-        self.network.extend(left.into_iter().map(|(to, message)| Sent { from, to, message }));
+        let (from, logged) = (member.server.node.id(), member.server.input(input));
+        let left = logged.left.iter().cloned();
+        self.network.extend(left.map(|(to, message)| Sent { from, to, message }));
+        member.log.push(logged);
     }
 
     pub(crate) fn propose(&mut self, server: usize, command: &str) {
@@ -89,20 +81,20 @@ impl Cluster {
 
     /// Makes all writes of a server durable.
     pub(crate) fn sync(&mut self, server: usize) {
-        if let Some(mark) = self.members[server].sync() {
-            self.input(server, Input::Durable { mark });
+        if let Some(report) = self.members[server].server.sync(usize::MAX) {
+            self.input(server, report);
         }
     }
 
     pub(crate) fn apply(&mut self, server: usize) {
-        if let Some(index) = self.members[server].apply() {
-            self.input(server, Input::Applied { index });
+        if let Some(report) = self.members[server].server.apply(|all| all) {
+            self.input(server, report);
         }
     }
 
     /// Reports to a server that a snapshot of its applied entries is stored.
     pub(crate) fn snapshot(&mut self, server: usize) {
-        let node = &self.members[server].node;
+        let node = &self.members[server].server.node;
         let index = node.last_applied;
         if index > node.log.base().index {
             let handle = Bytes::from(format!("s{index}").as_str());
@@ -112,7 +104,13 @@ impl Cluster {
 
     /// Crashes a server, which loses everything that is not durable, and starts it again.
     pub(crate) fn restart(&mut self, server: usize) {
-        self.members[server].restart();
+        let Member { server, log } = &mut self.members[server];
+        // The snapshot is loaded if the state machine is behind it.
+        let applied = server.applied.max(server.disk.log.base().index);
+        let (restarted, start) =
+            Server::start(server.node.config.clone(), server.disk.clone(), applied);
+        *server = restarted;
+        log.push(start);
     }
 
     /// Runs the cluster until nothing can happen without a timer or a client.
@@ -136,86 +134,5 @@ impl Cluster {
     pub(crate) fn logs(&self) -> Vec<Vec<NodeRecord>> {
         let records = |log: &[Logged]| log.iter().map(|logged| logged.record.clone()).collect();
         self.members.iter().map(|member| records(&member.log)).collect()
-    }
-}
-
-impl Member {
-    fn new(config: Config) -> Member {
-        let mut member = Member {
-            node: Node::boot(&Paper, config).expect("it is among its voters"),
-            disk: PersistentState::default(),
-            writes: VecDeque::new(),
-            waiting: Vec::new(),
-            tasks: VecDeque::new(),
-            applied: Index::ZERO,
-            next: 1,
-            log: Vec::new(),
-        };
-        member.log_start();
-        member
-    }
-
-    fn log_start(&mut self) {
-        let (config, state) = (self.node.config.clone(), self.disk.clone());
-        let record = NodeRecord::Start { config, state, applied: self.applied };
-        self.log.push(Logged { record, left: Vec::new() });
-        self.next = 1;
-    }
-
-    /// Does a step and logs it. Returns the messages that leave.
-    fn input(&mut self, input: Input) -> Vec<(NodeId, Message)> {
-        let mut effects = Vec::new();
-        step(&Paper, &mut self.node, input.clone(), &mut effects);
-        for effect in &effects {
-            match effect.clone() {
-                Effect::Persist { mark, write } => self.writes.push_back((mark, write)),
-                Effect::Send { to, message, after } => {
-                    self.waiting.push((after.unwrap_or_default(), to, message));
-                }
-                Effect::Apply { first, entries } => {
-                    self.tasks.push_back((Mark::default(), first.prev().plus(entries.len())));
-                }
-                Effect::Restore { snapshot, after } => {
-                    self.tasks.push_back((after, snapshot.last_included_index));
-                }
-                Effect::Rejected(_) | Effect::Halt(_) => panic!("all are honest here: {effect:?}"),
-                _ => {}
-            }
-        }
-        let durable = self.node.disk.durable;
-        let free = self.waiting.extract_if(.., |(mark, ..)| *mark <= durable);
-        let left: Vec<_> = free.map(|(_, to, message)| (to, message)).collect();
-        let after = NodeDigest::of(&self.node);
-        let record = NodeRecord::Step { seq: self.next, input, effects, after };
-        self.next += 1;
-        self.log.push(Logged { record, left: left.clone() });
-        left
-    }
-
-    fn sync(&mut self) -> Option<Mark> {
-        let mut newest = None;
-        for (mark, write) in self.writes.drain(..) {
-            self.disk.write(&write);
-            newest = Some(mark);
-        }
-        newest
-    }
-
-    fn apply(&mut self) -> Option<Index> {
-        let durable = self.node.disk.durable;
-        let (_, index) = self.tasks.pop_front_if(|(mark, _)| *mark <= durable)?;
-        self.applied = index;
-        Some(index)
-    }
-
-    fn restart(&mut self) {
-        self.writes.clear();
-        self.waiting.clear();
-        self.tasks.clear();
-        // The snapshot is loaded if the state machine is behind it.
-        self.applied = self.applied.max(self.disk.log.base().index);
-        let (config, disk) = (self.node.config.clone(), self.disk.clone());
-        self.node = Node::restart(&Paper, config, disk, self.applied).expect("a sound disk");
-        self.log_start();
     }
 }

@@ -9,3 +9,5 @@ mod golden;
 mod merge;
 mod support;
 mod trace;
+
+use crate::server;

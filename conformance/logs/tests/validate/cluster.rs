@@ -2,15 +2,13 @@
 //! loses, repeats and reorders messages, kills servers, and cuts the last lines of the logs of
 //! killed servers.
 
-use std::collections::VecDeque;
-
 use raft_core::{
-    Bytes, Config, Effect, Entry, Index, Input, LeaderStability, Limits, Mark, Message, Node,
-    NodeId, Paper, Payload, PersistentState, ReadId, TermAt, Write, step,
+    Bytes, Config, Entry, Index, Input, LeaderStability, Limits, Message, NodeId, Payload,
+    PersistentState, ReadId, TermAt,
 };
-use raft_trace::{NodeDigest, NodeRecord};
 
 use super::logs::{Logs, line_of};
+use super::server::{Logged, Server};
 
 /// The number of bytes of entries that a transport of these tests sends in one piece.
 const PIECE: usize = 80 << 10;
@@ -36,24 +34,6 @@ impl Dice {
     pub(crate) fn chance(&mut self, percent: usize) -> bool {
         self.below(100) < percent
     }
-}
-
-#[derive(Debug)]
-enum Task {
-    Apply(Index, usize),
-    Restore(Index, Mark),
-}
-
-#[derive(Debug)]
-struct Server {
-    node: Node,
-    disk: PersistentState,
-    writes: VecDeque<(Mark, Write)>,
-    waiting: Vec<(Mark, NodeId, Message)>,
-    tasks: VecDeque<Task>,
-    /// The last index that the state machine reflects.
-    applied: Index,
-    seq: u64,
 }
 
 /// A cluster of three servers.
@@ -109,19 +89,9 @@ impl Cluster {
     }
 
     fn start(&mut self, place: usize, disk: PersistentState, applied: Index, cut: &str) -> Server {
-        let config = config(place as u64 + 1);
-        let start = NodeRecord::Start { config: config.clone(), state: disk.clone(), applied };
-        self.logs.files[place].push(format!("{cut}{}", line_of(&start)));
-        let node = Node::restart(&Paper, config, disk.clone(), applied).expect("a sound disk");
-        Server {
-            node,
-            disk,
-            writes: VecDeque::new(),
-            waiting: Vec::new(),
-            tasks: VecDeque::new(),
-            applied,
-            seq: 0,
-        }
+        let (server, start) = Server::start(config(place as u64 + 1), disk, applied);
+        self.logs.files[place].push(format!("{cut}{}", line_of(&start.record)));
+        server
     }
 
     fn something_happens(&mut self) {
@@ -180,36 +150,19 @@ impl Cluster {
 
     fn sync(&mut self, place: usize) {
         let count = self.servers[place].writes.len();
-        if count == 0 {
-            return;
+        if count > 0
+            && let Some(report) = self.servers[place].sync(1 + self.dice.below(count))
+        {
+            self.input(place, report);
         }
-        let done = 1 + self.dice.below(count);
-        let server = &mut self.servers[place];
-        let mut mark = Mark::default();
-        for (issued, write) in server.writes.drain(..done) {
-            server.disk.write(&write);
-            mark = issued;
-        }
-        self.input(place, Input::Durable { mark });
     }
 
     fn apply(&mut self, place: usize) {
-        let part = self.dice.next();
-        let server = &mut self.servers[place];
-        let index = match server.tasks.pop_front() {
-            Some(Task::Apply(first, count)) => {
-                let done = 1 + usize::try_from(part % count as u64).expect("at most the count");
-                if done < count {
-                    server.tasks.push_front(Task::Apply(first.plus(done), count - done));
-                }
-                first.prev().plus(done)
-            }
-            Some(Task::Restore(base, mark)) if mark <= server.node.disk.durable => base,
-            Some(task) => return server.tasks.push_front(task),
-            None => return,
-        };
-        server.applied = index;
-        self.input(place, Input::Applied { index });
+        let random = self.dice.next();
+        let part = |count| 1 + usize::try_from(random % count as u64).expect("at most the count");
+        if let Some(report) = self.servers[place].apply(part) {
+            self.input(place, report);
+        }
     }
 
     fn snapshot(&mut self, place: usize) {
@@ -258,40 +211,15 @@ impl Cluster {
 
     /// Returns one more line of a server, for a step that no other server has seen.
     pub(crate) fn next_line(&mut self, place: usize) -> String {
-        let server = &self.servers[place];
-        let (mut node, mut effects) = (server.node.clone(), Vec::new());
-        let input = if node.is_leader() { Input::Heartbeat } else { Input::ElectionTimeout };
-        step(&Paper, &mut node, input.clone(), &mut effects);
-        let after = NodeDigest::of(&node);
-        line_of(&NodeRecord::Step { seq: server.seq + 1, input, effects, after })
+        let mut server = self.servers[place].clone();
+        let input = if server.node.is_leader() { Input::Heartbeat } else { Input::ElectionTimeout };
+        line_of(&server.input(input).record)
     }
 
     fn input(&mut self, place: usize, input: Input) {
-        let server = &mut self.servers[place];
-        let mut effects = Vec::new();
-        step(&Paper, &mut server.node, input.clone(), &mut effects);
-        server.seq += 1;
-        let after = NodeDigest::of(&server.node);
-        for effect in effects.clone() {
-            match effect {
-                Effect::Persist { mark, write } => server.writes.push_back((mark, write)),
-                Effect::Send { to, message, after } => {
-                    server.waiting.push((after.unwrap_or_default(), to, message));
-                }
-                Effect::Apply { first, entries } => {
-                    server.tasks.push_back(Task::Apply(first, entries.len()));
-                }
-                Effect::Restore { snapshot, after } => {
-                    server.tasks.push_back(Task::Restore(snapshot.last_included_index, after));
-                }
-                Effect::Rejected(_) | Effect::Halt(_) => panic!("all are honest: {effect:?}"),
-                _ => {}
-            }
-        }
-        let (durable, id) = (server.node.disk.durable, server.node.id());
-        let free = server.waiting.extract_if(.., |(mark, ..)| *mark <= durable);
-        self.network.extend(free.map(|(_, to, message)| (id, to, message)));
-        let record = NodeRecord::Step { seq: server.seq, input, effects, after };
+        let Logged { record, left } = self.servers[place].input(input);
+        let from = self.servers[place].node.id();
+        self.network.extend(left.into_iter().map(|(to, message)| (from, to, message)));
         self.logs.files[place].push(line_of(&record));
     }
 }

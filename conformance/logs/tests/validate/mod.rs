@@ -11,3 +11,5 @@ mod neighbours;
 mod removed;
 mod resumed;
 mod rewritten;
+
+use crate::server;

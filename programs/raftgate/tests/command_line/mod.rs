@@ -30,6 +30,8 @@ mod conform_traces;
 #[path = "../../../../conformance/logs/tests/validate/logs.rs"]
 #[expect(dead_code, reason = "the suite of the logs needs more of it")]
 pub(crate) mod logs;
+#[path = "../../../../conformance/logs/tests/server.rs"]
+mod server;
 
 use std::process::{Child, Command, Output, Stdio};
 

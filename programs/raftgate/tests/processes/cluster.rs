@@ -1,21 +1,20 @@
 //! Some servers, and the links between them.
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools;
-use raft_chaos::{Link, Mode};
+use raft_chaos::{Link, Mode, Process};
 use raft_kv::api::Status;
 use raft_kv::client::{Client, Options};
-use raft_testing::raise_open_file_limit;
+use raft_testing::{Ports, assert_exit};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::server::Server;
+use super::program::raftd;
 
 /// The longest time that anything may take here before the test fails.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
@@ -36,7 +35,11 @@ pub(crate) const IDS: [u64; 3] = [1, 2, 3];
 /// goes through a [`Link`].
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    servers: Vec<Server>,
+    processes: BTreeMap<u64, Process>,
+    /// The numbers of processes that were killed, and that were terminated.
+    kills: u64,
+    stops: u64,
+    _reserved: Ports,
     /// The links from each server to each other one.
     links: BTreeMap<(u64, u64), Link>,
     /// The links from clients to each server.
@@ -94,7 +97,7 @@ impl Cluster {
     /// Kills a server, and starts it with other `extra` lines in its configuration.
     pub(crate) fn restart_with(&mut self, id: u64, extra: &str) {
         self.kill(id);
-        self.server(id).configure(&self.config(id, extra));
+        std::fs::write(self.file(id, "toml"), self.config(id, extra)).unwrap();
         self.start(id);
     }
 
@@ -108,11 +111,11 @@ impl Cluster {
 
     /// Starts a cluster with the lines `first` in the configuration of server 1, and `rest` in the others.
     fn configured(servers: u64, spares: u64, first: &str, rest: &str) -> Cluster {
-        raise_open_file_limit();
         let runtime = Runtime::new().expect("the system has threads");
         let ids: Vec<u64> = (1..=servers + spares).collect();
         let founders: Vec<u64> = (1..=servers).collect();
-        let ports = free_ports(2 * ids.len());
+        let reserved = Ports::reserve();
+        let ports = reserved.several(0, u16::try_from(2 * ids.len()).unwrap());
         let (peer_ports, client_ports) = ports.split_at(ids.len());
         let at = |port| ([127, 0, 0, 1], port).into();
         let link = |target: &u16| Link::new(runtime.handle(), at(0), at(*target)).unwrap();
@@ -124,7 +127,10 @@ impl Cluster {
         let links = links.collect();
         let directory = tempfile::Builder::new().prefix("processes-").tempdir_in(ROOT);
         let mut cluster = Cluster {
-            servers: Vec::new(),
+            processes: BTreeMap::new(),
+            kills: 0,
+            stops: 0,
+            _reserved: reserved,
             links,
             doors,
             client_ports: client_ports.to_vec(),
@@ -136,7 +142,10 @@ impl Cluster {
         };
         for id in ids {
             let config = cluster.config(id, if id == 1 { first } else { rest });
-            cluster.servers.push(Server::new(id, cluster.directory.path(), &config));
+            let path = cluster.file(id, "toml");
+            std::fs::write(&path, config).unwrap();
+            let init = Command::new(raftd()).args(["init", "--config"]).arg(path).output();
+            assert_exit(&init.unwrap(), 0);
         }
         for id in cluster.ids() {
             cluster.start(id);
@@ -188,7 +197,7 @@ impl Cluster {
         // A process that has just started does not catch the signal yet.
         self.wait_for("the server to answer", |cluster| cluster.status(id).map(drop));
         self.members.retain(|member| *member != id);
-        self.server_mut(id).terminate();
+        self.terminate(id);
     }
 
     /// Returns the ids of the servers that should run.
@@ -206,25 +215,46 @@ impl Cluster {
         self.directory.path()
     }
 
-    /// Returns all servers, also those that do not run.
-    pub(crate) fn servers(&self) -> impl Iterator<Item = &Server> {
-        self.servers.iter()
+    /// Returns the ids of all servers, including spares and those that have left.
+    pub(crate) fn all_ids(&self) -> impl Iterator<Item = u64> {
+        (1..).take(self.doors.len())
     }
 
-    pub(crate) fn server(&self, id: u64) -> &Server {
-        &self.servers[place(id)]
+    /// Returns a server's configuration (`toml`), trace log (`jsonl`) or log (`stderr`).
+    pub(crate) fn file(&self, id: u64, extension: &str) -> PathBuf {
+        self.directory().join(format!("n{id}.{extension}"))
     }
 
-    pub(crate) fn server_mut(&mut self, id: u64) -> &mut Server {
-        &mut self.servers[place(id)]
-    }
-
+    /// Starts a server, unless it is up.
     pub(crate) fn start(&mut self, id: u64) {
-        self.server_mut(id).start();
+        let (mut run, log) = (Command::new(raftd()), self.file(id, "stderr"));
+        run.arg("run").arg(self.file(id, "toml")).arg("--trace-log").arg(self.file(id, "jsonl"));
+        self.processes.entry(id).or_insert_with(|| Process::spawn(&mut run, &log).unwrap());
     }
 
     pub(crate) fn kill(&mut self, id: u64) {
-        self.server_mut(id).kill();
+        self.assert_none_has_exited();
+        self.kills += u64::from(self.processes.remove(&id).is_some());
+    }
+
+    pub(crate) fn pause(&mut self, id: u64) {
+        self.processes.entry(id).and_modify(Process::pause);
+    }
+
+    /// Sends SIGTERM to a server, unless it is down. It must exit with code 0.
+    pub(crate) fn terminate(&mut self, id: u64) {
+        self.assert_none_has_exited();
+        let Some(mut process) = self.processes.remove(&id) else { return };
+        process.terminate();
+        let status = raft_testing::wait_for("its exit", || process.exit_status());
+        assert_eq!(status.code(), Some(0), "n{id}:\n{}", process.log());
+        self.stops += 1;
+    }
+
+    fn assert_none_has_exited(&mut self) {
+        for (id, process) in &mut self.processes {
+            assert_eq!(process.exit_status(), None, "n{id} has exited:\n{}", process.log());
+        }
     }
 
     /// Kills all servers, and then starts them.
@@ -235,12 +265,12 @@ impl Cluster {
 
     /// Returns the number of processes that were killed.
     pub(crate) fn kills(&self) -> u64 {
-        self.servers.iter().map(|server| server.kills).sum()
+        self.kills
     }
 
     /// Returns the number of processes that were terminated.
     pub(crate) fn stops(&self) -> u64 {
-        self.servers.iter().map(|server| server.stops).sum()
+        self.stops
     }
 
     /// Returns the link from one server to another.
@@ -270,7 +300,7 @@ impl Cluster {
     pub(crate) fn heal(&mut self) {
         self.links.values().chain(&self.doors).for_each(|link| link.set(Mode::Open));
         for id in self.ids() {
-            self.server_mut(id).go_on();
+            self.processes.entry(id).and_modify(Process::resume);
             self.start(id);
         }
     }
@@ -299,9 +329,7 @@ impl Cluster {
     /// Returns the status that a server reports, if it answers. The request does not go through a
     /// link.
     pub(crate) fn status(&self, id: u64) -> Option<Status> {
-        if !self.server(id).runs() {
-            return None;
-        }
+        self.processes.get(&id).filter(|it| !it.is_paused())?;
         let port = self.client_ports[place(id)];
         let mut client = client([port].into_iter(), PATIENCE, Duration::ZERO);
         self.runtime.block_on(client.status()).ok()
@@ -349,7 +377,7 @@ impl Cluster {
         polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             self.runtime.block_on(polls.tick());
-            self.servers.iter_mut().for_each(Server::still_there);
+            self.assert_none_has_exited();
             if let Some(found) = found(self) {
                 return found;
             }
@@ -398,23 +426,4 @@ fn client(
     let address = |port| format!("http://127.0.0.1:{port}").parse().expect("an address");
     let options = Options { request_timeout, deadline, ..Options::default() };
     Client::new(ports.map(address).collect(), options).expect("it knows somebody")
-}
-
-/// Returns ports that are not in use. They stay free while a server is down, because the system
-/// does not use this range for outgoing connections.
-fn free_ports(count: usize) -> Vec<u16> {
-    static NEXT: LazyLock<AtomicU16> =
-        LazyLock::new(|| AtomicU16::new(first_port(std::process::id())));
-    let ports = std::iter::repeat_with(|| PORTS.0 + NEXT.fetch_add(1, Ordering::Relaxed) % PORTS.1);
-    let free = |port: &u16| raft_testing::is_port_free(*port);
-    ports.take(PORTS.1.into()).filter(free).take(count).collect()
-}
-
-/// The first port of the range, and the number of ports.
-const PORTS: (u16, u16) = (12_000, 18_000);
-
-/// Returns the offset of a test process's first port in the range. Processes that run at the same
-/// time begin at different ports.
-fn first_port(process: u32) -> u16 {
-    u16::try_from(process.wrapping_mul(101) % u32::from(PORTS.1)).unwrap_or_default()
 }

@@ -65,7 +65,7 @@ fn fail(cluster: &mut Cluster, random: &mut SmallRng) -> String {
             "all are killed and started".to_owned()
         }
         7..9 => {
-            cluster.server_mut(id).halt();
+            cluster.pause(id);
             format!("n{id} stands still")
         }
         9..11 => {

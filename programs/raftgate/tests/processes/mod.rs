@@ -19,7 +19,6 @@ mod outages;
 mod planned_stops;
 pub(crate) mod program;
 mod replacement;
-mod server;
 mod snapshots;
 mod tampered;
 mod verdict;

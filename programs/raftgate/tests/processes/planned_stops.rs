@@ -13,7 +13,7 @@ fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election()
     // Each server in turn, and then the leader each time.
     for stopped in IDS.map(Some).into_iter().chain([None; 3]) {
         let id = stopped.unwrap_or_else(|| cluster.leader());
-        cluster.server_mut(id).terminate();
+        cluster.terminate(id);
         let rest: Vec<u64> = others(id).collect();
         cluster.leader_among(&rest);
         cluster.start(id);

@@ -8,7 +8,6 @@ use raft_logs::validate::{Options, ValidationReport, validate};
 
 use super::clients::Load;
 use super::cluster::Cluster;
-use super::server::Server;
 
 /// The least numbers of events in a meaningful run.
 #[derive(Clone, Copy, Debug)]
@@ -32,10 +31,10 @@ pub(crate) fn judge(cluster: &mut Cluster, load: Load, floor: Floor) -> Validati
     let history = load.finish();
     cluster.wait_until_even();
     for id in cluster.ids() {
-        cluster.server_mut(id).terminate();
+        cluster.terminate(id);
     }
-    for server in cluster.servers() {
-        let (id, said) = (server.id, server.said());
+    for id in cluster.all_ids() {
+        let said = std::fs::read_to_string(cluster.file(id, "stderr")).unwrap_or_default();
         assert!(!said.contains("panicked"), "n{id} panicked:\n{said}");
         assert!(!said.contains("cannot write the trace log"), "n{id}:\n{said}");
     }
@@ -64,7 +63,7 @@ pub(crate) fn judge(cluster: &mut Cluster, load: Load, floor: Floor) -> Validati
 
 /// Returns the paths of the trace logs of all servers that have run.
 pub(crate) fn trace_logs(cluster: &Cluster) -> Vec<PathBuf> {
-    cluster.servers().map(Server::trace_log).filter(|log| log.exists()).collect()
+    cluster.all_ids().map(|id| cluster.file(id, "jsonl")).filter(|log| log.exists()).collect()
 }
 
 /// Validates the logs, which must be a behaviour of the model.
