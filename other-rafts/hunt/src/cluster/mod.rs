@@ -32,6 +32,7 @@ use crate::safety_oracle::time::{Clocks, Jump};
 use crate::safety_oracle::{self, Observation};
 use crate::script::{Event, MessageRef, Script, StepFault, Trigger};
 use crate::target::{Packet, Path, ProtocolError, Response, Tally, Target, Topology, place};
+
 pub use capabilities::Feature;
 pub(crate) use capabilities::{Capabilities, FeatureSet, MemberRole, Optional};
 pub(crate) use conventions::Conventions;
@@ -185,10 +186,8 @@ impl Cluster {
     }
 
     pub(crate) fn count(&self, is_it: impl Fn(&Input) -> bool) -> usize {
-        self.events
-            .iter()
-            .filter(|it| matches!(&it.trigger, Trigger::Local(input) if is_it(input)))
-            .count()
+        let triggers = self.events.iter().map(|event| &event.trigger);
+        triggers.filter(|it| matches!(it, Trigger::Local(input) if is_it(input))).count()
     }
 
     /// Returns the id for a new read, unless a script has used the last one.
@@ -388,11 +387,8 @@ impl Cluster {
         let number = self.trace.as_ref().and_then(|_| {
             let beside =
                 self.network.between(packet.from, packet.to).map(|it| self.network.packet(it));
-            let alike = beside
-                .filter(|it| it.matches_ignoring_spaces(&packet.words))
-                .map(|it| &it.arrival)
-                .unique()
-                .collect_vec();
+            let alike = beside.filter(|it| it.matches_ignoring_spaces(&packet.words));
+            let alike = alike.map(|it| &it.arrival).unique().collect_vec();
             alike.iter().position(|it| **it == packet.arrival).filter(|_| alike.len() > 1)
         });
         let (words, exactly) = (Arc::clone(&packet.words), Some(Arc::clone(&packet.arrival)));

@@ -33,12 +33,12 @@ pub(crate) fn take(
             job.map(|job| HostInput::Finish { job }.into())
         }
         Trigger::Host(input) => Some(input.clone().into()),
-        Trigger::Arrival(mention) => arriving(cluster, server, mention, fit).map(Stimulus::Arrival),
-        Trigger::Failure(mention) => {
+        Trigger::Arrival(name) => arriving(cluster, server, name, fit).map(Stimulus::Arrival),
+        Trigger::Failure(name) => {
             let mut calls = cluster.calls(server);
-            calls.retain(|envelope| cluster.network.packet(*envelope).to == mention.peer);
-            let sent: Vec<usize> = cluster.network.between(server, mention.peer).collect();
-            choose(cluster, &sent, &calls, mention, fit).map(Stimulus::Failure)
+            calls.retain(|envelope| cluster.network.packet(*envelope).to == name.peer);
+            let sent: Vec<usize> = cluster.network.between(server, name.peer).collect();
+            choose(cluster, &sent, &calls, name, fit).map(Stimulus::Failure)
         }
     };
     let Some(stimulus) = stimulus.filter(|it| cluster.allows(server, it)) else { return Ok(false) };
@@ -109,25 +109,20 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
     }
 }
 
-fn arriving(
-    cluster: &mut Cluster,
-    server: u64,
-    mention: &MessageRef,
-    fit: Matching,
-) -> Option<usize> {
+fn arriving(cluster: &mut Cluster, server: u64, name: &MessageRef, fit: Matching) -> Option<usize> {
     let network = &cluster.network;
-    let sent: Vec<usize> = network.between(mention.peer, server).collect();
+    let sent: Vec<usize> = network.between(name.peer, server).collect();
     let mut possible = sent.clone();
     possible.retain(|envelope| network.packet(*envelope).reaches(cluster.view(server)));
     let has_arrived = |envelope: &usize| network.envelopes[*envelope].delivery == Delivery::Arrived;
     if !network.is_ordered {
         possible.sort_by_key(|envelope| (has_arrived(envelope), network.is_late(*envelope)));
-        return choose(cluster, &sent, &possible, mention, fit);
+        return choose(cluster, &sent, &possible, name, fit);
     }
     let next = *possible
         .iter()
         .find(|envelope| network.envelopes[**envelope].delivery == Delivery::InFlight)?;
-    let is_it = fit == Matching::Loose || choose(cluster, &sent, &[next], mention, fit).is_some();
+    let is_it = fit == Matching::Loose || choose(cluster, &sent, &[next], name, fit).is_some();
     // Any earlier messages are responses to closed RPCs, which the receiver discards.
     sent.into_iter().take_while(|it| *it < next).for_each(|it| cluster.network.lose(it));
     is_it.then_some(next)
@@ -138,29 +133,29 @@ fn choose(
     cluster: &Cluster,
     sent: &[usize],
     possible: &[usize],
-    mention: &MessageRef,
+    name: &MessageRef,
     fit: Matching,
 ) -> Option<usize> {
     let packet = |envelope: &usize| &**cluster.network.packet(*envelope);
     let first =
         |fits: &dyn Fn(&Packet) -> bool| possible.iter().copied().find(|it| fits(packet(it)));
     let numbered = || {
-        let alike = sent.iter().map(packet).filter(|it| it.matches_ignoring_spaces(&mention.words));
-        alike.map(|it| &it.arrival).unique().nth(mention.number?.checked_sub(1)?)
+        let alike = sent.iter().map(packet).filter(|it| it.matches_ignoring_spaces(&name.words));
+        alike.map(|it| &it.arrival).unique().nth(name.number?.checked_sub(1)?)
     };
-    let exact = match mention.exactly.as_ref().or_else(numbered) {
+    let exact = match name.exactly.as_ref().or_else(numbered) {
         Some(arrival) => first(&|it| it.arrival == *arrival),
-        None => first(&|it| it.words == mention.words)
-            .or_else(|| first(&|it| !it.is_reset() && it.words.starts_with(&*mention.words)))
-            .or_else(|| first(&|it| it.matches_ignoring_spaces(&mention.words))),
+        None => first(&|it| it.words == name.words)
+            .or_else(|| first(&|it| !it.is_reset() && it.words.starts_with(&*name.words)))
+            .or_else(|| first(&|it| it.matches_ignoring_spaces(&name.words))),
     };
     let is_fresh =
         |envelope: &&usize| cluster.network.envelopes[**envelope].delivery != Delivery::Arrived;
     let similar = || {
         let mut fresh = possible.iter().filter(is_fresh);
-        fresh.find(|it| kind(&packet(it).words).eq(kind(&mention.words))).copied()
+        fresh.find(|it| kind(&packet(it).words).eq(kind(&name.words))).copied()
     };
     exact.or_else(|| {
-        (fit == Matching::Loose).then(|| first(&|it| it.words == mention.words).or_else(similar))?
+        (fit == Matching::Loose).then(|| first(&|it| it.words == name.words).or_else(similar))?
     })
 }

@@ -203,25 +203,18 @@ impl TransitionCorpus {
     }
 
     /// Counts a transition, and keeps the resulting cluster as a seed if the transition is rare.
-    pub(crate) fn note(
-        &mut self,
-        transition: Transition,
-        cluster: &Cluster,
-        server: u64,
-        rng: &mut Rng,
-    ) {
-        let count = self.count(transition.signature);
+    pub(crate) fn note(&mut self, step: Transition, cluster: &Cluster, server: u64, rng: &mut Rng) {
+        let count = self.count(step.signature);
         if count >= COMMON {
             return;
         }
-        if let Some(known) = self.seen[&transition.signature].1.map(|place| &mut self.seeds[place])
-        {
+        if let Some(known) = self.seen[&step.signature].1.map(|place| &mut self.seeds[place]) {
             if rng.u32(..count) < 2 && cluster.steps <= known.cluster.steps + 20 {
                 (known.cluster, known.server) = (cluster.clone(), server);
             }
             return;
         }
-        let seed = Seed { cluster: cluster.clone(), server, transition, chosen: 0 };
+        let seed = Seed { cluster: cluster.clone(), server, transition: step, chosen: 0 };
         let worst = self.some(rng).max_by_key(|it| self.cost(*it));
         let place = worst.filter(|_| self.seeds.len() >= self.capacity).unwrap_or(self.seeds.len());
         if let Some(former) = self.seeds.get_mut(place) {
@@ -230,7 +223,7 @@ impl TransitionCorpus {
         } else {
             self.seeds.push(seed);
         }
-        self.seen.entry(transition.signature).or_default().1 = Some(place);
+        self.seen.entry(step.signature).or_default().1 = Some(place);
     }
 
     /// Chooses a seed. Returns its cluster, the server that took the rare step, and how often it was chosen before.

@@ -293,10 +293,8 @@ impl Calibration<'_, '_> {
         };
         if let Some(reason) = failure {
             self.capabilities.refused.push(optional);
-            self.note(
-                &format!("`{}` inputs make the driver fail immediately", optional.0),
-                &reason,
-            );
+            let what = format!("`{}` inputs make the driver fail immediately", optional.0);
+            self.note(&what, &reason);
             return None;
         }
         self.capabilities.taken.insert(optional);
@@ -304,18 +302,13 @@ impl Calibration<'_, '_> {
         self.settle(&mut cluster).ok().map(|()| cluster)
     }
 
-    fn give(
-        &mut self,
-        cluster: &mut Cluster,
-        server: u64,
-        input: Input,
-    ) -> Result<(), DriverError> {
+    fn give(&mut self, cluster: &mut Cluster, to: u64, input: Input) -> Result<(), DriverError> {
         let is_taken = self.capabilities.takes(&input);
         // A server that compacts automatically may have nothing to compact now, but the input must still be tried.
         let is_snapshot = input == Input::Snapshot && !cluster.is_over;
         let stimulus = Stimulus::from(input);
-        if is_taken && (is_snapshot || cluster.allows(server, &stimulus)) {
-            cluster.take(self.target, server, stimulus, |_| None)?;
+        if is_taken && (is_snapshot || cluster.allows(to, &stimulus)) {
+            cluster.take(self.target, to, stimulus, |_| None)?;
         }
         Ok(())
     }

@@ -7,8 +7,8 @@ use itertools::Itertools as _;
 use raft_core::{Index, Membership};
 use raft_driver::parts::{check_suspecting, counts_when_applied};
 use raft_driver::{
-    ANY, Action, Bounds, Control, Driver, DriverError, Input, Members, Obstacle, Property,
-    PropertySet, Recovery, Report, StopReason, Verdict,
+    ANY, Action, Bounds, Control, DriverError, Input, Members, Obstacle, Property, PropertySet,
+    Recovery, Report, StopReason, Verdict,
 };
 use raft_support::watchdog::watched;
 use raft_view::history::History;
@@ -73,13 +73,8 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
 }
 
 /// Runs the planned searches in order, until time runs out.
-pub(crate) fn run<'h>(
-    driver: &'h dyn Driver,
-    worker: &mut Worker<'h>,
-    capabilities: &Capabilities,
-    shared: &SharedState<'_>,
-    searches: &mut Vec<Search>,
-) -> Result<(), DriverError> {
+pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result<(), DriverError> {
+    let (driver, capabilities, shared) = (worker.target.driver, worker.capabilities, worker.shared);
     let threads = shared.options.threads.div_ceil(3);
     let mut options = raft_driver::Options { threads, ..raft_driver::Options::default() };
     let mut suspicion = Some(breaks_an_obligation as raft_driver::parts::Suspicion);

@@ -13,7 +13,6 @@ mod replay;
 mod shared_state;
 mod worker;
 
-use crate::fuzzer::calibration::calibrate;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
@@ -22,6 +21,7 @@ use raft_support::quantity::counted;
 
 use crate::cluster::{Capabilities, Cluster};
 use crate::coverage::Reach;
+use crate::fuzzer::calibration::calibrate;
 use crate::fuzzer::options::names;
 use crate::fuzzer::replay::{follow_exactly, is_size, unused_offers, void_lease};
 use crate::fuzzer::shared_state::SharedState;
@@ -30,6 +30,7 @@ use crate::generator::Goal;
 use crate::report::{MIN_STEPS, Report, Search};
 use crate::script::Script;
 use crate::target::{Deadline, Target, place};
+
 pub use options::{Method, Options};
 pub use replay::{Error, replay};
 pub use shared_state::Listener;
@@ -70,10 +71,8 @@ pub fn hunt_with(
     control: &Control,
     listener: Listener<'_>,
 ) -> Result<Report, Error> {
-    let sizes = options
-        .from
-        .as_ref()
-        .map_or(options.servers.clone(), |script| vec![script.topology.servers]);
+    let sizes =
+        options.from.as_ref().map_or(options.servers.clone(), |it| vec![it.topology.servers]);
     if sizes.is_empty() || !sizes.iter().all(|size| is_size(*size)) {
         return Err(Error::Servers);
     }
@@ -81,7 +80,7 @@ pub fn hunt_with(
     let started = start_drivers(driver, options.threads, sizes.iter().copied().fold(1, u64::max));
     let (start, deadline) = (began.elapsed(), Deadline::start(options.time, control));
     let shared = SharedState::new(options, deadline, listener);
-    let hunted = started.map_err(Error::from).and_then(|all| hunt_on(driver, all, &sizes, &shared));
+    let hunted = started.map_err(Error::from).and_then(|all| hunt_on(all, &sizes, &shared));
     // A driver that is stopped while it starts has not failed.
     let mut report = hunted.or_else(|error| match error {
         Error::Driver(_) if control.stopped().is_some() => Ok(nothing_yet(&shared)),
@@ -149,7 +148,6 @@ fn nothing_yet(shared: &SharedState<'_>) -> Report {
 
 /// Hunts with one thread per target.
 fn hunt_on<'h>(
-    driver: &'h dyn Driver,
     mut targets: Vec<Target<'h>>,
     sizes: &[u64],
     shared: &SharedState<'h>,
@@ -182,7 +180,7 @@ fn hunt_on<'h>(
         workers.map(|(it, target)| Worker::new(target, &capabilities, shared, it)).collect_vec();
     let mut notes = capabilities.notes.clone();
     notes.extend(roots.iter().find_map(void_lease));
-    match take_stored(&mut workers[0], &capabilities, options) {
+    match take_stored(&mut workers[0]) {
         Err(_) if workers[0].target.timed_out() => {
             notes.push(
                 "The time limit was reached before all stored runs were replayed.".to_owned(),
@@ -190,8 +188,7 @@ fn hunt_on<'h>(
         }
         taken => notes.extend(taken?),
     }
-    let Work { reach, requests, searches, error, is_unfinished } =
-        run_threads(driver, workers, &roots, (&capabilities, shared));
+    let Work { reach, requests, searches, error, is_unfinished } = run_threads(workers, &roots);
     let error = error.filter(|_| shared.deadline.control.stopped().is_none());
     let error = error.or_else(|| shared.never_confirmed());
     let findings = shared.take_findings();
@@ -223,11 +220,8 @@ fn hunt_on<'h>(
 }
 
 /// Replays [`Options::from`] and the stored regression runs. Returns notes for the report.
-fn take_stored(
-    worker: &mut Worker<'_>,
-    capabilities: &Capabilities,
-    options: &Options,
-) -> Result<Vec<String>, DriverError> {
+fn take_stored(worker: &mut Worker<'_>) -> Result<Vec<String>, DriverError> {
+    let (capabilities, options) = (worker.capabilities, worker.shared.options);
     options.from.iter().try_for_each(|script| worker.examine(script).map(drop))?;
     let is_possible = |it: &&Script| {
         capabilities.sizes.contains(&it.topology.servers)
@@ -239,16 +233,10 @@ fn take_stored(
     let (all, still) =
         (counted(breaks.len() as u64, "stored run"), breaks.iter().filter(|it| **it).count());
     let others = (options.stored.len() - breaks.len()) as u64;
-    let notes = [
-        (!breaks.is_empty())
-            .then(|| format!("Replayed first: {all}, of which {still} still violate a check.")),
-        (others > 0).then(|| {
-            format!(
-                "Skipped: {} with a different number of servers.",
-                counted(others, "stored run")
-            )
-        }),
-    ];
+    let replayed = format!("Replayed first: {all}, of which {still} still violate a check.");
+    let skipped =
+        format!("Skipped: {} with a different number of servers.", counted(others, "stored run"));
+    let notes = [(!breaks.is_empty()).then_some(replayed), (others > 0).then_some(skipped)];
     Ok(notes.into_iter().flatten().collect())
 }
 
@@ -264,12 +252,8 @@ struct Work {
 }
 
 /// Runs the workers. Worker 0 spends the last third on exhaustive searches, which find fewer bugs per second.
-fn run_threads<'h>(
-    driver: &'h dyn Driver,
-    workers: Vec<Worker<'h>>,
-    roots: &[Cluster],
-    (capabilities, shared): (&'h Capabilities, &'h SharedState<'h>),
-) -> Work {
+fn run_threads<'h>(workers: Vec<Worker<'h>>, roots: &[Cluster]) -> Work {
+    let Worker { capabilities, shared, .. } = workers[0];
     let options = shared.options;
     // An exhaustive search needs a deterministic driver.
     let may_search =
@@ -280,7 +264,7 @@ fn run_threads<'h>(
             if thread == 0 && may_search {
                 // With a step limit, finish the random runs first, so that they do not depend on the searches' speed.
                 worker.run(&mut runs, if options.most_steps.is_some() { 3 } else { 2 })?;
-                exhaustive_search::run(driver, &mut worker, capabilities, shared, &mut searches)?;
+                exhaustive_search::run(&mut worker, &mut searches)?;
             }
             worker.run(&mut runs, 3)
         };

@@ -28,8 +28,8 @@ const MAX_ESCALATIONS: usize = 8;
 pub(crate) struct Worker<'h> {
     pub(crate) target: Target<'h>,
     pub(crate) reach: Reach,
-    capabilities: &'h Capabilities,
-    shared: &'h SharedState<'h>,
+    pub(super) capabilities: &'h Capabilities,
+    pub(super) shared: &'h SharedState<'h>,
     /// The index of this worker among the workers of all shards.
     thread: usize,
     seed: u64,

@@ -1,6 +1,6 @@
 //! Divides the steps of one profile among the kinds of run. It counts steps, not time, so a seed decides every run.
 
-use crate::cluster::{Capabilities, Feature, FeatureSet};
+use crate::cluster::FeatureSet;
 use crate::generator::walk::Goal;
 
 /// The percentage of steps for recovery attempts. Attempts within an isolation scenario count half.
@@ -65,19 +65,13 @@ impl Budget {
     }
 
     /// Chooses the kind of the next run: the first that is below its share.
-    pub(super) fn due(
-        &self,
-        goal: Goal,
-        features: FeatureSet,
-        capabilities: &Capabilities,
-    ) -> Kind {
+    pub(super) fn due(&self, goal: Goal, features: FeatureSet, has_jobs: bool) -> Kind {
         let lacks = |kind, share| {
             let goes_first = matches!(kind, Kind::Overlap | Kind::LateJob);
             let all = if goes_first { self.steps } else { self.remaining_steps() };
             self.steps_by_kind[kind as usize] * 100 < all * share
         };
         let overlaps = if features.is_timed { 2 } else { u64::from(features.members) };
-        let has_jobs = capabilities.has(Feature::Jobs);
         match goal {
             Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
             Goal::Cause if lacks(Kind::Isolation, ISOLATION_SHARE) => Kind::Isolation,

@@ -103,11 +103,7 @@ impl HostFaultRates {
 }
 
 impl FaultRates {
-    pub(crate) fn draw(
-        rng: &mut Rng,
-        capabilities: &Capabilities,
-        features: FeatureSet,
-    ) -> FaultRates {
+    pub(crate) fn draw(rng: &mut Rng, capabilities: &Capabilities, features: FeatureSet) -> Self {
         // Occasionally try all inputs: one may have an effect that calibration missed.
         let tries_all = rng.u8(..32) == 0;
         let has = |feature| tries_all || capabilities.has(feature);
@@ -142,7 +138,7 @@ impl FaultRates {
     }
 
     /// Returns the fixed rates of unguided runs: a low rate for every fault that the driver supports.
-    pub(crate) fn plain(capabilities: &Capabilities) -> FaultRates {
+    pub(crate) fn plain(capabilities: &Capabilities) -> Self {
         let rate = |feature, rate| if capabilities.has(feature) { rate } else { 0 };
         FaultRates {
             order: if capabilities.conventions.is_ordered {
@@ -165,7 +161,7 @@ impl FaultRates {
     }
 
     /// Removes the faults that would derail a scenario, which injects its own.
-    pub(crate) fn mild(self) -> FaultRates {
+    pub(crate) fn mild(self) -> Self {
         let FaultRates { order, delay, seldom, mostly, host, .. } = self;
         let host = HostFaultRates {
             hold: host.hold.min(5),
@@ -177,7 +173,7 @@ impl FaultRates {
     }
 
     /// Also removes further job delays, and the crashes and errors that would cancel a pending job.
-    pub(crate) fn sparing_jobs(self) -> FaultRates {
+    pub(crate) fn sparing_jobs(self) -> Self {
         FaultRates {
             host: HostFaultRates { hold: 0, cut: 0, error: 0, ..self.host },
             ..self.mild()
@@ -185,7 +181,7 @@ impl FaultRates {
     }
 
     /// Disables snapshots and membership changes unless `features` has them.
-    pub(crate) fn within(self, features: FeatureSet) -> FaultRates {
+    pub(crate) fn within(self, features: FeatureSet) -> Self {
         let snapshot = if features.snapshots { self.snapshot } else { 0 };
         FaultRates { snapshot, change: if features.members { self.change } else { 0 }, ..self }
     }

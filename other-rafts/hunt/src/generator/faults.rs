@@ -37,7 +37,7 @@ impl Walk<'_, '_> {
         if self.chance(rates.read / 4) {
             self.read(server)?;
         }
-        if self.is_timed {
+        if self.features.is_timed {
             if self.chance(rates.timer / 2 + 2) {
                 self.pass_time(server)?;
             }

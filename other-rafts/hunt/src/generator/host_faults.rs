@@ -28,10 +28,8 @@ impl Walk<'_, '_> {
         }
         self.transitions.count(delay);
         let others = kinds.iter().filter(|_| self.rng.u8(..4) == 0).cloned().collect_vec();
-        others
-            .into_iter()
-            .chain([kind])
-            .try_for_each(|kind| self.give(server, HostInput::Hold { kind }))
+        let mut held = others.into_iter().chain([kind]);
+        held.try_for_each(|kind| self.give(server, HostInput::Hold { kind }))
     }
 
     /// Finishes a random pending job within a group. Returns whether it did.
@@ -73,7 +71,7 @@ impl Walk<'_, '_> {
                 _ => self.propose(server)?,
             }
         }
-        if self.is_timed && self.has(Feature::Leases) {
+        if self.features.is_timed && self.has(Feature::Leases) {
             // A buggy lease is wrong only briefly, so read at a stale leader whenever there is one.
             let decided = self.cluster.ghost.decided().0;
             let is_stale =

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use itertools::Itertools as _;
 
-use crate::cluster::{Feature, FeatureSet};
+use crate::cluster::Feature;
 use crate::coverage::transitions::{self, TransitionCorpus};
 use crate::coverage::{Activity, StateCorpus};
 use crate::generator::fault_rates::FaultRates;
@@ -50,7 +50,7 @@ impl Run<'_, '_> {
         }
         match self.walk.cluster.events.last().and_then(|it| it.fault.as_ref()) {
             Some(StepFault::Crash(_)) if is_fresh => {
-                self.in_fork(|run| run.walk.rival_of(server))?
+                self.in_fork(|run| run.walk.rival_of(server))?;
             }
             Some(StepFault::Error(_)) if is_fresh => {
                 (0..3)
@@ -83,8 +83,8 @@ impl Run<'_, '_> {
     }
 
     /// Isolates a server, reconnects it, and tests its resulting state in several forks.
-    pub(crate) fn isolation(&mut self, features: FeatureSet) -> Result<(), Stop> {
-        let Some(isolation) = self.walk.isolation(features, None)? else { return Ok(()) };
+    pub(crate) fn isolation(&mut self) -> Result<(), Stop> {
+        let Some(isolation) = self.walk.isolation(None)? else { return Ok(()) };
         if self.walk.capabilities.has(Feature::Reads) && self.walk.cluster.leads(isolation.server) {
             (0..3).try_for_each(|_| self.in_fork(|run| run.walk.stale_read(isolation.server)))?;
         }
@@ -98,7 +98,7 @@ impl Run<'_, '_> {
             self.try_recovery(isolation.server, if is_stuck { 0 } else { 60 })?;
         }
         self.in_fork(|run| run.walk.deliver_delayed(isolation))?;
-        if (features.snapshots || features.members) && self.walk.chance(60) {
+        if (self.walk.features.snapshots || self.walk.features.members) && self.walk.chance(60) {
             self.in_fork(|run| {
                 run.walk.revisit_old_state(isolation).and_then(|()| run.takeover(isolation))
             })?;
@@ -107,13 +107,13 @@ impl Run<'_, '_> {
     }
 
     /// Keeps a job pending through several cluster events. After each, the job finishes in a fork.
-    pub(crate) fn late_job(&mut self, features: FeatureSet) -> Result<(), Stop> {
-        let Some(server) = self.walk.begin_late_job(features)? else { return Ok(()) };
+    pub(crate) fn late_job(&mut self) -> Result<(), Stop> {
+        let Some(server) = self.walk.begin_late_job()? else { return Ok(()) };
         for _ in 0..EPISODES {
             if !self.walk.has_job(server) {
                 break;
             }
-            self.walk.episode(server, features)?;
+            self.walk.episode(server)?;
             self.in_fork(|run| {
                 run.walk.end_late_job(server)?;
                 run.sometimes_recover(server)?;
@@ -130,10 +130,10 @@ impl Run<'_, '_> {
     }
 
     /// Overlaps a rarely covered pair of activities, and then fails the leader.
-    pub(crate) fn overlaps(&mut self, features: FeatureSet) -> Result<(), Stop> {
+    pub(crate) fn overlaps(&mut self) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        let activities = Activity::possible(walk.capabilities, features);
-        let pair = walk.reach.pairs.rare(&activities, features.is_timed, walk.rng);
+        let activities = Activity::possible(walk.capabilities, walk.features);
+        let pair = walk.reach.pairs.rare(&activities, walk.features.is_timed, walk.rng);
         let Some(pair) = pair else { return Ok(()) };
         let Some(leader) = walk.prepare(pair)? else { return Ok(()) };
         (0..OVERLAPS).try_for_each(|_| {
@@ -192,7 +192,8 @@ impl Run<'_, '_> {
         if self.states.keep(walk.cluster, walk.rng) && walk.goal == Goal::Damage {
             self.probe()?;
         }
-        if self.walk.cluster.clocks.is_some() && !self.walk.is_timed && self.walk.chance(5) {
+        if self.walk.cluster.clocks.is_some() && !self.walk.features.is_timed && self.walk.chance(5)
+        {
             let rates = std::mem::take(&mut self.walk.rates);
             self.in_fork(|run| run.walk.repeat_pre_votes())?;
             self.walk.rates = rates;
@@ -228,7 +229,7 @@ impl Run<'_, '_> {
         let first = first.unwrap_or_else(|| walk.rng.usize(..recovery.up.len()));
         recovery.up.rotate_left(first);
         // A recovery by timers takes many steps.
-        let percent = if walk.is_timed { 50 } else { 10 };
+        let percent = if walk.features.is_timed { 50 } else { 10 };
         if walk.cluster.clocks.is_some() && walk.chance(percent) {
             recovery.workload = Workload::Timed;
         } else if walk.capabilities.conventions.recovers_quietly && walk.rng.bool() {

@@ -133,13 +133,14 @@ impl Scheduler {
         let least = || profiles.iter().position_min_by_key(|it| it.budget.steps * 100 / it.weight);
         let Some(place) = place.or_else(least) else { return Ok(Vec::new()) };
         let (profile, is_given) = (&mut profiles[place], given.is_some());
+        let has_jobs = capabilities.has(Feature::Jobs);
         let kind = if *is_plain {
             Kind::Plain
         } else {
-            profile.budget.due(*goal, profile.features, capabilities)
+            profile.budget.due(*goal, profile.features, has_jobs)
         };
         let (mut cluster, rare) =
-            given.map_or_else(|| profile.beginning(kind, *goal, rng), |it| (it, None));
+            given.map_or_else(|| profile.seed(kind, *goal, rng), |it| (it, None));
         let may_recover = profile.budget.may_recover() || (kind == Kind::Plain && !*is_plain);
         let Profile { ref mut states, ref mut transitions, features, .. } = *profile;
         let rates = match kind {
@@ -162,7 +163,7 @@ impl Scheduler {
             max_steps,
             rates,
             goal,
-            is_timed: features.is_timed,
+            features,
             salt,
             stalled: None,
             ongoing: Vec::new(),
@@ -174,9 +175,9 @@ impl Scheduler {
         let walked = in_step.and_then(|()| match rare {
             _ if is_given => run.flush(),
             _ if kind == Kind::Plain => run.plain(),
-            _ if kind == Kind::Isolation => run.isolation(features),
-            _ if kind == Kind::Overlap => run.overlaps(features),
-            _ if kind == Kind::LateJob => run.late_job(features),
+            _ if kind == Kind::Isolation => run.isolation(),
+            _ if kind == Kind::Overlap => run.overlaps(),
+            _ if kind == Kind::LateJob => run.late_job(),
             Some((server, chosen)) => run.after_rare_step(server, chosen),
             None => run.moves(2..=4),
         });
@@ -221,12 +222,7 @@ impl Profile {
 
     /// Chooses the cluster from which a run starts. For a seed of the transition corpus, also returns the server that
     /// took the rare step, and how often the seed was chosen before.
-    fn beginning(
-        &mut self,
-        kind: Kind,
-        goal: Goal,
-        rng: &mut Rng,
-    ) -> (Cluster, Option<(u64, u32)>) {
+    fn seed(&mut self, kind: Kind, goal: Goal, rng: &mut Rng) -> (Cluster, Option<(u64, u32)>) {
         let rare = (kind == Kind::Moves && rng.bool()).then(|| self.transitions.choose(rng));
         if let Some((cluster, server, chosen)) = rare.flatten() {
             return (cluster, Some((server, chosen)));

@@ -7,7 +7,7 @@ use itertools::Itertools as _;
 use raft_core::{Membership, NodeId};
 use raft_driver::{DriverError, Input, View};
 
-use crate::cluster::{Capabilities, Cluster, Delivery, Feature, Optional, Stimulus};
+use crate::cluster::{Capabilities, Cluster, Delivery, Feature, FeatureSet, Optional, Stimulus};
 use crate::coverage::transitions::{self, TransitionCorpus};
 use crate::coverage::{Activity, Pair, Reach};
 use crate::generator::fault_rates::{FaultRates, Order};
@@ -90,8 +90,7 @@ pub(crate) struct Walk<'w, 'd> {
     pub(crate) max_steps: usize,
     pub(crate) rates: FaultRates,
     pub(crate) goal: Goal,
-    /// Whether timers fire only through virtual time.
-    pub(crate) is_timed: bool,
+    pub(crate) features: FeatureSet,
     /// A number that decides which jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
     /// The server of a late-job scenario. Only that scenario finishes its delayed jobs.
@@ -131,7 +130,8 @@ impl Walk<'_, '_> {
         {
             return Ok(());
         }
-        if let Some(input) = input.as_ref().filter(|it| self.is_timed && forces_timer(it)) {
+        if let Some(input) = input.as_ref().filter(|it| self.features.is_timed && forces_timer(it))
+        {
             return self.await_timer(server, input);
         }
         let mut signature = transitions::before(self.cluster, server, &stimulus);
@@ -186,7 +186,7 @@ impl Walk<'_, '_> {
     /// Counts a pair for the new activity with each ongoing one.
     pub(crate) fn meet(&mut self, second: Activity) {
         for &first in &self.ongoing {
-            self.reach.pairs.add(Pair { first, second, timed: self.is_timed }, 1);
+            self.reach.pairs.add(Pair { first, second, timed: self.features.is_timed }, 1);
         }
         if !self.ongoing.contains(&second) {
             self.ongoing.push(second);

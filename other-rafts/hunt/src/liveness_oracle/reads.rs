@@ -32,7 +32,7 @@ impl Attempt<'_, '_> {
                 && self.cluster.clocks.is_none()
                 && self.cluster.open_reads.iter().any(|(at, _)| *at == self.recovery.up[place]);
             if let Some(role) = role.filter(|_| !may_queue) {
-                self.read_until_one_ends(leader, place, role)?;
+                self.retry_reads(leader, place, role)?;
             }
         }
         Ok(())
@@ -52,12 +52,7 @@ impl Attempt<'_, '_> {
         }
     }
 
-    fn read_until_one_ends(
-        &mut self,
-        leader: usize,
-        place: usize,
-        role: MemberRole,
-    ) -> Result<(), End> {
+    fn retry_reads(&mut self, leader: usize, place: usize, role: MemberRole) -> Result<(), End> {
         let (server, term) = (self.recovery.up[place], self.view(leader).term);
         let tries = if self.recovery.is_patient { TIMEOUTS_TO_RECOVER } else { TRIES };
         let mut asked = Vec::new();

@@ -59,12 +59,8 @@ impl Finding {
         let mut lines = breach(mark, &self.cause, style);
         lines.extend(self.between.iter().flat_map(|other| breach('>', other, style)));
         lines.extend(self.effect.iter().flat_map(|effect| breach('X', effect, style)));
-        lines.extend(
-            [self.outlook(), Some(self.network())]
-                .into_iter()
-                .flatten()
-                .map(|it| wrap_to(it, "", style.width)),
-        );
+        let remarks = self.outlook().into_iter().chain([self.network()]);
+        lines.extend(remarks.map(|it| wrap_to(it, "", style.width)));
         // Reuse the model checker's explanation only for crashes, duplicated messages and the recovery attempt.
         let violation = self.run.violation.or(Some((0, raft_driver::PropertySet::default())));
         let rest = Run { violation, contradicted: None, ..self.run.clone() }.explanation(style);
@@ -191,10 +187,8 @@ impl Report {
         lines.extend(self.reach.replies.in_words().map(|text| wrap(&text, "")));
         if self.features.contains(&Feature::Threads) {
             let dropped = counted(self.reach.dropped, "run");
-            lines.push(wrap(
-                &format!("Discarded as not reproducible with real threads: {dropped}."),
-                "",
-            ));
+            let line = format!("Discarded as not reproducible with real threads: {dropped}.");
+            lines.push(wrap(&line, ""));
         }
         let known =
             self.findings.iter().filter(|it| it.is_known).map(|it| it.cause.name()).join("; ");
@@ -302,11 +296,8 @@ impl Search {
             counted(bounds.terms, "term"),
             counted(bounds.commands.into(), "command"),
         ];
-        let all = sizes
-            .iter()
-            .map(String::as_str)
-            .chain(features.iter().filter(|it| it.0).map(|it| it.1))
-            .join(", ");
+        let used = features.iter().filter(|it| it.0).map(|it| it.1);
+        let all = sizes.iter().map(String::as_str).chain(used).join(", ");
         let except = self.except.iter().copied().map(Property::name).join(", ");
         let except = if except.is_empty() { except } else { format!(", except {except}") };
         match &self.end {

@@ -28,11 +28,7 @@ impl<'c> Reproducer<'c> {
         capabilities: &'c Capabilities,
     ) -> Reproducer<'c> {
         let harm = execution.rank(cause).harm;
-        let recovery = execution
-            .stall
-            .as_ref()
-            .filter(|_| harm == Harm::Stall)
-            .map(|(_, recovery)| recovery.clone());
+        let recovery = execution.stall.clone().filter(|_| harm == Harm::Stall).map(|(_, it)| it);
         Reproducer { capabilities, cause, harm, recovery }
     }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use raft_driver::{Connection, Driver, DriverError};
 
 use crate::target::cache::Cache;
+
 pub(crate) use deadline::{Deadline, out_of_time};
 pub(crate) use packet::{Packet, kind};
 pub(crate) use path::{MAX_SERVERS, Path, Topology, hash, place};
@@ -42,7 +43,7 @@ pub(crate) enum Interruption {
 }
 
 pub(crate) struct Target<'d> {
-    driver: &'d dyn Driver,
+    pub(crate) driver: &'d dyn Driver,
     slots: [Slot<'d>; MAX_SERVERS],
     pub(crate) cache: Cache,
     pub(crate) has_threads: bool,

@@ -23,11 +23,7 @@ pub(crate) enum Response {
 
 impl Response {
     /// Validates and normalizes a driver's answer.
-    pub(crate) fn new(
-        path: &Path,
-        answer: Answer,
-        host: HostOutput,
-    ) -> Result<Response, DriverError> {
+    pub(crate) fn new(path: &Path, answer: Answer, host: HostOutput) -> Result<Self, DriverError> {
         let (mut output, mut view) = match answer {
             Answer::Done(output, view) => (output, view),
             Answer::Panicked(text) => return Ok(Response::Panicked(text)),

@@ -8,7 +8,7 @@ use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{Input, Role, View};
 
-use crate::cluster::{Feature, FeatureSet};
+use crate::cluster::Feature;
 use crate::generator::scenarios::moves::MAX_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 
@@ -45,7 +45,6 @@ pub(crate) struct Isolation {
     /// A second server on the minority side of the partition. Equal to `server` if there is none.
     companion: u64,
     variant: Variant,
-    features: FeatureSet,
 }
 
 impl Isolation {
@@ -57,19 +56,15 @@ impl Isolation {
 impl Walk<'_, '_> {
     /// Partitions a minority away, and lets the majority continue. `absent` fixes the server to isolate. Returns `None`
     /// if no leader can be elected first.
-    pub(crate) fn isolation(
-        &mut self,
-        features: FeatureSet,
-        absent: Option<u64>,
-    ) -> Result<Option<Isolation>, Stop> {
+    pub(crate) fn isolation(&mut self, absent: Option<u64>) -> Result<Option<Isolation>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         if self.cluster.topology.has_new_members() && self.happens(Mostly) {
-            self.may_snapshot(leader, features, Half)?;
+            self.may_snapshot(leader, Half)?;
             self.admit(leader)?;
             self.settle(leader, Group::ALL)?;
         }
-        let variant = self.variant(features, absent.map(|it| it == leader));
+        let variant = self.variant(absent.map(|it| it == leader));
         let server = if variant.cuts_off_leader() {
             leader
         } else {
@@ -82,14 +77,14 @@ impl Walk<'_, '_> {
             }
             _ => server,
         };
-        let isolation = Isolation { server, companion, variant, features };
+        let isolation = Isolation { server, companion, variant };
         if self.happens(Seldom) {
-            self.request(leader, features, Half)?;
+            self.request(leader, Half)?;
             self.settle(leader, Group::ALL)?;
         }
         self.cut_off(leader, isolation)?;
         self.continue_without(isolation)?;
-        self.may_snapshot(server, features, Seldom)?;
+        self.may_snapshot(server, Seldom)?;
         Ok(Some(isolation))
     }
 
@@ -102,13 +97,13 @@ impl Walk<'_, '_> {
     }
 
     /// Chooses a variant. `leads` says whether the isolated server is the leader, if the server is already chosen.
-    fn variant(&mut self, features: FeatureSet, leads: Option<bool>) -> Variant {
+    fn variant(&mut self, leads: Option<bool>) -> Variant {
         let size = self.cluster.size();
         let weights = [
             (Variant::Missed, 2, true),
             (Variant::Overwritten, 5, true),
             (Variant::Unheard, if size == 5 { 4 } else { 1 }, self.has(Feature::Reads)),
-            (Variant::Misled, 4, size == 5 || (size == 4 && features.members)),
+            (Variant::Misled, 4, size == 5 || (size == 4 && self.features.members)),
         ];
         let possible = weights.into_iter().filter(|(variant, _, is_possible)| {
             *is_possible && leads.is_none_or(|it| it == variant.cuts_off_leader())
@@ -118,26 +113,26 @@ impl Walk<'_, '_> {
 
     /// Starts the work that the partition will interrupt.
     fn cut_off(&mut self, leader: u64, isolation: Isolation) -> Result<(), Stop> {
-        let Isolation { server, companion, variant, features } = isolation;
+        let Isolation { server, companion, variant } = isolation;
         match variant {
             Variant::Misled => self.mislead(leader, isolation),
             Variant::Unheard => self.leave_unheard(isolation),
             Variant::Overwritten => {
                 if companion != server && self.happens(Half) {
-                    self.request(leader, features, Half)?;
+                    self.request(leader, Half)?;
                     self.exchange(leader, isolation.minority(), MAX_MESSAGES)?;
                 }
                 self.leave_in_flight(leader, server)?;
                 (0..self.pick(&[0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
-                if features.members && self.happens(Seldom) {
+                if self.features.members && self.happens(Seldom) {
                     self.change(leader, Some(leader))
                 } else {
-                    self.request(leader, features, Mostly)
+                    self.request(leader, Mostly)
                 }
             }
             Variant::Missed if self.rng.bool() => {
                 self.leave_in_flight(leader, server)?;
-                self.request(leader, features, Mostly)?;
+                self.request(leader, Mostly)?;
                 // The server's responses stay in flight.
                 self.deliver_all(Group::ALL.only_to(server))
             }
@@ -147,16 +142,16 @@ impl Walk<'_, '_> {
 
     /// Replicates new entries to the isolated server only.
     fn mislead(&mut self, leader: u64, isolation: Isolation) -> Result<(), Stop> {
-        let Isolation { server, features, .. } = isolation;
-        if features.members && (self.cluster.size() == 4 || self.rng.bool()) {
+        let server = isolation.server;
+        if self.features.members && (self.cluster.size() == 4 || self.rng.bool()) {
             self.change(leader, Some(server))?;
             self.settle(leader, Group::ALL)?;
         }
         (0..self.pick(&[0, 1])).try_for_each(|_| self.propose(leader))?;
-        if features.members && self.happens(Mostly) {
+        if self.features.members && self.happens(Mostly) {
             self.change(leader, Some(server))?;
         } else {
-            self.request(leader, features, Mostly)?;
+            self.request(leader, Mostly)?;
         }
         self.settle(leader, isolation.minority())
     }
@@ -164,14 +159,14 @@ impl Walk<'_, '_> {
     /// Replicates an entry to all, and leaves the responses in flight. If it is a membership change, it removes the
     /// companion.
     fn leave_unheard(&mut self, isolation: Isolation) -> Result<(), Stop> {
-        let Isolation { server, companion, features, .. } = isolation;
-        if features.members && companion != server {
+        let Isolation { server, companion, .. } = isolation;
+        if self.features.members && companion != server {
             let about = self.happens(Mostly).then(|| self.other_than(server));
             let mut members = self.cluster.members(server).clone();
             members.voters.retain(|id| id.0 != companion && Some(id.0) != about);
             self.change_to(server, &members)?;
         } else {
-            self.request(server, features, Mostly)?;
+            self.request(server, Mostly)?;
         }
         let mut others = self.cluster.ids().filter(|id| *id != server);
         others.try_for_each(|id| self.deliver_all(Group::ALL.only_to(id)))
@@ -196,7 +191,7 @@ impl Walk<'_, '_> {
     }
 
     fn continue_without(&mut self, isolation: Isolation) -> Result<(), Stop> {
-        let Isolation { server, variant, features, .. } = isolation;
+        let Isolation { server, variant, .. } = isolation;
         let others = self.cluster.ids().filter(|id| !isolation.minority().has(*id)).collect_vec();
         let is_mute = variant == Variant::Missed && self.happens(Seldom);
         let group = if is_mute { Group::ALL.with_mute(server) } else { Group::of(others.clone()) };
@@ -209,19 +204,19 @@ impl Walk<'_, '_> {
             match (variant, &outsiders.sorted_by_key(|id| *id == server).collect_vec()[..]) {
                 (Variant::Misled, [.., last]) => self.promote(leader, *last)?,
                 (Variant::Overwritten | Variant::Unheard, _) => {
-                    self.request_within(leader, &others, features, Half)?;
+                    self.request_within(leader, &others, Half)?;
                 }
-                _ => self.request_within(leader, &others, features, Mostly)?,
+                _ => self.request_within(leader, &others, Mostly)?,
             }
             self.settle(leader, group)?;
-            self.may_snapshot(leader, features, Mostly)?;
+            self.may_snapshot(leader, Mostly)?;
         }
         Ok(())
     }
 
     /// Lets the isolated server catch up, fully or partly, perhaps with crashes. Returns whether it seems stuck.
     pub(crate) fn reconnect(&mut self, isolation: Isolation) -> Result<bool, Stop> {
-        let Isolation { server, features, .. } = isolation;
+        let server = isolation.server;
         let leader = self.newest_leader(Group::ALL).filter(|leader| *leader != server);
         let Some(leader) = leader else { return Ok(false) };
         if !self.cluster.members(leader).members().contains(&NodeId(server)) {
@@ -251,7 +246,7 @@ impl Walk<'_, '_> {
                 && !self.exchange_until(leader, pair, server, |it| it.commit >= commit)?
         };
         self.rates = rates;
-        self.may_snapshot(server, features, Seldom)?;
+        self.may_snapshot(server, Seldom)?;
         Ok(is_stuck)
     }
 
@@ -266,19 +261,19 @@ impl Walk<'_, '_> {
 
     /// Commits more entries, then exposes the reconnected server to old state: by late messages, or by a restart.
     pub(crate) fn revisit_old_state(&mut self, isolation: Isolation) -> Result<(), Stop> {
-        let Isolation { server, features, .. } = isolation;
+        let server = isolation.server;
         for _ in 0..self.pick(&[1, 1, 2]) {
             let Some(leader) = self.newest_leader(Group::ALL) else { break };
             let members = self.cluster.members(leader).members();
             let gone = self.cluster.ids().find(|id| !members.contains(&NodeId(*id)));
             match gone.filter(|_| self.happens(Half)) {
                 Some(gone) => self.promote(leader, gone)?,
-                None => self.request(leader, features, Half)?,
+                None => self.request(leader, Half)?,
             }
             self.settle(leader, Group::ALL)?;
         }
         if self.cluster.network.is_ordered || self.happens(Seldom) {
-            self.may_snapshot(server, features, Mostly)?;
+            self.may_snapshot(server, Mostly)?;
             return self.restart(server);
         }
         if self.happens(Seldom) {
@@ -306,7 +301,7 @@ impl Walk<'_, '_> {
         let has_failed = is_successor && !self.cluster.leads(server);
         if self.cluster.leads(server) {
             self.exchange(server, group, MAX_MESSAGES)?;
-            self.request(server, isolation.features, Mostly)?;
+            self.request(server, Mostly)?;
             self.exchange(server, group, MAX_MESSAGES)?;
         }
         Ok(has_failed)
@@ -353,27 +348,21 @@ impl Walk<'_, '_> {
     }
 
     /// Proposes a membership change with the given odds, if the run allows changes, and otherwise a command.
-    fn request(&mut self, leader: u64, features: FeatureSet, rate: Odds) -> Result<(), Stop> {
-        let changes = features.members && self.happens(rate);
+    fn request(&mut self, leader: u64, rate: Odds) -> Result<(), Stop> {
+        let changes = self.features.members && self.happens(rate);
         if changes { self.change(leader, None) } else { self.propose(leader) }
     }
 
     /// Lets all servers commit a command or a change. The leader may compact its log then.
-    pub(crate) fn commit_request(&mut self, leader: u64, features: FeatureSet) -> Result<(), Stop> {
-        self.request(leader, features, Half)?;
+    pub(crate) fn commit_request(&mut self, leader: u64) -> Result<(), Stop> {
+        self.request(leader, Half)?;
         self.settle(leader, Group::ALL)?;
-        self.may_snapshot(leader, features, Half)
+        self.may_snapshot(leader, Half)
     }
 
     /// Like [`Walk::request`], but prefers a membership in which `servers` are a majority.
-    fn request_within(
-        &mut self,
-        leader: u64,
-        servers: &[u64],
-        features: FeatureSet,
-        rate: Odds,
-    ) -> Result<(), Stop> {
-        if !(features.members && self.happens(rate)) {
+    fn request_within(&mut self, leader: u64, servers: &[u64], rate: Odds) -> Result<(), Stop> {
+        if !(self.features.members && self.happens(rate)) {
             return self.propose(leader);
         }
         let mut choices = [(); 3].map(|()| self.changed_members(leader, None));
@@ -388,8 +377,8 @@ impl Walk<'_, '_> {
         self.change_to(leader, &members)
     }
 
-    fn may_snapshot(&mut self, server: u64, features: FeatureSet, rate: Odds) -> Result<(), Stop> {
-        let takes = features.snapshots && self.happens(rate);
+    fn may_snapshot(&mut self, server: u64, rate: Odds) -> Result<(), Stop> {
+        let takes = self.features.snapshots && self.happens(rate);
         if takes { self.give(server, Input::Snapshot) } else { Ok(()) }
     }
 

@@ -6,7 +6,6 @@
 use itertools::Itertools as _;
 use raft_driver::{HostInput, Input};
 
-use crate::cluster::FeatureSet;
 use crate::generator::walk::{Group, Stop, Walk};
 
 /// The number of attempts to make the server start a job.
@@ -14,7 +13,7 @@ const TRIES: usize = 3;
 
 impl Walk<'_, '_> {
     /// Delays one kind of job at a random server, and runs the cluster until such a job is pending. Returns the server.
-    pub(crate) fn begin_late_job(&mut self, features: FeatureSet) -> Result<Option<u64>, Stop> {
+    pub(crate) fn begin_late_job(&mut self) -> Result<Option<u64>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         self.admit(leader)?;
@@ -25,13 +24,13 @@ impl Walk<'_, '_> {
         self.give(server, HostInput::Hold { kind })?;
         self.stalled = Some(server);
         for _ in 0..TRIES {
-            if features.snapshots && self.rng.bool() {
+            if self.features.snapshots && self.rng.bool() {
                 self.give(server, Input::Snapshot)?;
             }
             if self.has_job(server) {
                 break;
             }
-            self.episode(server, features)?;
+            self.episode(server)?;
         }
         Ok(Some(server))
     }
@@ -41,14 +40,14 @@ impl Walk<'_, '_> {
     }
 
     /// Plays a cluster event that may start a job at `server` or make one obsolete: a commit, an election or an isolation.
-    pub(crate) fn episode(&mut self, server: u64, features: FeatureSet) -> Result<(), Stop> {
+    pub(crate) fn episode(&mut self, server: u64) -> Result<(), Stop> {
         match (self.rng.u8(..8), self.newest_leader(Group::ALL)) {
-            (0..2, Some(leader)) => self.commit_request(leader, features),
+            (0..2, Some(leader)) => self.commit_request(leader),
             (2, _) if !self.cluster.leads(server) => self.election_of(server).map(drop),
             (2 | 3, _) => self.any_move(),
             _ => {
                 let absent = self.chance(75).then_some(server);
-                let isolation = self.isolation(features, absent)?;
+                let isolation = self.isolation(absent)?;
                 isolation.map_or(Ok(()), |it| self.reconnect(it).map(drop))
             }
         }

@@ -218,18 +218,13 @@ impl Walk<'_, '_> {
         Ok(group)
     }
 
-    /// Runs elections within a group until the candidate wins, at most `timeouts` times.
-    pub(crate) fn campaign(
-        &mut self,
-        candidate: u64,
-        group: Group,
-        timeouts: u8,
-    ) -> Result<(), Stop> {
+    /// Runs elections within a group until the candidate wins, at most `tries` times.
+    pub(crate) fn campaign(&mut self, candidate: u64, group: Group, tries: u8) -> Result<(), Stop> {
         if !self.chance(self.rates.delay) {
             self.lose_within(group)?;
         }
         self.depose(candidate, group)?;
-        for _ in 0..timeouts {
+        for _ in 0..tries {
             if self.cluster.leads(candidate) {
                 break;
             }

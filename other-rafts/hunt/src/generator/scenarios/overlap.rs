@@ -120,7 +120,7 @@ impl Walk<'_, '_> {
 
     /// Delivers messages to no server, to one, or to all but one. In a timed run, time may pass first.
     fn deliver_some(&mut self, leader: u64) -> Result<(), Stop> {
-        if self.is_timed && self.chance(25) {
+        if self.features.is_timed && self.chance(25) {
             self.pass_time(leader)?;
         }
         let server = self.other_than(leader);
@@ -136,7 +136,7 @@ impl Walk<'_, '_> {
     /// Restricts a leader to a group for one election timeout. Other messages stay in flight.
     fn partition(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
         self.meet(Activity::Partition);
-        let Some(clocks) = self.cluster.clocks.filter(|_| self.is_timed) else {
+        let Some(clocks) = self.cluster.clocks.filter(|_| self.features.is_timed) else {
             self.exchange(leader, group, MAX_MESSAGES)?;
             let mut others = self.cluster.ids().filter(|id| !group.has(*id));
             others.try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
