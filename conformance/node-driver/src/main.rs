@@ -11,6 +11,7 @@ mod server;
 mod tests;
 mod view;
 
+use std::io::Write as _;
 use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
@@ -40,6 +41,11 @@ const LIMITS: [&str; 6] = [
     "a follower applies at once, and every server compacts its log at once",
     "the view lacks timers and open calls, so a search proves nothing",
 ];
+
+const HELP: &str = "\
+The production node as a driver. It speaks the driver protocol on standard input and output.
+
+Usage: raftcheck hunt node-driver";
 
 /// The node of `raftd` and `checked-raft`, with sessions and a router.
 struct ProductionNode;
@@ -85,5 +91,8 @@ impl Raft for ProductionNode {
 }
 
 fn main() -> std::io::Result<()> {
+    if std::env::args_os().any(|it| it == "--help" || it == "-h") {
+        return writeln!(std::io::stdout(), "{HELP}");
+    }
     raft_driver::serve(&ProductionNode)
 }

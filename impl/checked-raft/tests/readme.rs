@@ -12,7 +12,7 @@ use std::{error::Error, time::Duration};
 
 #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Counter {
-    #[serde(skip)] // A bug, for the test below to find.
+    #[serde(skip)] // A deliberate bug.
     total: u64,
 }
 
@@ -34,7 +34,7 @@ impl State for Counter {
 // Call this on each server. `members` lists ids and addresses.
 pub async fn serve(id: u64, dir: &str, members: Vec<(u64, String)>) -> Result<Service<Counter>, Box<dyn Error>> {
     let service = Service::<Counter>::open(Config::new("counter", id, dir, members)).await?;
-    service.join(Duration::from_mins(5)).await?; // Waits for a quorum.
+    service.join(Duration::from_mins(5)).await?; // Awaits a quorum.
     service.submit_as("order-17", 5).await?; // Retries with this idempotency key apply once.
     assert_eq!(service.query(()).await?, 5); // A linearizable read.
     Ok(service)

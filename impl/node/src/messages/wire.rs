@@ -7,8 +7,10 @@
 //! +---------+----------+-----------+------------------+
 //! ```
 //!
-//! Numbers are little-endian. The checksum covers the body, which is a [`Frame`] in postcard's
-//! encoding. A frame is refused if it is too long, of another version, damaged, or has extra bytes
+//! Numbers are little-endian. The checksum covers the body, in postcard's encoding. Its first byte is a tag: that
+//! of a [`Frame`] variant, or of a forwarded call, a health report, an inquiry or a flow control message.
+//!
+//! A frame is refused if it is too long, of another version, damaged, or has extra bytes
 //! at the end of its body. The connection is refused with it, because the beginning of the next
 //! frame is unknown after that.
 
