@@ -7,7 +7,7 @@
 #                      [--value-size N] [--reads PERCENT] [--data DIR] [--etcd-only]
 #
 # Needs etcd, jq, and protoc to build the client of etcd. On Debian:
-#   apt-get install etcd-server jq protobuf-compiler
+#   apt-get install jq protobuf-compiler    # and put a current release of etcd on the PATH
 set -euo pipefail
 
 rounds=3 duration=10s warm_up=3s clients="1 64 256" value_size=256 reads=0 data="" etcd_only=""
