@@ -14,12 +14,12 @@
 //!    the terms of the paper. After a fork, it restores the server by replaying its inputs.
 //! 5. **`safety_oracle`** checks the step against the run's history. A violation is a [`Breach`].
 //! 6. **`coverage`** computes signatures of the step and the state. If one is new or rare, the cluster joins the corpus.
-//! 7. **`liveness_oracle`** is given a fork now and then. It stops all faults, and declares a stall unless a majority recovers.
+//! 7. **`liveness_oracle`** is given a fork now and then. It stops all faults, and declares a stall if a majority makes no progress.
 //! 8. **`shrink`** reproduces a failure on fresh servers, and minimizes it by delta debugging. The result is a [`Finding`].
 //!    If no damage has shown yet, the worker *escalates*: it fuzzes on from that run, with a separate corpus.
 //! 9. **`report`** prints the findings. **`script`** writes each run as text, which [`replay()`] executes again.
 //!
-//! In the last third of the time, one worker runs exhaustive searches of small clusters instead.
+//! By default, and if the driver is deterministic, one worker spends the last third on exhaustive searches of small clusters.
 
 mod breach;
 mod cluster;

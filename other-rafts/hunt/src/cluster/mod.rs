@@ -456,9 +456,9 @@ impl Cluster {
                 return;
             }
         };
-        let has_left =
+        let was_sent =
             |packet: &&Arc<Packet>| crash_after.is_none_or(|done| packet.after_writes <= done);
-        let sent = sent.iter().filter(has_left).collect_vec();
+        let sent = sent.iter().filter(was_sent).collect_vec();
         if is_restart(input) {
             self.network.crash(server, self.size());
         }
@@ -498,12 +498,12 @@ impl Cluster {
         }
     }
 
-    /// Runs the safety oracle on a step. `left` holds the messages that were sent before any crash.
+    /// Runs the safety oracle on a step. `emitted` holds the messages that were sent before any crash.
     fn judge(
         &mut self,
         taken: &Taken<'_>,
         response: &Response,
-        left: &[&Arc<Packet>],
+        emitted: &[&Arc<Packet>],
         is_torn: bool,
     ) {
         let Response::Done { view, output, host, .. } = response else { return };
@@ -515,11 +515,11 @@ impl Cluster {
             host,
             restarts: is_restart(input),
             fails: intended.is_some(),
-            is_mute: left.is_empty(),
+            is_mute: emitted.is_empty(),
             is_torn,
             sender: packet.map(|it| it.from).filter(|from| *from != server),
             is_in_order: !self.network.disorder.is_needed(),
-            vote: taken.vote(self.view(server), response, left),
+            vote: taken.vote(self.view(server), response, emitted),
         };
         let mut verdict = safety_oracle::judge(&mut self.ghost, &shown);
         if self.voids_lease().is_some() {

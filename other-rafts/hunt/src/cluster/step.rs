@@ -27,12 +27,12 @@ impl<'t> Taken<'t> {
         Taken { server: path.server, input, packet: None, path, crash_after: None, intended: None }
     }
 
-    /// If this step grants a vote, returns the candidate and its last log position. `left` holds the messages actually sent.
+    /// If this step grants a vote, returns the candidate and its last log position. `emitted` holds the messages actually sent.
     pub(crate) fn vote(
         &self,
         before: &View,
         response: &Response,
-        left: &[&Arc<Packet>],
+        emitted: &[&Arc<Packet>],
     ) -> Option<(NodeId, LogPosition)> {
         // After an I/O error, the view may show a vote that was denied. It counts only if the reply is unchanged.
         let (Response::Done { view, sent, .. }, Response::Done { view: after, .. }) =
@@ -46,11 +46,11 @@ impl<'t> Taken<'t> {
             == (view.term, view.voted_for, self.server, view.term);
         // Messages are opaque, so any reply to the candidate may be the vote. Require that all were sent.
         let mut answers = sent.iter().filter(|it| request.may_be_answered_by(it)).peekable();
-        let has_left = |answer: &Arc<Packet>| match self.crash_after {
+        let was_sent = |answer: &Arc<Packet>| match self.crash_after {
             Some(writes) => answer.after_writes <= writes,
-            None => left.iter().any(|it| (it.to, &it.arrival) == (answer.to, &answer.arrival)),
+            None => emitted.iter().any(|it| (it.to, &it.arrival) == (answer.to, &answer.arrival)),
         };
-        let is_granted = is_new && is_asked && answers.peek().is_some() && answers.all(has_left);
+        let is_granted = is_new && is_asked && answers.peek().is_some() && answers.all(was_sent);
         is_granted.then_some((NodeId(request.from), request.candidate?))
     }
 }

@@ -1,13 +1,13 @@
 //! Coverage and corpus: decides whether a run did something new, and keeps its cluster as a seed for later runs.
 //!
-//! The target is not instrumented, so coverage is computed from views: of `states`, `transitions` and feature `pairs`.
-//! Invariants: every corpus is bounded, and coverage only guides the search. No oracle depends on it.
+//! The target is not instrumented, so coverage is computed from views: `new_states`, rare `transitions` and feature `pairs`.
+//! Invariants: every corpus is bounded, and no oracle depends on coverage.
 
+mod new_states;
 mod pairs;
-mod reach;
-mod states;
+mod statistics;
 pub(crate) mod transitions;
 
+pub(crate) use new_states::StateCorpus;
 pub(crate) use pairs::{Activity, Pair};
-pub use reach::Reach;
-pub(crate) use states::StateCorpus;
+pub use statistics::Reach;

@@ -21,9 +21,9 @@ pub(crate) enum Activity {
     Command,
     Read,
     Transfer,
-    /// A change of the members that adds a voter.
+    /// A membership change that adds a voter.
     Promotion,
-    /// Any other change of the members.
+    /// Any other membership change.
     Change,
     Snapshot,
     Election,
@@ -86,7 +86,7 @@ pub(crate) struct Pair {
     pub(crate) timed: bool,
 }
 
-/// The number of meetings of each pair.
+/// How often each pair has overlapped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pairs(BTreeMap<Pair, u64>);
 

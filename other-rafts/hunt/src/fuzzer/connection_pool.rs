@@ -62,7 +62,7 @@ impl Connection for Pooled<'_, '_> {
 
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
         let shared = self.pool.shared;
-        let connection = self.connection.as_mut().filter(|_| shared.is_open());
+        let connection = self.connection.as_mut().filter(|_| shared.is_running());
         shared.deadline.control.progress.add(0, 1);
         connection.ok_or_else(out_of_time)?.ask(request).inspect_err(|_| self.has_failed = true)
     }

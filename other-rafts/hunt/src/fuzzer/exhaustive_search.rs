@@ -79,7 +79,7 @@ pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result
     let mut options = raft_driver::Options { threads, ..raft_driver::Options::default() };
     let mut suspicion = Some(breaks_an_obligation as raft_driver::parts::Suspicion);
     let mut plan = shared.options.shard.take(plan(capabilities)).peekable();
-    while let Some(bounds) = plan.peek().filter(|_| shared.is_open()).cloned() {
+    while let Some(bounds) = plan.peek().filter(|_| shared.is_running()).cloned() {
         let (control, began) = (Control::default(), Instant::now());
         let look = || stop_at_limit(&control, shared, began.elapsed());
         let pool = ConnectionPool::new(driver, shared, worker.target.exchange([]));
@@ -117,7 +117,7 @@ pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result
 
 /// One search may take a sixth of the time.
 fn stop_at_limit(control: &Control, shared: &SharedState<'_>, taken: Duration) {
-    if !shared.is_open() || taken > shared.options.time / 6 {
+    if !shared.is_running() || taken > shared.options.time / 6 {
         control.stop(StopReason::TimeLimit);
     } else if memory_stats::memory_stats().is_some_and(|it| it.physical_mem > MAX_MEMORY) {
         control.stop(StopReason::MemoryLimit);

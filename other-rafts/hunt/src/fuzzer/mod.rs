@@ -1,8 +1,8 @@
 //! The main loop: starts the drivers, calibrates, replays stored runs, runs one worker per thread, and builds the report.
 //!
 //! Invariants:
-//! - Workers share only the findings and the deadline. Each has its own servers, corpus and random numbers.
-//! - A hunt that was cut short, or whose driver failed, never reports that it found nothing.
+//! - Workers share only [`SharedState`]. Each has its own servers, corpus and random numbers.
+//! - A hunt that is interrupted, or that a driver error ends, never reports that it found nothing.
 
 mod calibration;
 mod connection_pool;
@@ -35,7 +35,7 @@ pub use options::{Method, Options};
 pub use replay::{Error, replay};
 pub use shared_state::Listener;
 
-/// A start of the drivers that takes longer is mentioned in the report.
+/// The report mentions the drivers' startup time if it exceeds this.
 const SLOW_START: Duration = Duration::from_secs(2);
 
 /// Hunts for bugs in a Raft for 60 s, on all processors.
@@ -81,7 +81,7 @@ pub fn hunt_with(
     let (start, deadline) = (began.elapsed(), Deadline::start(options.time, control));
     let shared = SharedState::new(options, deadline, listener);
     let hunted = started.map_err(Error::from).and_then(|all| hunt_on(all, &sizes, &shared));
-    // A driver that is stopped while it starts has not failed.
+    // If the user interrupts the hunt during startup, do not report a driver error.
     let mut report = hunted.or_else(|error| match error {
         Error::Driver(_) if control.stopped().is_some() => Ok(nothing_yet(&shared)),
         error => Err(error),

@@ -17,8 +17,8 @@ const MILDER: [(&str, &str); 1] = [("can-recover: only by a command", "can-recov
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
-    /// The time of the hunt, from the moment at which all drivers have started; 60 s by default. The confirmation of a
-    /// finding may take a tenth more, or 2 s.
+    /// The time limit, not counting the drivers' startup; 60 s by default. Confirming a finding may exceed it by 10% or by 2 s,
+    /// whichever is more.
     pub time: Duration,
     /// Limits the steps of each thread's random runs, so that slow and fast machines execute the same runs. The
     /// searches of [`Method::Whole`] then get the remaining time.
@@ -38,7 +38,7 @@ pub struct Options {
     pub stored: Vec<Script>,
     /// A prefix for all random runs. It disables the exhaustive searches.
     pub from: Option<Script>,
-    /// Whether the hunt ends as soon as it has explained one finding that is not known.
+    /// Whether to stop at the first finding that is not listed as known, after a short search for the damage that it causes.
     pub until_first: bool,
     /// The search strategy.
     pub method: Method,
@@ -54,10 +54,10 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Method {
-    /// Long runs, and in the last third also exhaustive searches.
+    /// Random runs, and exhaustive searches in the last third of the time.
     #[default]
     Whole,
-    /// Long runs alone.
+    /// Only random runs.
     LongRuns,
     /// A baseline for comparisons: unguided random steps at fixed fault rates. Only actual failures are reported.
     PlainSteps,

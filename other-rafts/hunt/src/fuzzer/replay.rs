@@ -9,7 +9,7 @@ use crate::fuzzer::calibration::calibrate_for_replay;
 use crate::report::Replay;
 use crate::script::{Script, Trigger};
 use crate::shrink::execution::{self, Execution};
-use crate::shrink::{Finding, Reproducer};
+use crate::shrink::{Finding, Shrinker};
 use crate::target::{MAX_SERVERS, Target};
 
 /// The reason why a hunt cannot begin, or a script cannot be replayed.
@@ -65,10 +65,10 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
         for cause in execution.causes() {
             let is_told =
                 |it: &Finding| it.cause.is_like(cause) && it.harm() <= execution.rank(cause).harm;
-            let reproducer = Reproducer::of(&execution, cause, &capabilities);
+            let shrinker = Shrinker::of(&execution, cause, &capabilities);
             if !findings.iter().any(is_told)
                 && let Some((finding, _)) =
-                    Finding::confirmed(&mut target, &reproducer, &reproducer.script(&execution))?
+                    Finding::confirmed(&mut target, &shrinker, &shrinker.script(&execution))?
             {
                 findings.retain(|it| !it.cause.is_like(cause));
                 findings.push(finding);

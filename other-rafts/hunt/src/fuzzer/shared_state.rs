@@ -47,7 +47,7 @@ impl<'b> SharedState<'b> {
     }
 
     /// Returns whether there is time for another run.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         let reserve = RESERVE.min(self.options.time / 20);
         !self.is_closed.load(Ordering::Relaxed) && self.deadline.has_time(reserve)
     }
@@ -65,7 +65,7 @@ impl<'b> SharedState<'b> {
         self.is_closed.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the rank of the best run with a cause.
+    /// Returns the rank of the best counterexample so far for this root cause.
     pub(crate) fn rank(&self, cause: &Breach) -> Option<Rank> {
         self.findings().get(&cause.name())?.last().map(|finding| finding.rank)
     }

@@ -17,7 +17,7 @@ use crate::fuzzer::shared_state::SharedState;
 use crate::generator::Scheduler;
 use crate::script::Script;
 use crate::shrink::execution::{self, Execution, Size};
-use crate::shrink::{Finding, Reproducer};
+use crate::shrink::{Finding, Shrinker};
 use crate::target::{Target, hash};
 
 /// The total number of seeds in all workers' corpora. Each takes about 20 kB.
@@ -59,8 +59,8 @@ impl<'h> Worker<'h> {
         if options.method == Method::PlainSteps {
             return Scheduler::plain(roots, self.capabilities, rng);
         }
-        let place = (self.thread, threads * options.shard.count());
-        Scheduler::for_causes(roots, self.capabilities, place, CORPUS_CAPACITY / threads, rng)
+        let share = (self.thread, threads * options.shard.count());
+        Scheduler::for_causes(roots, self.capabilities, share, CORPUS_CAPACITY / threads, rng)
     }
 
     /// Executes runs until `thirds`/3 of the time or of the step limit is used.
@@ -68,7 +68,7 @@ impl<'h> Worker<'h> {
         let shared = self.shared;
         let most = shared.options.most_steps.map(|most| most.saturating_mul(thirds.into()) / 3);
         let is_within = |reach: &Reach| most.is_none_or(|most| reach.steps < most);
-        let has_time = || shared.is_open() && shared.is_before(thirds);
+        let has_time = || shared.is_running() && shared.is_before(thirds);
         while self.reach.runs == 0 || (has_time() && is_within(&self.reach)) {
             let began = self.reach.steps;
             for execution in runs.next(&mut self.target, self.capabilities, &mut self.reach)? {
@@ -94,8 +94,8 @@ impl<'h> Worker<'h> {
     /// Runs only escalations, until each has succeeded or used its initial steps.
     pub(crate) fn escalate_eagerly(&mut self) -> Result<(), DriverError> {
         let is_young = |it: &Escalation| it.steps < EAGER_STEPS / 4;
-        while self.shared.is_open()
-            && self.escalations.iter().any(|it| is_young(it) && self.is_open(&it.cause))
+        while self.shared.is_running()
+            && self.escalations.iter().any(|it| is_young(it) && self.is_unresolved(&it.cause))
         {
             self.escalate(100)?;
         }
@@ -123,9 +123,9 @@ impl<'h> Worker<'h> {
         if !shared.wants(cause, rank) {
             return Ok(());
         }
-        let reproducer = Reproducer::of(execution, cause, self.capabilities);
+        let shrinker = Shrinker::of(execution, cause, self.capabilities);
         let confirmed =
-            Finding::confirmed(&mut self.target, &reproducer, &reproducer.script(execution));
+            Finding::confirmed(&mut self.target, &shrinker, &shrinker.script(execution));
         // A timeout here makes the hunt incomplete only if this run was likely to change the result.
         let is_usual =
             shared.options.knows(cause) || (rank.harm == Harm::Stall && self.saw_slow_recovery);
@@ -146,8 +146,8 @@ impl<'h> Worker<'h> {
         if shared.options.knows(cause) {
             return Ok(());
         }
-        let script = reproducer.shrink(&mut self.target, &execution, || shared.may_shrink());
-        match Finding::confirmed(&mut self.target, &reproducer, &script) {
+        let script = shrinker.shrink(&mut self.target, &execution, || shared.may_shrink());
+        match Finding::confirmed(&mut self.target, &shrinker, &script) {
             Err(_) if self.target.timed_out() => {}
             shorter => shorter?.into_iter().for_each(|(shorter, _)| shared.post(shorter)),
         }
@@ -167,17 +167,19 @@ impl<'h> Worker<'h> {
     ) -> Result<(), DriverError> {
         let place = self.escalations.iter().position(|it| it.cause.is_like(cause));
         let place = place.unwrap_or(self.escalations.len());
-        if place == MAX_ESCALATIONS || self.shared.options.knows(cause) || !self.is_open(cause) {
+        if place == MAX_ESCALATIONS
+            || self.shared.options.knows(cause)
+            || !self.is_unresolved(cause)
+        {
             return Ok(());
         }
         if place == self.escalations.len() {
             self.escalations.push(Escalation::new(Arc::clone(cause), self.seed));
         }
         let escalation = &mut self.escalations[place];
-        if self.shared.is_open() && escalation.should_shrink(execution.cluster.size(), is_best) {
-            let reproducer = Reproducer::of(execution, cause, self.capabilities);
-            let script =
-                reproducer.shrink(&mut self.target, execution, || self.shared.may_shrink());
+        if self.shared.is_running() && escalation.should_shrink(execution.cluster.size(), is_best) {
+            let shrinker = Shrinker::of(execution, cause, self.capabilities);
+            let script = shrinker.shrink(&mut self.target, execution, || self.shared.may_shrink());
             let short = execution::follow_loosely(&mut self.target, self.capabilities, &script);
             if let Some(short) = self.target.unless_dropped(short)?
                 && short.violations.cause().is_some()
@@ -191,22 +193,23 @@ impl<'h> Worker<'h> {
     }
 
     /// Returns whether a cause still lacks the ideal counterexample: damage, possible over TCP, with three or more servers.
-    fn is_open(&self, cause: &Breach) -> bool {
+    fn is_unresolved(&self, cause: &Breach) -> bool {
         self.shared.rank(cause).is_some_and(|best| {
             best.harm != Harm::Damage || best.needs_disorder || best.size == Size::Small
         })
     }
 
-    /// Divides `steps` among the open escalations, and runs them.
+    /// Divides `steps` among the unresolved escalations, and runs them.
     fn escalate(&mut self, steps: u64) -> Result<(), DriverError> {
-        let open = self.escalations.iter().filter(|it| self.is_open(&it.cause)).count().max(1);
+        let open =
+            self.escalations.iter().filter(|it| self.is_unresolved(&it.cause)).count().max(1);
         let steps = steps.div_ceil(open as u64);
         for place in 0..self.escalations.len() {
             let is_eager = self.escalations[place].steps < EAGER_STEPS;
-            if self.is_open(&self.escalations[place].cause) {
+            if self.is_unresolved(&self.escalations[place].cause) {
                 self.escalations[place].earn(steps);
             }
-            while self.escalations[place].has_budget() && self.shared.is_open() {
+            while self.escalations[place].has_budget() && self.shared.is_running() {
                 let (escalation, began) = (&mut self.escalations[place], self.reach.steps);
                 let ran =
                     escalation.runs.next(&mut self.target, self.capabilities, &mut self.reach);

@@ -34,7 +34,7 @@ pub(crate) struct FaultRates {
     pub(crate) crash: u8,
     /// A server crashes between its writes.
     pub(crate) torn: u8,
-    /// Whether crashes between writes are more likely in steps that have rarely had one.
+    /// Whether crashes between writes are more likely in kinds of step that have rarely had one.
     pub(crate) tears_rare_steps: bool,
     /// A second server campaigns at the same time.
     pub(crate) rival: u8,
@@ -59,9 +59,9 @@ pub(crate) struct HostFaultRates {
     pub(crate) lag: u8,
     /// A server crashes while a job waits.
     pub(crate) cut: u8,
-    /// An I/O operation fails. Unless this is 0, the rate is higher in steps that have rarely failed.
+    /// An I/O operation fails. Unless this is 0, the rate is higher in kinds of step that have rarely failed.
     pub(crate) error: u8,
-    /// Whether delays are more likely in steps that have rarely had one.
+    /// Whether a delayed job is more likely in kinds of step that have rarely had one.
     pub(crate) favours_rare_steps: bool,
     /// A proposal is a retry.
     pub(crate) retry: u8,

@@ -34,7 +34,7 @@ impl Walk<'_, '_> {
 
     /// Finishes a random pending job within a group. Returns whether it did.
     pub(crate) fn finish_job(&mut self, group: Group) -> Result<bool, Stop> {
-        let busy = self.cluster.up().filter(|id| group.has(*id) && self.stalled != Some(*id));
+        let busy = self.cluster.up().filter(|id| group.has(*id) && self.late_job_at != Some(*id));
         let jobs = busy.flat_map(|id| self.cluster.host(id).jobs.iter().map(move |job| (id, job)));
         // Some job kinds stay slow at some servers for the whole run, so that other work overtakes them.
         let (lag, salt) = (u64::from(self.rates.host.lag), self.salt);

@@ -25,7 +25,7 @@ const EPISODES: usize = 3;
 pub(crate) struct Run<'r, 'd> {
     pub(crate) walk: Walk<'r, 'd>,
     pub(crate) states: &'r mut StateCorpus,
-    /// Hit counts of the [majority signatures](transitions::majority) seen after overlap scenarios.
+    /// How often each [kind of majority](transitions::majority) has occurred. Only rare kinds get a liveness check at a failover.
     pub(crate) majorities: &'r mut TransitionCorpus,
     /// Whether the budget has steps left for recovery attempts.
     pub(crate) may_recover: bool,
@@ -117,7 +117,7 @@ impl Run<'_, '_> {
             self.in_fork(|run| {
                 run.walk.end_late_job(server)?;
                 run.sometimes_recover(server)?;
-                // Only a restart shows what the job has done to the disk, and the next write may repair that.
+                // Restart at once to expose what the job wrote to disk, before a later write can repair it.
                 run.walk.restart(server)?;
                 run.sometimes_recover(server)
             })?;
@@ -228,7 +228,7 @@ impl Run<'_, '_> {
         let first = recovery.up.iter().position(|id| *id == server && walk.rng.bool());
         let first = first.unwrap_or_else(|| walk.rng.usize(..recovery.up.len()));
         recovery.up.rotate_left(first);
-        // A recovery by timers takes many steps.
+        // Recovery in virtual time takes many steps, so it is tried less often.
         let percent = if walk.features.is_timed { 50 } else { 10 };
         if walk.cluster.clocks.is_some() && walk.chance(percent) {
             recovery.workload = Workload::Timed;

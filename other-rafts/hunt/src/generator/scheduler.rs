@@ -165,7 +165,7 @@ impl Scheduler {
             goal,
             features,
             salt,
-            stalled: None,
+            late_job_at: None,
             ongoing: Vec::new(),
         };
         let executions = Vec::new();

@@ -24,7 +24,7 @@ const MAX_CHANGES: usize = 6;
 /// The reason why a move ends early.
 pub(crate) enum Stop {
     Driver(DriverError),
-    /// The run has found what it was looking for, or cannot go on.
+    /// The run has reached its [`Goal`], or the cluster can take no more steps.
     Found,
 }
 
@@ -94,7 +94,7 @@ pub(crate) struct Walk<'w, 'd> {
     /// A number that decides which jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
     /// The server of a late-job scenario. Only that scenario finishes its delayed jobs.
-    pub(crate) stalled: Option<u64>,
+    pub(crate) late_job_at: Option<u64>,
     /// The activities since the last commit.
     pub(crate) ongoing: Vec<Activity>,
 }

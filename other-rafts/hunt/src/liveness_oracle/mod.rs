@@ -23,7 +23,7 @@ use crate::target::{Target, place};
 /// The limit of deliveries after one input. Some Rafts retry a rejected request immediately, forever.
 const MAX_ARRIVALS: usize = 100;
 
-/// How often a leader is asked for a change before it counts as stuck.
+/// A leader that ignores this many requests for a membership change is reported as stalled.
 const REQUESTS_FOR_A_CHANGE: usize = 8;
 
 /// The default number of election timeouts within which a timed recovery must succeed. If only one server of three can
@@ -40,7 +40,7 @@ pub(crate) struct Recovery {
     pub(crate) up: Vec<u64>,
     /// Whether the leader must then also change the membership and transfer leadership, if the driver supports that.
     pub(crate) does_admin: bool,
-    /// Whether the schedule is [patient](FairSchedule::patient). Only then is a failure reported.
+    /// Whether to use the [long schedule](FairSchedule::patient), which must confirm a stall before it is reported.
     pub(crate) is_patient: bool,
     pub(crate) workload: Workload,
 }
@@ -103,7 +103,7 @@ pub(crate) fn hardest_recoveries(cluster: &Cluster) -> Vec<Recovery> {
 }
 
 /// Returns whether this set of servers is required to recover.
-pub(crate) fn is_fair(cluster: &Cluster, recovery: &Recovery) -> bool {
+pub(crate) fn is_required(cluster: &Cluster, recovery: &Recovery) -> bool {
     recoveries(cluster).iter().any(|it| it.up.iter().eq(recovery.up.iter().sorted()))
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn attempt(
     match attempt.release().and_then(|()| attempt.lose_messages()).and_then(|()| attempt.run()) {
         Ok(()) | Err(End::Over) => Ok(()),
         Err(End::Driver(error)) => Err(error),
-        Err(End::Stall(_)) if may_surprise && !is_fair(cluster, recovery) => Ok(()),
+        Err(End::Stall(_)) if may_surprise && !is_required(cluster, recovery) => Ok(()),
         Err(End::Stall(breach)) => {
             cluster.violations.all.push(Arc::new(Breach { step, ..breach }));
             cluster.is_over = true;
@@ -261,7 +261,7 @@ impl Attempt<'_, '_> {
 
     /// Advances all running servers' clocks equally, from one timer to the next. Messages take no time.
     fn recover_in_time(&mut self) -> Result<(), End> {
-        // Without `timer`, all timers would fire together, and any Raft would split its votes.
+        // If the driver does not report its next timer, all timers fire together, and any Raft splits its votes.
         let Some(clocks) = self.cluster.clocks.filter(|_| self.target.shows_timers) else {
             return Ok(());
         };
@@ -289,7 +289,7 @@ impl Attempt<'_, '_> {
                 }
             }
             if now >= timeouts * clocks.timeout() {
-                // Timers are to blame only if the servers can recover at all.
+                // If the cluster is stuck even with timers fired directly, report that stall instead.
                 self.recover()?;
                 // Report the full limit: a patient attempt waits that long before the stall is confirmed.
                 return Err(End::of(&Stall::TooLate { timeouts: stated }));

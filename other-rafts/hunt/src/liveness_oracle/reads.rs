@@ -78,7 +78,7 @@ impl Attempt<'_, '_> {
         Err(End::Stall(Breach::new(Check::ReadEnds, reason).by(role.name())))
     }
 
-    /// Provides what a read may wait for, the cheapest first: a heartbeat, a commit, and then time.
+    /// Tries to unblock a pending read. Successive rounds add a heartbeat, a commit, and elapsed time.
     fn help_reads(&mut self, leader: usize, round: u16) -> Result<(), End> {
         match (round, self.cluster.clocks) {
             (1, _) => {

@@ -21,7 +21,7 @@ use crate::target::{Tally, Topology, place};
 const SHORT: u64 = 50_000;
 
 impl Finding {
-    /// Returns its name and what it leads to, in one line.
+    /// Returns one line with the finding's name and its effect.
     pub fn headline(&self) -> String {
         let name = printable_line(&self.cause.name());
         match (&self.effect, self.harm()) {
@@ -93,7 +93,7 @@ impl Finding {
 }
 
 impl Replay {
-    /// Returns its findings. Without any, it returns the table of the run, and what was judged.
+    /// Formats the findings. If there are none, formats the run and a summary of the checks.
     pub fn show(&self, style: Style) -> String {
         if !self.findings.is_empty() {
             let headline = |it: &Finding| wrap_to(&it.headline(), "", style.width) + "\n";

@@ -50,7 +50,7 @@ pub struct Report {
     pub is_too_short: bool,
     /// Whether the hunt was stopped from outside.
     pub was_stopped: bool,
-    /// The seed.
+    /// The seed of the random number generator.
     pub seed: u64,
     /// The number of threads.
     pub threads: usize,
@@ -66,8 +66,7 @@ impl Report {
         self.findings.iter().filter(|finding| !finding.is_known)
     }
 
-    /// Returns whether the hunt has run to its end, and found nothing new. That proves nothing beyond its
-    /// [searches](Report::searches).
+    /// Returns whether the hunt completed without a new finding. Only its exhaustive [searches](Report::searches) are proofs.
     pub fn found_nothing(&self) -> bool {
         self.exit() == Exit::Fine
     }

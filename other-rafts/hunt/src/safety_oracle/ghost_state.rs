@@ -62,7 +62,7 @@ pub(crate) struct Tenure {
     pub(crate) log: Arc<[Entry]>,
     /// The highest index that the leader legitimately committed, even if it crashed in that step.
     pub(crate) commit: Index,
-    /// How much of this log each server has ever had in this term, and so may have acknowledged.
+    /// For each server, the longest prefix of `log` that it ever held in this term, and so may have acknowledged.
     pub(crate) acknowledged: [Index; MAX_SERVERS],
     /// Like `acknowledged`, but without the entries that a server lost before it saw a later term.
     pub(crate) kept: [Index; MAX_SERVERS],
@@ -84,7 +84,7 @@ pub(crate) struct GhostState {
     pub(crate) has_stopped: [bool; MAX_SERVERS],
     pub(crate) history: History,
     pub(crate) tenures: Vec<Tenure>,
-    /// The votes that views have shown, each with the end of the voter's log. A candidate may count no others.
+    /// Every vote seen in a view, with the voter's last log position. A candidate may count only these votes.
     pub(crate) shown_votes: Vec<(Vote, (Term, Index))>,
     /// The binding votes: those that were sent, and each leader's vote for itself.
     pub(crate) cast_votes: Vec<Vote>,

@@ -22,8 +22,8 @@ pub(crate) fn leader_appends(step: &Step<'_>) -> Result<(), Breach> {
     Err(Breach::new(Obligation::LeaderOnlyAppends, detail))
 }
 
-/// A server may drop an entry that its leader does not have, or that contradicts a commit. A leader that steps down
-/// may also drop what it has created and not committed, as a crash could: nobody else has counted its copy.
+/// Checks that a server truncates only entries that its leader lacks or that conflict with a commit. A leader that steps down
+/// may also discard its own uncommitted entries, since a crash could lose them too.
 pub(crate) fn keeps_what_agrees(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (before, after) = (step.before, step.after);
     let kept = agreement(log(before), log(after));

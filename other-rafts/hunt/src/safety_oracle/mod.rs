@@ -57,7 +57,7 @@ pub(crate) struct Verdict {
     pub(crate) breaches: Vec<Breach>,
     /// Any other obligations that the step violates.
     pub(crate) further: Vec<Breach>,
-    /// Whether a snapshot hides entries that no view has shown. Then nothing further can be judged.
+    /// Whether a snapshot covers entries that the oracle never saw. The rest of the run cannot be checked then.
     pub(crate) is_blind: bool,
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn judge(ghost: &mut GhostState, shown: &Observation<'_>) -> Verdict 
     let has_seen_entries =
         ghost.decided() > Index::ZERO || ghost.tenures.iter().any(|it| !it.log.is_empty());
     if view.commit == 0 && view.log.is_empty() && !has_seen_entries {
-        // A view without a log may still show its snapshot. Then only its commands can be judged.
+        // A driver that hides its log may still report a snapshot. Ignore that, and check only the applied commands.
         (folded.log, folded.commit) = (LogView::default(), Index::ZERO);
     }
     let Some(replaced) = replaced(ghost, folded.log.base) else {

@@ -65,7 +65,7 @@ pub(crate) enum Trigger {
 }
 
 impl Event {
-    /// Returns the time that passes in it, in ms, if it is a wait.
+    /// If this event is a wait, returns its duration in ms.
     pub(crate) fn wait(&self) -> Option<u64> {
         if let Trigger::Host(HostInput::Wait { ms }) = self.trigger { Some(ms) } else { None }
     }
@@ -76,7 +76,7 @@ impl Event {
         Some(operation)
     }
 
-    /// Returns the number of its read, if it is one.
+    /// If this event is a read, returns its id.
     pub(crate) fn read(&self) -> Option<u64> {
         let Trigger::Local(input) = &self.trigger else { return None };
         if let Input::Read { id } = **input { Some(id) } else { None }
@@ -183,7 +183,7 @@ impl Script {
         Ok(script)
     }
 
-    /// Returns the script of a check's trace.
+    /// Converts a counterexample of the model checker to a script.
     pub fn of_trace(trace: &Trace) -> Script {
         Script::of_actions(trace.bounds.servers, &trace.actions)
     }
@@ -215,7 +215,7 @@ impl Script {
 
     fn read(&mut self, step: &str) -> Result<(), String> {
         let (first, rest) = step.split_once(' ').unwrap_or((step, ""));
-        // A message is lost if no step lets it arrive.
+        // Skip `lost` rows: a message that no step delivers is lost anyway.
         if first == "lost" {
             return Ok(());
         }

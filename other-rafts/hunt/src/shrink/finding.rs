@@ -8,7 +8,7 @@ use crate::breach::{Breach, Harm};
 use crate::cluster::Disorder;
 use crate::script::Script;
 use crate::shrink::execution::{Execution, Rank};
-use crate::shrink::reproducer::Reproducer;
+use crate::shrink::shrinker::Shrinker;
 use crate::target::Target;
 
 /// A bug in a Raft or in its driver. Its run has been reproduced on fresh servers.
@@ -26,7 +26,7 @@ pub struct Finding {
     pub disorder: Disorder,
     /// The inputs of the run.
     pub script: Script,
-    /// The run with its views. The last step is marked as the violation, and an earlier cause as contradicted.
+    /// The run with the servers' views. `violation` marks its last step, and `contradicted` the root cause, if that is earlier.
     pub run: Run,
     /// Whether the user has listed it as known.
     pub is_known: bool,
@@ -40,15 +40,15 @@ impl Finding {
     /// Returns a finding if the script reproduces the failure on fresh servers.
     pub(crate) fn confirmed(
         target: &mut Target<'_>,
-        reproducer: &Reproducer<'_>,
+        shrinker: &Shrinker<'_>,
         script: &Script,
     ) -> Result<Option<(Finding, Execution)>, DriverError> {
-        let confirmed = reproducer.confirm(target, script);
+        let confirmed = shrinker.confirm(target, script);
         let Some(Some(execution)) = target.unless_dropped(confirmed)? else { return Ok(None) };
-        let Some(cause) = execution.causes().find(|it| it.is_like(reproducer.cause)) else {
+        let Some(cause) = execution.causes().find(|it| it.is_like(shrinker.cause)) else {
             return Ok(None);
         };
-        let mut run = execution.run(target, reproducer.capabilities)?;
+        let mut run = execution.run(target, shrinker.capabilities)?;
         run.contradicted = cause.step.checked_sub(1).filter(|place| place + 1 < run.steps.len());
         let effect = execution.effect(cause).map(|effect| Breach::clone(effect));
         let between = execution.cluster.violations.later.iter().filter(|_| effect.is_some());

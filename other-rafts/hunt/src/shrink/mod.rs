@@ -1,11 +1,11 @@
-//! Turns a failing [`execution`] into a [`Finding`]: a [`Reproducer`] confirms it and shrinks its script.
+//! Turns a failing [`execution`] into a [`Finding`]: a [`Shrinker`] confirms it and shrinks its script.
 //!
-//! Invariants: every finding was reproduced on fresh servers. Shrinking keeps the root cause and the severity, and a
-//! run that TCP allows stays such a run.
+//! Invariants: every finding was reproduced on fresh servers. Shrinking keeps the root cause, never lowers the severity,
+//! and adds no duplicated or reordered message to a run that had none.
 
 pub(crate) mod execution;
 mod finding;
-mod reproducer;
+mod shrinker;
 
 pub use finding::Finding;
-pub(crate) use reproducer::Reproducer;
+pub(crate) use shrinker::Shrinker;

@@ -319,7 +319,7 @@ impl Walk<'_, '_> {
         Ok(has_all && self.cluster.members(server).is_voter(NodeId(server)))
     }
 
-    /// Returns the leader of some servers. If they have none, they try to elect one.
+    /// Returns the leader among `servers`, after trying to elect one if there is none.
     pub(crate) fn leader_among(
         &mut self,
         servers: &[u64],
@@ -353,7 +353,7 @@ impl Walk<'_, '_> {
         if changes { self.change(leader, None) } else { self.propose(leader) }
     }
 
-    /// Lets all servers commit a command or a change. The leader may compact its log then.
+    /// Commits a command or a membership change on all servers. The leader may then take a snapshot.
     pub(crate) fn commit_request(&mut self, leader: u64) -> Result<(), Stop> {
         self.request(leader, Half)?;
         self.settle(leader, Group::ALL)?;

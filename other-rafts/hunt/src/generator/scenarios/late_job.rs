@@ -22,7 +22,7 @@ impl Walk<'_, '_> {
         let (server, kinds) = (self.any_server(), &self.capabilities.offers.jobs);
         let kind = kinds[self.rng.usize(..kinds.len())].clone();
         self.give(server, HostInput::Hold { kind })?;
-        self.stalled = Some(server);
+        self.late_job_at = Some(server);
         for _ in 0..TRIES {
             if self.features.snapshots && self.rng.bool() {
                 self.give(server, Input::Snapshot)?;

@@ -13,23 +13,23 @@ use crate::script::{Event, Script, Trigger};
 use crate::shrink::execution::Execution;
 use crate::target::Target;
 
-/// The test that a candidate script must pass: the same root cause, and at least the same severity.
-pub(crate) struct Reproducer<'c> {
+/// Accepts a candidate script if it fails with the same root cause, and at least the same severity.
+pub(crate) struct Shrinker<'c> {
     pub(crate) capabilities: &'c Capabilities,
     pub(crate) cause: &'c Breach,
     harm: Harm,
     recovery: Option<Recovery>,
 }
 
-impl<'c> Reproducer<'c> {
+impl<'c> Shrinker<'c> {
     pub(crate) fn of(
         execution: &Execution,
         cause: &'c Breach,
         capabilities: &'c Capabilities,
-    ) -> Reproducer<'c> {
+    ) -> Shrinker<'c> {
         let harm = execution.rank(cause).harm;
         let recovery = execution.stall.clone().filter(|_| harm == Harm::Stall).map(|(_, it)| it);
-        Reproducer { capabilities, cause, harm, recovery }
+        Shrinker { capabilities, cause, harm, recovery }
     }
 
     pub(crate) fn script(&self, execution: &Execution) -> Script {
@@ -61,7 +61,7 @@ impl<'c> Reproducer<'c> {
         let is_due = |recovery: &&Recovery| {
             !self.is_met(&execution)
                 && !execution.cluster.is_over
-                && liveness_oracle::is_fair(&execution.cluster, recovery)
+                && liveness_oracle::is_required(&execution.cluster, recovery)
         };
         if let Some(recovery) = recovery.filter(is_due) {
             let events = execution.cluster.events.len();
