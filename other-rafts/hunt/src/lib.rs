@@ -10,7 +10,7 @@
 //! 2. **`generator`** picks a cluster from the corpus as the seed, draws fault rates, and plays a scenario. It makes the
 //!    random choices: which message arrives, which server crashes, which write fails.
 //! 3. **`cluster`** executes each step. It simulates the network and the clocks, and can be cloned to fork a run.
-//! 4. **`target`** gives the input to the real server. It returns the messages sent and a *view*: the server's state in
+//! 4. **`fuzz_target`** gives the input to the real server. It returns the messages sent and a *view*: the server's state in
 //!    the terms of the paper. After a fork, it restores the server by replaying its inputs.
 //! 5. **`safety_oracle`** checks the step against the run's history. A violation is a [`Breach`].
 //! 6. **`coverage`** computes signatures of the step and the state. If one is new or rare, the cluster joins the corpus.
@@ -24,6 +24,7 @@
 mod breach;
 mod cluster;
 mod coverage;
+mod fuzz_target;
 mod fuzzer;
 mod generator;
 mod liveness_oracle;
@@ -31,13 +32,12 @@ mod report;
 mod safety_oracle;
 mod script;
 mod shrink;
-mod target;
 
 pub use breach::{Breach, Check, Harm};
 pub use cluster::{Disorder, Feature};
 pub use coverage::Reach;
+pub use fuzz_target::Tally;
 pub use fuzzer::{Error, Listener, Method, Options, hunt, hunt_with, replay};
 pub use report::{End, Replay, Report, Search};
 pub use script::{Script, ScriptError};
 pub use shrink::Finding;
-pub use target::Tally;

@@ -6,8 +6,8 @@ use raft_driver::{About, HostInput, Input, Offers};
 use serde::Serialize;
 
 use crate::cluster::conventions::Conventions;
+use crate::fuzz_target::Topology;
 use crate::script::Trigger;
-use crate::target::Topology;
 
 /// An optional feature of a Raft or of its driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

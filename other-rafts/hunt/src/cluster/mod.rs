@@ -26,12 +26,12 @@ use crate::breach::{Breach, Check};
 use crate::cluster::network::Network;
 use crate::cluster::step::{Taken, is_restart, panic};
 use crate::cluster::violations::Violations;
+use crate::fuzz_target::{Packet, Path, ProtocolError, Response, Tally, Target, Topology, place};
 use crate::safety_oracle::clients::Clients;
 use crate::safety_oracle::ghost_state::{GhostState, log};
 use crate::safety_oracle::time::{Clocks, Jump};
 use crate::safety_oracle::{self, Observation};
 use crate::script::{Event, MessageRef, Script, StepFault, Trigger};
-use crate::target::{Packet, Path, ProtocolError, Response, Tally, Target, Topology, place};
 
 pub use capabilities::Feature;
 pub(crate) use capabilities::{Capabilities, FeatureSet, MemberRole, Optional};

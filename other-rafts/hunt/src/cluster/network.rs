@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::target::Packet;
+use crate::fuzz_target::Packet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Delivery {

@@ -7,8 +7,8 @@ use raft_view::notation::role_name;
 
 use crate::cluster::network::Delivery;
 use crate::cluster::{Cluster, Stimulus};
+use crate::fuzz_target::{Packet, Response, Target, kind, place};
 use crate::script::{Event, MessageRef, StepFault, Trigger};
-use crate::target::{Packet, Response, Target, kind, place};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Matching {

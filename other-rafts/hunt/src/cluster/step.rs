@@ -7,7 +7,7 @@ use raft_core::{LogPosition, NodeId};
 use raft_driver::{Input, Property, View};
 
 use crate::breach::Breach;
-use crate::target::{Packet, Path, Response};
+use crate::fuzz_target::{Packet, Path, Response};
 
 /// An input that a server has handled.
 #[derive(Clone, Copy)]

@@ -12,8 +12,8 @@ use raft_view::obligations::whole_log::configurations;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::Cluster;
+use crate::fuzz_target::hash;
 use crate::safety_oracle::ghost_state::{Tenure, log};
-use crate::target::hash;
 
 /// A seed may exceed the initial cluster by at most this many steps, and by this much [`depth`].
 const MAX_STEPS: usize = 150;

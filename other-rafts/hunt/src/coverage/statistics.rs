@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::cluster::{Cluster, Optional};
 use crate::coverage::pairs::Pairs;
+use crate::fuzz_target::Tally;
 use crate::safety_oracle::ghost_state::log;
-use crate::target::Tally;
 
 /// Totals and maxima over all random runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

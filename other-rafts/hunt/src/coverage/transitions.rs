@@ -14,9 +14,9 @@ use rustc_hash::FxHashMap;
 
 use crate::breach::Check;
 use crate::cluster::{Cluster, Stimulus};
+use crate::fuzz_target::{Packet, Response, hash, kind};
 use crate::safety_oracle::ghost_state::{agreement, end};
 use crate::script::StepFault;
-use crate::target::{Packet, Response, hash, kind};
 
 /// A transition that has occurred this many times is no longer rare.
 const COMMON: u32 = 200;

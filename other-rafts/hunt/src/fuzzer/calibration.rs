@@ -10,8 +10,8 @@ use crate::breach::Harm;
 use crate::cluster::{
     Capabilities, Cluster, Conventions, Envelope, Feature, MemberRole, Optional, Stimulus,
 };
+use crate::fuzz_target::{MAX_SERVERS, Response, Target, Topology};
 use crate::liveness_oracle::{self, Recovery};
-use crate::target::{MAX_SERVERS, Response, Target, Topology};
 
 /// The cluster size that every Raft must support.
 const USUAL: u64 = 3;

@@ -4,8 +4,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_driver::{About, Answer, Connection, Driver, DriverError, Request};
 
+use crate::fuzz_target::out_of_time;
 use crate::fuzzer::shared_state::SharedState;
-use crate::target::out_of_time;
 
 type Connections<'d> = Vec<Box<dyn Connection + 'd>>;
 

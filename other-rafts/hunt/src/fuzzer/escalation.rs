@@ -7,8 +7,8 @@ use std::sync::Arc;
 use fastrand::Rng;
 
 use crate::breach::Breach;
+use crate::fuzz_target::{MAX_SERVERS, hash, place};
 use crate::generator::Scheduler;
-use crate::target::{MAX_SERVERS, hash, place};
 
 /// An escalation gets its full share for this many steps, and a quarter of that share afterwards.
 pub(super) const EAGER_STEPS: u64 = 60_000;

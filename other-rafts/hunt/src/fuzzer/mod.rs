@@ -21,6 +21,7 @@ use raft_support::quantity::counted;
 
 use crate::cluster::{Capabilities, Cluster};
 use crate::coverage::Reach;
+use crate::fuzz_target::{Deadline, Target, place};
 use crate::fuzzer::calibration::calibrate;
 use crate::fuzzer::options::names;
 use crate::fuzzer::replay::{follow_exactly, is_size, unused_offers, void_lease};
@@ -29,7 +30,6 @@ use crate::fuzzer::worker::Worker;
 use crate::generator::Goal;
 use crate::report::{MIN_STEPS, Report, Search};
 use crate::script::Script;
-use crate::target::{Deadline, Target, place};
 
 pub use options::{Method, Options};
 pub use replay::{Error, replay};

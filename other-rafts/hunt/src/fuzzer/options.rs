@@ -5,8 +5,8 @@ use std::time::Duration;
 use raft_support::shard::Shard;
 
 use crate::breach::Breach;
+use crate::fuzz_target::MAX_SERVERS;
 use crate::script::Script;
-use crate::target::MAX_SERVERS;
 
 /// Pairs of (milder, worse) findings: listing the worse one as known also covers the milder. One bug usually causes
 /// both, and existing files of known findings may predate the milder name.

@@ -5,12 +5,12 @@ use raft_driver::{Driver, DriverError, HostInput, Run};
 
 use crate::cluster::playback::{self, Matching};
 use crate::cluster::{Capabilities, Cluster, Optional};
+use crate::fuzz_target::{MAX_SERVERS, Target};
 use crate::fuzzer::calibration::calibrate_for_replay;
 use crate::report::Replay;
 use crate::script::{Script, Trigger};
 use crate::shrink::execution::{self, Execution};
 use crate::shrink::{Finding, Shrinker};
-use crate::target::{MAX_SERVERS, Target};
 
 /// The reason why a hunt cannot begin, or a script cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

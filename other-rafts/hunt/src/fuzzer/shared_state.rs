@@ -8,10 +8,10 @@ use std::time::Duration;
 use raft_driver::DriverError;
 
 use crate::breach::{Breach, Harm};
+use crate::fuzz_target::Deadline;
 use crate::fuzzer::options::Options;
 use crate::shrink::Finding;
 use crate::shrink::execution::Rank;
-use crate::target::Deadline;
 
 /// Without a limit, a driver that invents a new name for each failure would exhaust memory.
 const MAX_FINDINGS: usize = 50;

@@ -11,6 +11,7 @@ use raft_driver::DriverError;
 use crate::breach::{Breach, Harm};
 use crate::cluster::{Capabilities, Cluster};
 use crate::coverage::Reach;
+use crate::fuzz_target::{Target, hash};
 use crate::fuzzer::escalation::{EAGER_STEPS, Escalation};
 use crate::fuzzer::options::Method;
 use crate::fuzzer::shared_state::SharedState;
@@ -18,7 +19,6 @@ use crate::generator::Scheduler;
 use crate::script::Script;
 use crate::shrink::execution::{self, Execution, Size};
 use crate::shrink::{Finding, Shrinker};
-use crate::target::{Target, hash};
 
 /// The total number of seeds in all workers' corpora. Each takes about 20 kB.
 const CORPUS_CAPACITY: usize = 20_000;

@@ -5,10 +5,10 @@ use raft_core::NodeId;
 use raft_driver::{HostInput, Input, Role};
 
 use crate::cluster::Feature;
+use crate::fuzz_target::hash;
 use crate::generator::step_faults::RARE;
 use crate::generator::walk::{Group, Stop, Walk};
 use crate::safety_oracle::time::TIMEOUTS_TO_CAMPAIGN;
-use crate::target::hash;
 
 /// A wait for a timer lasts at least the election timeout divided by this. Many timers fire at every tick.
 const PARTS_OF_A_TIMEOUT: u64 = 20;

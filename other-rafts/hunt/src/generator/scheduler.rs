@@ -7,12 +7,12 @@ use raft_driver::{DriverError, Input, Offers};
 use crate::cluster::{Capabilities, Cluster, Feature, FeatureSet};
 use crate::coverage::transitions::TransitionCorpus;
 use crate::coverage::{Reach, StateCorpus};
+use crate::fuzz_target::{Tally, Target, Topology, place};
 use crate::generator::budget::{Budget, Kind};
 use crate::generator::fault_rates::FaultRates;
 use crate::generator::run::Run;
 use crate::generator::walk::{Goal, Stop, Walk};
 use crate::shrink::execution::Execution;
-use crate::target::{Tally, Target, Topology, place};
 
 /// The corpus size of each profile in an escalation.
 const ESCALATION_CAPACITY: usize = 300;

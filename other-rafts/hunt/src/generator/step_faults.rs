@@ -4,9 +4,9 @@ use fastrand::Rng;
 
 use crate::cluster::Cluster;
 use crate::coverage::transitions::TransitionCorpus;
+use crate::fuzz_target::{Response, hash, kind};
 use crate::generator::fault_rates::FaultRates;
 use crate::script::StepFault;
-use crate::target::{Response, hash, kind};
 
 /// A fault is more likely in a step whose signature has had it fewer than this many times.
 pub(crate) const RARE: u32 = 3;

@@ -10,11 +10,11 @@ use raft_driver::{DriverError, Input, View};
 use crate::cluster::{Capabilities, Cluster, Delivery, Feature, FeatureSet, Optional, Stimulus};
 use crate::coverage::transitions::{self, TransitionCorpus};
 use crate::coverage::{Activity, Pair, Reach};
+use crate::fuzz_target::{Packet, Response, Target, hash};
 use crate::generator::fault_rates::{FaultRates, Order};
 use crate::generator::step_faults::{FaultChooser, errors};
 use crate::safety_oracle::time::forces_timer;
 use crate::script::Trigger;
-use crate::target::{Packet, Response, Target, hash};
 
 /// Limits per run, which keep logs short.
 const MAX_COMMANDS: usize = 8;

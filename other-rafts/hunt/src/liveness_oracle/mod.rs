@@ -17,8 +17,8 @@ use raft_view::properties::Property;
 
 use crate::breach::{Breach, Check};
 use crate::cluster::{Capabilities, Cluster, Conventions, Delivery, Feature, Stimulus};
+use crate::fuzz_target::{Target, place};
 use crate::safety_oracle::ghost_state::{decided_log, log};
-use crate::target::{Target, place};
 
 /// The limit of deliveries after one input. Some Rafts retry a rejected request immediately, forever.
 const MAX_ARRIVALS: usize = 100;

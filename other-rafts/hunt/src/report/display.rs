@@ -13,9 +13,9 @@ use raft_view::table::{rows, table_of_rows};
 
 use crate::breach::{Breach, Harm};
 use crate::cluster::Feature;
+use crate::fuzz_target::{Tally, Topology, place};
 use crate::report::{End, MIN_STEPS, Replay, Report, Search};
 use crate::shrink::Finding;
-use crate::target::{Tally, Topology, place};
 
 /// Nearly all hunts find an unpersisted vote in the starter drivers within this many steps (docs/hunt.md, "Limits").
 const SHORT: u64 = 50_000;

@@ -10,8 +10,8 @@ use raft_view::exit_code::Exit;
 
 use crate::cluster::Feature;
 use crate::coverage::Reach;
+use crate::fuzz_target::Tally;
 use crate::shrink::Finding;
-use crate::target::Tally;
 
 /// A hunt with fewer random steps is reported as incomplete.
 pub(crate) const MIN_STEPS: u64 = 1000;

@@ -7,7 +7,7 @@ use raft_core::{Entry, Payload};
 use raft_driver::{HostOutput, View};
 
 use crate::breach::{Breach, Check};
-use crate::target::ProtocolError;
+use crate::fuzz_target::ProtocolError;
 
 /// The proposals of one command.
 #[derive(Clone, Default)]

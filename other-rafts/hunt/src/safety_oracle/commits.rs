@@ -8,9 +8,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::breach::Breach;
+use crate::fuzz_target::place;
 use crate::safety_oracle::describe;
 use crate::safety_oracle::ghost_state::{GhostState, Step, Tenure, agreement, end, log};
-use crate::target::place;
 
 /// Entries that become known as committed in this step.
 #[derive(Clone, Copy)]

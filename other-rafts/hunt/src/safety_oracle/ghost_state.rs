@@ -6,8 +6,8 @@ use raft_core::{Entry, Index, LogPosition, Membership, NodeId, Term};
 use raft_driver::parts::{History, counts_when_applied};
 use raft_view::obligations::whole_log::{common, configurations, last, up_to};
 
+use crate::fuzz_target::{MAX_SERVERS, place};
 use crate::safety_oracle::clients::Clients;
-use crate::target::{MAX_SERVERS, place};
 
 /// A server's view with its full log, including the entries that its snapshot replaces.
 pub(crate) type FullView = raft_view::View<'static>;

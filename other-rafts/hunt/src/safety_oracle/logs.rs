@@ -5,9 +5,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::breach::Breach;
+use crate::fuzz_target::place;
 use crate::safety_oracle::describe;
 use crate::safety_oracle::ghost_state::{FullView, GhostState, Step, agreement, end, log};
-use crate::target::place;
 
 pub(crate) fn leader_appends(step: &Step<'_>) -> Result<(), Breach> {
     let (id, term, before, after) =

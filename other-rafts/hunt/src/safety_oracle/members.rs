@@ -8,9 +8,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::breach::{Breach, Check};
+use crate::fuzz_target::MAX_SERVERS;
 use crate::safety_oracle::describe;
 use crate::safety_oracle::ghost_state::{GhostState, Step, end, log};
-use crate::target::MAX_SERVERS;
 
 /// An entry that changes the voters. Changes to the learners alone do not count.
 pub(crate) struct Change<'l> {

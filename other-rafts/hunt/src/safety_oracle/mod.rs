@@ -28,7 +28,7 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::breach::Breach;
-use crate::target::place;
+use crate::fuzz_target::place;
 use commits::Commit;
 use ghost_state::{FullView, GhostState, Step, decided_log, end, log};
 

@@ -5,7 +5,7 @@
 use raft_driver::{Input, Timing};
 
 use crate::breach::{Breach, Check};
-use crate::target::{MAX_SERVERS, place};
+use crate::fuzz_target::{MAX_SERVERS, place};
 
 /// A follower must campaign within this many election timeouts. Some Rafts poll their clock only once per timeout.
 pub(crate) const TIMEOUTS_TO_CAMPAIGN: u64 = 2;

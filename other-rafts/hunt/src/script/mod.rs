@@ -13,8 +13,8 @@ use raft_driver::{HostInput, Input, Trace};
 use raft_support::printable::printable_line;
 use raft_support::text_width::cut;
 
+use crate::fuzz_target::{MAX_SERVERS, Topology};
 use crate::script::text::{Paragraph, Statement, paragraphs, without_comment};
-use crate::target::{MAX_SERVERS, Topology};
 
 const MAX_STEPS: usize = 2000;
 

@@ -8,9 +8,9 @@ use raft_driver::{DriverError, Input, Property, PropertySet, Run, RunStep, Stuck
 use crate::breach::{Breach, Harm};
 use crate::cluster::playback::{self, Matching};
 use crate::cluster::{Capabilities, Cluster};
+use crate::fuzz_target::{Path, Response, Target, place};
 use crate::liveness_oracle::{self, Recovery, Workload};
 use crate::script::{Script, Trigger};
-use crate::target::{Path, Response, Target, place};
 
 #[derive(Clone)]
 pub(crate) struct Execution {

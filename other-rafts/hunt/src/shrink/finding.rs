@@ -6,10 +6,10 @@ use raft_driver::{DriverError, Run};
 
 use crate::breach::{Breach, Harm};
 use crate::cluster::Disorder;
+use crate::fuzz_target::Target;
 use crate::script::Script;
 use crate::shrink::execution::{Execution, Rank};
 use crate::shrink::shrinker::Shrinker;
-use crate::target::Target;
 
 /// A bug in a Raft or in its driver. Its run has been reproduced on fresh servers.
 #[derive(Clone, Debug)]

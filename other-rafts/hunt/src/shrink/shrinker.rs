@@ -8,10 +8,10 @@ use raft_support::shrink::delta_debug;
 use crate::breach::{Breach, Harm};
 use crate::cluster::playback::{self, Matching};
 use crate::cluster::{Capabilities, Cluster};
+use crate::fuzz_target::Target;
 use crate::liveness_oracle::{self, Recovery};
 use crate::script::{Event, Script, Trigger};
 use crate::shrink::execution::Execution;
-use crate::target::Target;
 
 /// Accepts a candidate script if it fails with the same root cause, and at least the same severity.
 pub(crate) struct Shrinker<'c> {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use raft_driver::DriverError;
 use rustc_hash::FxHashMap;
 
-use crate::target::path::Path;
-use crate::target::response::Response;
+use crate::fuzz_target::path::Path;
+use crate::fuzz_target::response::Response;
 
 /// The cache is cleared when it holds this many responses.
 const CAPACITY: usize = 2_000;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use raft_driver::{Connection, Driver, DriverError};
 
-use crate::target::cache::Cache;
+use crate::fuzz_target::cache::Cache;
 
 pub(crate) use deadline::{Deadline, out_of_time};
 pub(crate) use packet::{Packet, kind};

@@ -2,7 +2,7 @@
 
 use raft_driver::DriverError;
 
-use crate::target::path::Path;
+use crate::fuzz_target::path::Path;
 
 /// A violation of the driver protocol.
 #[derive(Debug, thiserror::Error)]

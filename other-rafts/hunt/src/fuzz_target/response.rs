@@ -7,8 +7,8 @@ use raft_driver::parts::normalise;
 use raft_driver::{Answer, DriverError, HostOutput, Output, View};
 use raft_support::printable::printable_line;
 
-use crate::target::packet::Packet;
-use crate::target::path::{Path, hash};
+use crate::fuzz_target::packet::Packet;
+use crate::fuzz_target::path::{Path, hash};
 
 pub(crate) enum Response {
     Done {
