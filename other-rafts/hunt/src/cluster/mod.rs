@@ -417,7 +417,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Checks that every job, read and outcome in a response belongs to an earlier request.
+    /// Rejects a driver response that delays a background job, answers a read or completes a command without being asked to.
     fn match_requests(
         &mut self,
         server: u64,

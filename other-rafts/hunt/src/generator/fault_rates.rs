@@ -63,7 +63,7 @@ pub(crate) struct HostFaultRates {
     pub(crate) error: u8,
     /// Whether a delayed job is more likely in kinds of step that have rarely had one.
     pub(crate) favours_rare_steps: bool,
-    /// A proposal is a retry.
+    /// The probability that a client retries an earlier command instead of proposing a new one.
     pub(crate) retry: u8,
     /// A client sends its request to a random server.
     pub(crate) stray: u8,

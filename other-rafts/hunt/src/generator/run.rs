@@ -17,7 +17,7 @@ use crate::shrink::execution::Execution;
 
 const PLAIN_STEPS: usize = 200;
 
-/// The number of forks in an overlap scenario. They share its set-up steps.
+/// How often one run tries to overlap its two features, each time on a clone of the prepared cluster.
 const OVERLAPS: usize = 3;
 
 const EPISODES: usize = 3;
@@ -163,7 +163,7 @@ impl Run<'_, '_> {
         self.update_corpus(0)
     }
 
-    /// Checks liveness for each majority without the leader, at the 1st, 8th, 64th, ... occurrence of its signature.
+    /// Checks that the cluster recovers without its leader. Similar majorities are checked only the 1st, 8th, 64th, ... time.
     fn recover_if_rare(&mut self) -> Result<(), Stop> {
         let leader = self.walk.newest_leader(Group::ALL);
         let mut recoveries = liveness_oracle::hardest_recoveries(self.walk.cluster);
