@@ -104,6 +104,8 @@ fn xml(suite: &Suite) -> String {
     tests.set_time(Duration::try_from_secs_f64(suite.seconds).unwrap_or_default());
     tests.add_test_cases(suite.cases.iter().map(|case| test_case(case, &command)));
     let xml = Report::new("raftcheck").add_test_suite(tests).to_string().expect("it is in memory");
+    // XML forbids these two characters, and the library lets them pass.
+    let xml = xml.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     // The released format has the one suite as its root, without the library's `<testsuites>` around it.
     let lines = xml
         .split_inclusive('\n')

@@ -12,6 +12,8 @@ pub(crate) fn xml(results: &Results) -> String {
     suite.set_time(time(results.seconds)).add_test_cases(results.checks.iter().map(test_case));
     let mut report = quick_junit::Report::new("raftgate");
     let xml = report.add_test_suite(suite).to_string().expect("a string takes everything");
+    // XML forbids these two characters, and the library lets them pass.
+    let xml = xml.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     // The root of the released file is the one suite. The library wraps it into a list of suites.
     let is_wrapper =
         |line: &&str| line.starts_with("<testsuites") || line.starts_with("</testsuites");
