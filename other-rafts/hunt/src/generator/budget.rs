@@ -1,21 +1,22 @@
-//! Divides the steps of one profile among the kinds of run. It counts steps, not time, so a seed decides every run.
+//! Divides the steps of one profile (a topology plus a feature set) among the kinds of run. It counts steps rather than
+//! time, so that the choice of runs is reproducible from the random seed.
 
 use crate::cluster::FeatureSet;
 use crate::generator::walk::Goal;
 
-/// The percentage of steps for recovery attempts. Attempts within an isolation scenario count half.
+/// The percentage of steps for liveness checks (recovery attempts). Those within an isolation scenario count half.
 const RECOVERY_SHARE: u64 = 30;
 
 /// The percentage of steps for unguided runs, which reach states that no scenario targets.
 const PLAIN_SHARE: u64 = 10;
 
-/// The percentage of steps for isolation scenarios. Escalations use a third of it.
+/// The percentage of steps for isolation scenarios. A search for damage (`Goal::Damage`) uses a third of this share.
 const ISOLATION_SHARE: u64 = 45;
 
-/// The percentage of steps for overlap scenarios in profiles with membership changes. Timed profiles use twice as much.
+/// The percentage of steps for overlap scenarios: this much with membership changes, twice as much in virtual time, else 0.
 const OVERLAP_SHARE: u64 = 20;
 
-/// The percentage of steps for late jobs. This and overlaps are deducted first; the other shares divide the rest.
+/// The percentage of steps for late-job scenarios. This share and `OVERLAP_SHARE` are of all steps, the others of the rest.
 const LATE_JOB_SHARE: u64 = 15;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,9 +25,9 @@ pub(super) enum Kind {
     Plain,
     /// One server is partitioned away, and later reconnected.
     Isolation,
-    /// A few random moves from a seed of the corpus.
+    /// A few random moves (whole elections or replication rounds) from a seed of the corpus.
     Moves,
-    /// Two features overlap, and then the leader fails.
+    /// Two activities overlap, such as a read and a membership change, and then the leader fails.
     Overlap,
     /// A background job stays pending while the cluster moves on.
     LateJob,
@@ -39,7 +40,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// A profile that is added late starts level with the others, or it would get every run until it caught up.
+    /// Returns a budget with `steps` already spent. A profile added late would otherwise get every run until it caught up.
     pub(super) fn starting_at(steps: u64) -> Budget {
         Budget { steps, steps_in_recovery: steps, steps_by_kind: [0; 5] }
     }

@@ -9,7 +9,6 @@ use crate::cluster::{Capabilities, Feature, FeatureSet};
 /// The order in which messages arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Order {
-    /// As they were sent.
     #[default]
     Sent,
     /// Any order that keeps each connection FIFO.
@@ -42,9 +41,9 @@ pub(crate) struct FaultRates {
     pub(crate) read: u8,
     pub(crate) change: u8,
     pub(crate) transfer: u8,
-    /// A leader checks its quorum, or a follower finds its leader silent.
+    /// A leader's check-quorum timer fires, or a follower's contact with its leader expires. In a timed run, time passes.
     pub(crate) timer: u8,
-    /// The probabilities of the unusual (`seldom`) and the usual (`mostly`) stages of an isolation scenario.
+    /// The probabilities of the optional parts of an isolation scenario: `seldom` if unusual, `mostly` if usual.
     pub(crate) seldom: u8,
     pub(crate) mostly: u8,
     pub(crate) host: HostFaultRates,
@@ -57,7 +56,7 @@ pub(crate) struct HostFaultRates {
     pub(crate) hold: u8,
     /// A delayed job stays pending even after all messages are delivered.
     pub(crate) lag: u8,
-    /// A server crashes while a job waits.
+    /// A server crashes while it has a delayed job pending.
     pub(crate) cut: u8,
     /// An I/O operation fails. Unless this is 0, the rate is higher in kinds of step that have rarely failed.
     pub(crate) error: u8,
@@ -70,7 +69,7 @@ pub(crate) struct HostFaultRates {
 }
 
 impl HostFaultRates {
-    /// Consumes random numbers only for features that the driver offers.
+    /// Draws the rates of one run. Features that the driver does not offer get 0, and consume no random numbers.
     fn draw(rng: &mut Rng, offers: &Offers) -> HostFaultRates {
         let (holds, fails) = (!offers.jobs.is_empty() && rng.bool(), offers.errors && rng.bool());
         let mut rate = |is_on: bool, choices: &[u8]| {
@@ -104,7 +103,7 @@ impl HostFaultRates {
 
 impl FaultRates {
     pub(crate) fn draw(rng: &mut Rng, capabilities: &Capabilities, features: FeatureSet) -> Self {
-        // Occasionally try all inputs: one may have an effect that calibration missed.
+        // Occasionally enable the features that calibration did not detect, in case it missed their effect.
         let tries_all = rng.u8(..32) == 0;
         let has = |feature| tries_all || capabilities.has(feature);
         let is_orderly = capabilities.conventions.is_ordered || rng.u8(..5) < 2;
@@ -160,7 +159,7 @@ impl FaultRates {
         }
     }
 
-    /// Removes the faults that would derail a scenario, which injects its own.
+    /// Disables most random faults. They would derail a scenario, which injects its own.
     pub(crate) fn mild(self) -> Self {
         let FaultRates { order, delay, seldom, mostly, host, .. } = self;
         let host = HostFaultRates {
@@ -172,7 +171,7 @@ impl FaultRates {
         FaultRates { order, delay, seldom, mostly, host, ..FaultRates::default() }
     }
 
-    /// Also removes further job delays, and the crashes and errors that would cancel a pending job.
+    /// Like `mild`, but also disables random job delays, and the crashes and I/O errors that would cancel a pending job.
     pub(crate) fn sparing_jobs(self) -> Self {
         FaultRates {
             host: HostFaultRates { hold: 0, cut: 0, error: 0, ..self.host },

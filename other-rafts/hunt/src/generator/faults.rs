@@ -48,7 +48,7 @@ impl Walk<'_, '_> {
         self.inject_host_faults(server)
     }
 
-    /// Delivers an old message to `at`, or to any server. Prefers messages with low transition coverage.
+    /// Delivers any earlier message, even a lost or delivered one, to `at` or to any server. Prefers rarely covered ones.
     pub(crate) fn deliver_late(&mut self, at: Option<u64>) -> Result<(), Stop> {
         let (cluster, network) = (&*self.cluster, &self.cluster.network);
         let is_possible = |envelope: &usize| {
@@ -79,8 +79,7 @@ impl Walk<'_, '_> {
         self.give(network.packet(envelope).to, Stimulus::Arrival(envelope))
     }
 
-    /// Gives one server a burst of late messages, restarts and snapshots. Stops if it becomes a candidate, so that the
-    /// election can finish.
+    /// Gives a server a burst of late messages, restarts and snapshots. Stops if it becomes a candidate, to let it win.
     pub(crate) fn stress(&mut self, server: u64) -> Result<(), Stop> {
         let role = self.cluster.view(server).role;
         for _ in 0..6 {

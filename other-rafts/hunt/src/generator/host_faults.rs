@@ -10,11 +10,11 @@ use crate::generator::step_faults::RARE;
 use crate::generator::walk::{Group, Stop, Walk};
 use crate::safety_oracle::time::TIMEOUTS_TO_CAMPAIGN;
 
-/// A wait for a timer lasts at least the election timeout divided by this. Many timers fire at every tick.
+/// The shortest wait for a timer is the election timeout divided by this, so that frequent ticks do not cost a step each.
 const PARTS_OF_A_TIMEOUT: u64 = 20;
 
 impl Walk<'_, '_> {
-    /// Sometimes makes a server delay a kind of job. `signature` is that of its next step.
+    /// Sometimes makes a server delay a kind of background job. `signature` is the coverage signature of its next step.
     pub(crate) fn may_hold(&mut self, server: u64, signature: u64) -> Result<(), Stop> {
         let (rates, kinds) = (self.rates.host, &self.capabilities.offers.jobs);
         if rates.hold == 0 {
@@ -72,7 +72,7 @@ impl Walk<'_, '_> {
             }
         }
         if self.features.is_timed && self.has(Feature::Leases) {
-            // A buggy lease is wrong only briefly, so read at a stale leader whenever there is one.
+            // A lease bug allows stale reads only briefly, so read often at a leader whose commit index is out of date.
             let decided = self.cluster.ghost.decided().0;
             let is_stale =
                 |id: &u64| self.cluster.leads(*id) && self.cluster.view(*id).commit < decided;
@@ -101,7 +101,7 @@ impl Walk<'_, '_> {
         self.change_to(leader, &members)
     }
 
-    /// In a timed run, advances the clocks until the timer fires that `input` would fire directly.
+    /// In virtual time, replaces an `input` that would fire a timer directly: advances the clocks until that timer is due.
     pub(crate) fn await_timer(&mut self, server: u64, input: &Input) -> Result<(), Stop> {
         let Some(timeout) = self.cluster.clocks.map(|it| it.timeout()) else { return Ok(()) };
         match input {
@@ -112,7 +112,7 @@ impl Walk<'_, '_> {
         self.end_interval()
     }
 
-    /// Advances one server's clock until it sends a message or changes its role, by about `most` ms at most.
+    /// Advances one server's clock until the server sends a message or changes its role, or about `most` ms have passed.
     fn wait_for_action(&mut self, server: u64, most: u64) -> Result<(), Stop> {
         let (envelopes, role) =
             (self.cluster.network.envelopes.len(), self.cluster.view(server).role);
@@ -137,8 +137,8 @@ impl Walk<'_, '_> {
         self.end_interval()
     }
 
-    /// Advances all clocks to match the server that waited longest, with the maximum drift. Leaders usually get the
-    /// slow clock, which is the worst case for a lease.
+    /// Lets the other clocks catch up with the server that waited longest, keeping fast and slow clocks as far apart as the
+    /// allowed drift permits. Leaders usually get a slow clock, which is the worst case for a lease.
     pub(crate) fn end_interval(&mut self) -> Result<(), Stop> {
         let Some(clocks) = self.cluster.clocks else { return Ok(()) };
         let slow = if self.salt.is_multiple_of(4) {

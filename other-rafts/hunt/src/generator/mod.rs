@@ -1,10 +1,9 @@
-//! Generates runs. The `scheduler` picks a seed and `fault_rates`, and a `run` plays `scenarios` made of the steps of a
-//! `walk`. Faults are chosen in `faults` (between steps), `step_faults` (within a step) and `host_faults` (jobs and
-//! clocks).
-//! Message loss and order are chosen on delivery, in `walk`, and partitions by the scenarios.
+//! Generates runs. `scheduler` picks a seed cluster and draws `fault_rates`. A `run` then plays `scenarios`, which are
+//! built from the single steps in `walk`. Faults are chosen in `faults` (between steps), `step_faults` (within a step),
+//! `host_faults` (background jobs and clocks), `walk` (message loss and order) and the scenarios (partitions).
 //!
-//! Invariants: all choices come from one seeded generator, never from real time, and only steps that the cluster allows
-//! are executed.
+//! Invariants: all choices come from one seeded random number generator, never from real time, and only steps that the
+//! cluster allows are executed.
 
 mod budget;
 mod fault_rates;

@@ -17,7 +17,7 @@ use crate::shrink::execution::Execution;
 
 const PLAIN_STEPS: usize = 200;
 
-/// How often one run tries to overlap its two features, each time on a clone of the prepared cluster.
+/// How many times one run tries to overlap its pair of activities, each time on a clone of the prepared cluster.
 const OVERLAPS: usize = 3;
 
 const EPISODES: usize = 3;
@@ -25,9 +25,9 @@ const EPISODES: usize = 3;
 pub(crate) struct Run<'r, 'd> {
     pub(crate) walk: Walk<'r, 'd>,
     pub(crate) states: &'r mut StateCorpus,
-    /// How often each [kind of majority](transitions::majority) has occurred. Only rare kinds get a liveness check at a failover.
+    /// Hit counts of [majority signatures](transitions::majority). At a failover, only rare ones get a liveness check.
     pub(crate) majorities: &'r mut TransitionCorpus,
-    /// Whether the budget has steps left for recovery attempts.
+    /// Whether the budget has steps left for liveness checks (recovery attempts).
     pub(crate) may_recover: bool,
     pub(crate) in_recovery: u64,
     pub(crate) executions: Vec<Execution>,
@@ -39,7 +39,7 @@ impl Run<'_, '_> {
         self.recover(self.last())
     }
 
-    /// Continues from a seed in which `server` took a rare step. The seed was chosen `before` times already.
+    /// Continues from a seed in which `server` took a rare step. `before` counts the earlier runs from this seed.
     pub(crate) fn after_rare_step(&mut self, server: u64, before: u32) -> Result<(), Stop> {
         if before == 0 && self.walk.goal == Goal::Damage {
             self.probe()?;
@@ -71,7 +71,7 @@ impl Run<'_, '_> {
 
     /// Makes a random number of moves, and updates the corpus after each.
     pub(crate) fn moves(&mut self, number: RangeInclusive<u8>) -> Result<(), Stop> {
-        // The messages of the buggy step often cause the damage by themselves, but most moves would drop them.
+        // Most moves would drop the messages of the buggy step, but delivering them is often enough to cause the damage.
         if self.walk.goal == Goal::Damage && self.walk.chance(15) {
             self.in_fork(|run| run.walk.flush())?;
         }
@@ -106,7 +106,7 @@ impl Run<'_, '_> {
         self.takeover(isolation)
     }
 
-    /// Keeps a job pending through several cluster events. After each, the job finishes in a fork.
+    /// Keeps a background job pending through several cluster events. After each event, a fork lets the job finish.
     pub(crate) fn late_job(&mut self) -> Result<(), Stop> {
         let Some(server) = self.walk.begin_late_job()? else { return Ok(()) };
         for _ in 0..EPISODES {
@@ -141,7 +141,8 @@ impl Run<'_, '_> {
         })
     }
 
-    /// Elects a new leader. In forks it reaches one server each. In the main run it commits, and the old leader gets a read.
+    /// Replaces the leader `former`. For each other server, a fork lets the new leader talk to that server alone. The main
+    /// run lets the new leader commit a command, and then tries a stale read at `former`.
     fn failover(&mut self, former: u64) -> Result<(), Stop> {
         self.recover_if_rare()?;
         let others = self.walk.cut_off_from(former);
@@ -163,7 +164,7 @@ impl Run<'_, '_> {
         self.update_corpus(0)
     }
 
-    /// Checks that the cluster recovers without its leader. Similar majorities are checked only the 1st, 8th, 64th, ... time.
+    /// Checks that the cluster recovers without its leader, but only on the 1st, 8th, 64th, ... hit of a majority signature.
     fn recover_if_rare(&mut self) -> Result<(), Stop> {
         let leader = self.walk.newest_leader(Group::ALL);
         let mut recoveries = liveness_oracle::hardest_recoveries(self.walk.cluster);
@@ -211,8 +212,8 @@ impl Run<'_, '_> {
         if self.may_recover { self.try_recovery(server, 50) } else { Ok(()) }
     }
 
-    /// Checks liveness in a fork, preferring a majority that contains `server`. A live leader masks its followers'
-    /// bugs, so it is down in `without_leader` percent of the attempts.
+    /// Checks liveness in a fork, preferring a majority that contains `server`. A live leader masks its followers' bugs, so
+    /// `without_leader` percent of the attempts prefer a majority that excludes the leader.
     fn try_recovery(&mut self, server: u64, without_leader: u8) -> Result<(), Stop> {
         let walk = &mut self.walk;
         let mut recoveries = liveness_oracle::hardest_recoveries(walk.cluster);

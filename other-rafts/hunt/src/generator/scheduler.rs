@@ -1,4 +1,4 @@
-//! Chooses the next run: its profile, its kind, its seed from the corpus, and its fault rates.
+//! Chooses the next run: its profile (topology and feature set), its kind, its seed from the corpus, and its fault rates.
 
 use fastrand::Rng;
 use itertools::Itertools as _;
@@ -14,10 +14,10 @@ use crate::generator::run::Run;
 use crate::generator::walk::{Goal, Stop, Walk};
 use crate::shrink::execution::Execution;
 
-/// The corpus size of each profile in an escalation.
+/// The corpus size of each profile in an escalation (the search from a violated obligation for the damage that it allows).
 const ESCALATION_CAPACITY: usize = 300;
 
-/// If the initial cluster has a larger [footprint](Cluster::footprint), the corpus shrinks in proportion.
+/// If the initial cluster's [memory footprint](Cluster::footprint) exceeds this, the corpus capacity shrinks in proportion.
 const USUAL_FOOTPRINT: usize = 300;
 
 /// One combination of topology and features, with its own corpus and budget.
@@ -25,7 +25,7 @@ struct Profile {
     features: FeatureSet,
     states: StateCorpus,
     transitions: TransitionCorpus,
-    /// Its share of the steps, relative to the other profiles.
+    /// This profile's share of the steps, relative to the other profiles.
     weight: u64,
     budget: Budget,
 }
@@ -44,7 +44,7 @@ pub(crate) struct Scheduler {
 impl Scheduler {
     /// Returns the scheduler with which one worker looks for root causes. It keeps about `capacity` seeds.
     ///
-    /// The profiles are divided among the workers, so that each corpus grows as deep as time allows.
+    /// The profiles are divided among the workers, so that each corpus gets more runs and reaches longer histories.
     pub(crate) fn for_causes(
         roots: &[Cluster],
         capabilities: &Capabilities,
@@ -63,7 +63,7 @@ impl Scheduler {
             let features = FeatureSet { snapshots, members, is_timed };
             (first, features, weight(first.topology, features, capabilities))
         });
-        // Worker 0 also runs the exhaustive searches, so it gets the profiles with the fewest features.
+        // Worker 0 loses some of its time to the exhaustive searches, so it gets the profiles with the fewest features.
         let sets = sets.sorted_by_key(|(_, features, _)| (features.members, features.snapshots));
         // Lay the profiles end to end, each as long as its weight, and give each worker an equal segment.
         let all: u64 = sets.clone().map(|(.., weight)| weight).sum();
@@ -85,18 +85,18 @@ impl Scheduler {
         Scheduler { goal: Goal::Damage, is_plain: true, ..runs }
     }
 
-    /// Returns the scheduler of an escalation. It has no seeds until [`Scheduler::add`] is called.
+    /// Returns a scheduler that searches for the damage of a known violation. It has no seeds until [`Scheduler::add`].
     pub(crate) fn for_damage(rng: Rng) -> Scheduler {
         let (goal, majorities) = (Goal::Damage, TransitionCorpus::new(0));
         Scheduler { rng, goal, profiles: Vec::new(), majorities, upcoming: None, is_plain: false }
     }
 
-    /// Adds a seed, and makes the next run deliver the messages in flight in it.
+    /// Adds a seed, and makes the next run start from it and deliver its in-flight messages.
     pub(crate) fn resume_from(&mut self, cluster: Cluster) {
         self.upcoming = Some((self.add(&cluster), cluster));
     }
 
-    /// Adds a seed to the profile that matches the features which it has used. Returns the index of that profile.
+    /// Adds a seed to the profile for its topology and the features it has used, creating one if needed. Returns its index.
     pub(crate) fn add(&mut self, cluster: &Cluster) -> usize {
         let snapshots = cluster.count(|it| *it == Input::Snapshot) > 0;
         let members = cluster.count(|it| matches!(it, Input::ChangeMembers { .. })) > 0;
@@ -112,7 +112,7 @@ impl Scheduler {
             self.profiles[place].states.keep(cluster, &mut self.rng);
             return place;
         }
-        // Data loss usually needs more servers than its root cause, but rarely another feature.
+        // Favour large clusters without snapshots: data loss tends to need more servers than its cause, not more features.
         let weight = [1, 1, 8, 12, 12][place(cluster.size())] * if snapshots { 1 } else { 2 };
         let steps =
             self.profiles.iter().map(|it| it.budget.steps / it.weight).min().unwrap_or(0) * weight;
@@ -121,7 +121,7 @@ impl Scheduler {
         self.profiles.len() - 1
     }
 
-    /// Executes the next run. Returns its execution, preceded by those of its forks.
+    /// Executes the next run. Returns the executions of its forks, followed by the run's own.
     pub(crate) fn next(
         &mut self,
         target: &mut Target<'_>,
@@ -195,7 +195,7 @@ impl Scheduler {
 
 /// Returns a profile's relative share of the steps in the search for root causes.
 fn weight(topology: Topology, features: FeatureSet, capabilities: &Capabilities) -> u64 {
-    // Three servers expose most bugs fastest. Four matter for membership changes.
+    // Three servers expose most bugs fastest. Four servers get more weight when the membership can change.
     let servers = match (topology.servers, topology.initial, features.members) {
         (3, 3, _) => 24,
         (5, 5, _) | (4, 3, _) => 8,
@@ -203,7 +203,7 @@ fn weight(topology: Topology, features: FeatureSet, capabilities: &Capabilities)
         (2 | 4 | 5, 2.., _) => 2,
         _ => 1,
     };
-    // Firing timers directly takes fewer steps. Only leases need timed runs to check safety.
+    // Favour firing timers directly, which takes fewer steps than virtual time. For safety, only leases need virtual time.
     let timers = match (capabilities.has(Feature::Clock), capabilities.has(Feature::Leases)) {
         (true, true) if !features.is_timed => 2,
         (true, false) if !features.is_timed => 5,
@@ -227,7 +227,7 @@ impl Profile {
         if let Some((cluster, server, chosen)) = rare.flatten() {
             return (cluster, Some((server, chosen)));
         }
-        // Scenarios usually need a healthy cluster.
+        // Scenarios usually need a healthy cluster, so they mostly start from the initial one.
         let is_first = matches!(kind, Kind::Plain | Kind::Overlap | Kind::LateJob)
             || (kind == Kind::Isolation && goal == Goal::Cause && rng.u8(..4) > 0);
         (if is_first { self.states.first().clone() } else { self.states.choose(rng) }, None)

@@ -8,15 +8,15 @@ use crate::fuzz_target::{Response, hash, kind};
 use crate::generator::fault_rates::FaultRates;
 use crate::script::StepFault;
 
-/// A fault is more likely in a step whose signature has had it fewer than this many times.
+/// A fault is injected with a higher probability until it has been tried this many times on steps with the same signature.
 pub(crate) const RARE: u32 = 3;
 
-/// The threshold for I/O errors is higher, because their effects appear only later, and in few runs.
+/// Like `RARE`, for I/O errors. They need more tries, because their effects appear only later, and in few runs.
 const RARE_ERROR: u32 = 8;
 
 const MAX_ERRORS: usize = 3;
 
-/// Returns the operations that have failed in a run, each with its server.
+/// Returns the server and the operation of each I/O error injected so far in a run.
 pub(crate) fn errors(cluster: &Cluster) -> Vec<(u64, String)> {
     let all = cluster.events.iter().filter_map(|event| match &event.fault {
         Some(StepFault::Error(operation)) => Some((event.server, operation.clone())),

@@ -21,7 +21,7 @@ const MAX_COMMANDS: usize = 8;
 const MAX_READS: u64 = 6;
 const MAX_CHANGES: usize = 6;
 
-/// The reason why a move ends early.
+/// The reason why a sequence of steps ends early.
 pub(crate) enum Stop {
     Driver(DriverError),
     /// The run has reached its [`Goal`], or the cluster can take no more steps.
@@ -30,9 +30,9 @@ pub(crate) enum Stop {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Goal {
-    /// The first violation.
+    /// Search for a root cause: the run stops at its first violation that is worse than `Harm::Slip`.
     Cause,
-    /// The failure that a violated obligation leads to.
+    /// Search for the failure that a violated proof obligation leads to: the run continues past the violation.
     Damage,
 }
 
@@ -91,11 +91,11 @@ pub(crate) struct Walk<'w, 'd> {
     pub(crate) rates: FaultRates,
     pub(crate) goal: Goal,
     pub(crate) features: FeatureSet,
-    /// A number that decides which jobs and which clocks are slow in this run.
+    /// A hash salt that decides which background jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
-    /// The server of a late-job scenario. Only that scenario finishes its delayed jobs.
+    /// The server whose jobs the late-job scenario is delaying. `finish_job` skips this server.
     pub(crate) late_job_at: Option<u64>,
-    /// The activities since the last commit.
+    /// The activities (reads, elections, ...) begun since the last commit. A new activity counts as overlapping them.
     pub(crate) ongoing: Vec<Activity>,
 }
 
@@ -137,7 +137,7 @@ impl Walk<'_, '_> {
         let mut signature = transitions::before(self.cluster, server, &stimulus);
         if !matches!(stimulus, Stimulus::Host(_)) {
             self.may_hold(server, signature)?;
-            // The `hold` input may have stopped the server.
+            // The `Hold` input that `may_hold` sends may have stopped the server.
             if !self.cluster.allows(server, &stimulus) {
                 return Ok(());
             }
@@ -183,7 +183,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Counts a pair for the new activity with each ongoing one.
+    /// Records in the pair coverage that `second` overlaps each ongoing activity, and marks it as ongoing too.
     pub(crate) fn meet(&mut self, second: Activity) {
         for &first in &self.ongoing {
             self.reach.pairs.add(Pair { first, second, timed: self.features.is_timed }, 1);
@@ -264,11 +264,11 @@ impl Walk<'_, '_> {
         self.change_to(leader, &members)
     }
 
-    /// Returns a leader's membership with a random change, usually of one server. `about` fixes that server.
+    /// Returns a leader's membership with a random change, usually of one server. If `about` is set, it is that server.
     pub(crate) fn changed_members(&mut self, leader: u64, mut about: Option<u64>) -> Membership {
         let mut members = self.cluster.members(leader).clone();
         for _ in 0..if about.is_some() { 1 } else { self.pick(&[1, 1, 1, 1, 1, 2, 2, 3]) } {
-            // Draw twice, to favour adding back a removed server.
+            // Draw two servers and prefer a non-voter, so that removed servers tend to be added back.
             let ids = [self.any_server(), self.any_server()].map(NodeId);
             let id = ids.into_iter().find(|id| !members.voters.contains(id)).unwrap_or(ids[0]);
             let id = about.take().map_or(id, NodeId);
@@ -315,7 +315,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Takes one step, at any server.
+    /// Takes one random action, such as a delivery, a timeout or a client request, and then injects random faults.
     pub(crate) fn single_step(&mut self) -> Result<(), Stop> {
         let server = self.any_server();
         if self.chance(80) && self.deliver(Group::ALL)? {

@@ -15,7 +15,7 @@ use crate::script::{Script, Trigger};
 #[derive(Clone)]
 pub(crate) struct Execution {
     pub(crate) cluster: Cluster,
-    /// If the run ends in a stall: the number of events before the attempt to recover, and that attempt.
+    /// If the run ends in a stall: the number of events before the failed recovery attempt, and the attempt's parameters.
     pub(super) stall: Option<(usize, Recovery)>,
 }
 
@@ -42,7 +42,7 @@ impl Execution {
         Execution { cluster, stall: recovery.filter(|_| is_stuck) }
     }
 
-    /// Returns the independent violations: each [`Harm::Slip`], and the root cause.
+    /// Returns the violations that are reported separately: each minor one ([`Harm::Slip`]), and the root cause.
     pub(crate) fn causes(&self) -> impl Iterator<Item = &Arc<Breach>> {
         let slips = self.cluster.violations.all.iter().filter(|it| it.harm() == Harm::Slip);
         slips.chain(self.cluster.violations.cause())
@@ -73,7 +73,7 @@ impl Execution {
         script
     }
 
-    /// Converts a traced execution for display. Each step also gets the view after a restart, which shows the disk.
+    /// Converts a traced execution for display. Each step also gets the state after a restart, which shows what is on disk.
     pub(crate) fn run(
         &self,
         target: &mut Target<'_>,
@@ -123,7 +123,7 @@ pub(crate) fn follow_loosely(
     Ok(cluster)
 }
 
-/// Attempts every recovery from the end of a run. Returns the run itself, followed by each failed attempt.
+/// Checks liveness at the end of a run, with every majority and workload. Returns the run, then each failed attempt.
 pub(crate) fn at_end(
     target: &mut Target<'_>,
     capabilities: &Capabilities,
@@ -133,7 +133,7 @@ pub(crate) fn at_end(
     let recoveries =
         if cluster.is_over { Vec::new() } else { liveness_oracle::recoveries(&cluster) };
     let all = Workload::all(capabilities.conventions).flat_map(|workload| {
-        // Timers decide by themselves who campaigns first.
+        // In virtual time the servers' own timers decide who campaigns first, so one order of the servers is enough.
         let rotations =
             move |it: &Recovery| if workload == Workload::Timed { 1 } else { it.up.len() };
         recoveries

@@ -15,20 +15,20 @@ use crate::shrink::shrinker::Shrinker;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Finding {
-    /// The first wrong step. Its [name](Breach::name) is that of the finding.
+    /// The root cause: the first wrong step. Its [name](Breach::name) is also the name of the finding.
     pub cause: Breach,
     /// The failure that the violated obligation leads to, if one was found: damage, or else a panic or a stall.
     pub effect: Option<Breach>,
     /// The other obligations that are broken after the cause and up to the effect. If there are any, the effect may be
     /// due to one of them.
     pub between: Vec<Breach>,
-    /// The run's network faults that TCP would prevent.
+    /// The network faults in the run that TCP would prevent: duplicated or reordered messages.
     pub disorder: Disorder,
     /// The inputs of the run.
     pub script: Script,
-    /// The run with the servers' views. `violation` marks its last step, and `contradicted` the root cause, if that is earlier.
+    /// The run with each server's states. `violation` marks the last step, and `contradicted` the root cause, if earlier.
     pub run: Run,
-    /// Whether the user has listed it as known.
+    /// Whether the user has listed this finding as known.
     pub is_known: bool,
     /// The time from the beginning of the hunt until the cause was first seen.
     pub found_after: Duration,
@@ -67,7 +67,7 @@ impl Finding {
         Ok(Some((finding, execution)))
     }
 
-    /// Returns the zero-based steps of the violations in [`Finding::between`].
+    /// Returns the zero-based step index of each violation in [`Finding::between`].
     pub fn steps_between(&self) -> Vec<usize> {
         self.between.iter().filter_map(|it| it.step.checked_sub(1)).collect()
     }

@@ -84,7 +84,7 @@ impl<'c> Shrinker<'c> {
                 return Ok(None);
             }
         }
-        // A race between threads may recur once by chance, so require a third occurrence.
+        // A race between the driver's threads may recur once by chance, so require two replays that fail.
         if target.has_threads {
             if self.play(target, script, self.recovery.as_ref(), false)?.is_none() {
                 return Ok(None);
@@ -94,7 +94,7 @@ impl<'c> Shrinker<'c> {
         self.play(target, script, self.recovery.as_ref(), true)
     }
 
-    /// Minimizes a script by delta debugging, then merges waits and removes faults. Stops when `has_time` is false.
+    /// Minimizes a script by delta debugging, then merges clock waits and removes faults. Stops once `has_time` is false.
     pub(crate) fn shrink(
         &self,
         target: &mut Target<'_>,
@@ -140,7 +140,8 @@ impl<'c> Shrinker<'c> {
     }
 }
 
-/// Returns the consecutive waits that start at index `place`. Removing only some would exceed a lease's drift.
+/// Returns the range of two or more consecutive clock waits that starts at `place`. They are shrunk together, because
+/// removing only some would move the clocks further apart than a lease allows.
 fn interval(script: &Script, place: usize) -> Option<Range<usize>> {
     let waits = |event: &Event| event.wait().is_some();
     let length = script.events.get(place..)?.iter().take_while(|it| waits(it)).count();

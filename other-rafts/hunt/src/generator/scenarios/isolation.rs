@@ -1,7 +1,7 @@
 //! The isolation scenario: a server is partitioned away in the middle of some work, the others continue, and it returns.
 //!
-//! Many published bugs have this form. The server keeps state that the cluster has abandoned, or misses entries that a
-//! snapshot then hides. Random moves rarely line up all stages, so a [`Variant`] coordinates their choices.
+//! Many published bugs have this form: the server keeps state that the cluster has abandoned, or misses entries that are
+//! then compacted. Random moves rarely produce the whole sequence, so a [`Variant`] coordinates the choices along the way.
 
 use Odds::{Half, Mostly, Seldom};
 use itertools::Itertools as _;
@@ -12,7 +12,7 @@ use crate::cluster::Feature;
 use crate::generator::scenarios::moves::MAX_MESSAGES;
 use crate::generator::walk::{Group, Stop, Walk};
 
-/// The probability of an optional stage. Each run draws its own percentages for `Seldom` and `Mostly`.
+/// The probability of an optional part of the scenario. Each run draws its own percentages for `Seldom` and `Mostly`.
 #[derive(Clone, Copy)]
 enum Odds {
     Seldom,
@@ -23,13 +23,13 @@ enum Odds {
 /// How the isolated server diverges from the others.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Variant {
-    /// It misses commands and changes.
+    /// The server is a follower, and misses commands and membership changes.
     Missed,
-    /// It leads, and its last entries are overwritten.
+    /// The server is the leader, and its last entries are later overwritten.
     Overwritten,
-    /// Only it receives a leader's last entries, which are later overwritten. They usually change its own membership.
+    /// The server alone gets the leader's last entries, which are later overwritten. They often change its own membership.
     Misled,
-    /// It leads and replicates an entry to all, but gets the acknowledgements only after it was deposed.
+    /// The server is the leader and replicates an entry to all, but gets the acknowledgements only after it was deposed.
     Unheard,
 }
 
@@ -54,8 +54,8 @@ impl Isolation {
 }
 
 impl Walk<'_, '_> {
-    /// Partitions a minority away, and lets the majority continue. `absent` fixes the server to isolate. Returns `None`
-    /// if no leader can be elected first.
+    /// Partitions a minority away, and lets the majority continue. `absent` is the server to isolate, or `None` for a random
+    /// one. Returns `None` if no leader can be elected first.
     pub(crate) fn isolation(&mut self, absent: Option<u64>) -> Result<Option<Isolation>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
@@ -156,8 +156,8 @@ impl Walk<'_, '_> {
         self.settle(leader, isolation.minority())
     }
 
-    /// Replicates an entry to all, and leaves the responses in flight. If it is a membership change, it removes the
-    /// companion.
+    /// Replicates an entry to all servers, and leaves their responses in flight. If there is a companion and the membership
+    /// can change, the entry removes the companion from the voters.
     fn leave_unheard(&mut self, isolation: Isolation) -> Result<(), Stop> {
         let Isolation { server, companion, .. } = isolation;
         if self.features.members && companion != server {
@@ -347,7 +347,7 @@ impl Walk<'_, '_> {
             .unwrap_or(server)
     }
 
-    /// Proposes a membership change with the given odds, if the run allows changes, and otherwise a command.
+    /// Proposes a membership change with probability `rate` if the run allows changes. Otherwise proposes a command.
     fn request(&mut self, leader: u64, rate: Odds) -> Result<(), Stop> {
         let changes = self.features.members && self.happens(rate);
         if changes { self.change(leader, None) } else { self.propose(leader) }
@@ -382,12 +382,12 @@ impl Walk<'_, '_> {
         if takes { self.give(server, Input::Snapshot) } else { Ok(()) }
     }
 
-    /// Replicates for one round, to commit, and usually for a second, to spread the commit index.
+    /// Runs one round of replication to commit new entries, and usually a second to spread the commit index.
     pub(crate) fn settle(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
         (0..self.pick(&[1, 2, 2])).try_for_each(|_| self.exchange(leader, group, MAX_MESSAGES))
     }
 
-    /// Replicates within a group until `what` changes for `server`. Returns whether it changed.
+    /// Replicates within a group until the value that `what` reads from the view of `server` changes. Returns whether it did.
     fn exchange_until<T: PartialEq>(
         &mut self,
         leader: u64,

@@ -1,14 +1,14 @@
 //! The late-job scenario: a background job outlasts elections, membership changes and installed snapshots.
 //!
-//! The job then finishes with outdated assumptions. Random delays rarely achieve this: they must begin before the job
-//! does, and last through every chance to finish it.
+//! The job then finishes with outdated assumptions. Random delays rarely achieve this: the delay must be set up before the
+//! job starts, and must survive every random chance to finish the job.
 
 use itertools::Itertools as _;
 use raft_driver::{HostInput, Input};
 
 use crate::generator::walk::{Group, Stop, Walk};
 
-/// The number of attempts to make the server start a job.
+/// The number of attempts to make the chosen server start a background job.
 const TRIES: usize = 3;
 
 impl Walk<'_, '_> {
@@ -53,7 +53,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Ends one waiting job of a server, or all of them.
+    /// Finishes one delayed job of a server, or all of them.
     pub(crate) fn end_late_job(&mut self, server: u64) -> Result<(), Stop> {
         let job = self.rng.choice(&self.cluster.host(server).jobs).cloned();
         let job = job.filter(|_| self.rng.bool());

@@ -1,4 +1,4 @@
-//! Randomized sequences of steps that reach deep states. A step that is not possible is skipped, so any Raft can play them.
+//! Randomized step sequences that lead to hard-to-reach states. Impossible steps are skipped, so any Raft can play them.
 
 pub(crate) mod isolation;
 pub(crate) mod late_job;

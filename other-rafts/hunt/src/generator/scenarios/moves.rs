@@ -9,7 +9,7 @@ use raft_driver::{Input, Role};
 use crate::cluster::Feature;
 use crate::generator::walk::{Group, Stop, Walk};
 
-/// The limit of deliveries in one exchange, since some Rafts never fall silent.
+/// The maximum number of deliveries in one exchange of messages, since some Rafts never stop sending.
 pub(crate) const MAX_MESSAGES: usize = 40;
 
 impl Walk<'_, '_> {
@@ -67,7 +67,7 @@ impl Walk<'_, '_> {
         self.deliver_all(Group::of([server, rival]))
     }
 
-    /// Checks that a vote survives an I/O error and a restart.
+    /// Restarts `server` and tries to provoke a double vote, to check that an earlier I/O error has not lost its vote.
     pub(crate) fn rival_after_restart(&mut self, server: u64) -> Result<(), Stop> {
         self.restart(server)?;
         self.rival_of(server)
@@ -95,7 +95,7 @@ impl Walk<'_, '_> {
         (0..late).try_for_each(|_| self.deliver_late(Some(leader)))
     }
 
-    /// Returns a random group that contains `server`, usually preferring its voters. `size` is given the size of a majority.
+    /// Returns a random group of `server` and others, usually voters first. `size` maps the majority size to the group size.
     fn group(&mut self, server: u64, size: impl FnOnce(&mut Self, usize) -> usize) -> Group {
         let members = self.cluster.members(server);
         let mut others = self.cluster.ids().filter(|id| *id != server).collect_vec();
@@ -134,7 +134,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Delivers the messages in flight. Candidates usually get theirs first, including lost ones.
+    /// Delivers the messages in flight. Usually those to candidates go first, along with some lost or duplicated ones.
     pub(crate) fn flush(&mut self) -> Result<(), Stop> {
         for id in self.cluster.ids() {
             if self.cluster.view(id).role == Role::Candidate && self.chance(80) {
@@ -157,7 +157,7 @@ impl Walk<'_, '_> {
 
     /// Lets two servers ask for votes in one term. A voter may restart between their requests.
     ///
-    /// With pre-votes, both have to be candidates before any voter knows the term. Random steps seldom manage that.
+    /// With pre-vote, both must become candidates before any voter learns the new term. Random steps seldom manage that.
     fn split_vote(&mut self) -> Result<(), Stop> {
         let mut servers = self.cluster.ids().collect_vec();
         self.rng.shuffle(&mut servers);
@@ -253,7 +253,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Makes a leader step down. Prefers a newer term to a restart, which would clear any stale volatile state.
+    /// Makes a leader step down, preferably by showing it a newer term: a restart would hide stale volatile state.
     pub(crate) fn depose(&mut self, server: u64, group: Group) -> Result<(), Stop> {
         let term = self.cluster.view(server).term;
         let newer =
@@ -272,7 +272,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Gives a leader requests, and replicates them within a random group.
+    /// Sends a leader random client requests, and lets it replicate them within a random group.
     fn replicate(&mut self, leader: u64) -> Result<(), Stop> {
         if self.chance(20) {
             self.give(leader, Input::Heartbeat)?;

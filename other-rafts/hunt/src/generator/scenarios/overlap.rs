@@ -1,4 +1,4 @@
-//! The overlap scenario: the second activity of a [`Pair`] begins while the first is half done.
+//! The overlap scenario: of a [`Pair`] of activities, such as a read and an election, the second begins during the first.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
@@ -52,7 +52,7 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Chooses the servers to partition from a leader: all others, or the smallest set that one of them considers a quorum.
+    /// Chooses the servers to cut off from a leader: all others, or a smallest set that is a quorum for one of its members.
     pub(crate) fn cut_off_from(&mut self, leader: u64) -> Group {
         let mut others = self.cluster.ids().filter(|id| *id != leader).collect_vec();
         self.rng.shuffle(&mut others);
@@ -133,7 +133,7 @@ impl Walk<'_, '_> {
         self.deliver_all(group)
     }
 
-    /// Restricts a leader to a group for one election timeout. Other messages stay in flight.
+    /// Lets a leader communicate only within a group for one election timeout. All other messages stay in flight.
     fn partition(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
         self.meet(Activity::Partition);
         let Some(clocks) = self.cluster.clocks.filter(|_| self.features.is_timed) else {
