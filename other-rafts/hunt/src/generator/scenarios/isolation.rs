@@ -387,7 +387,7 @@ impl Walk<'_, '_> {
         (0..self.pick(&[1, 2, 2])).try_for_each(|_| self.exchange(leader, group, MAX_MESSAGES))
     }
 
-    /// Replicates within a group until the value that `what` reads from the view of `server` changes. Returns whether it did.
+    /// Replicates within a group until the value that `what` reads from `server`'s view changes. Returns whether it did.
     fn exchange_until<T: PartialEq>(
         &mut self,
         leader: u64,
