@@ -1,10 +1,9 @@
-//! The checks of a hunt, their severities, and their violations. Names are stable: users list them in files of known
-//! findings.
+//! The checks, their severities and their violations. Check names are stable, because users list them as known findings.
 
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
 
-/// Something that a hunt checks.
+/// A rule that a hunt checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Check {
@@ -14,29 +13,29 @@ pub enum Check {
     Property(Property),
     /// A leader's next index for a follower is above its match index.
     NextAboveMatch,
-    /// A snapshot stores the members of the entries that it replaces.
+    /// A snapshot stores the latest configuration of the entries that it replaces.
     SnapshotHasItsMembers,
-    /// If membership changes take effect when applied, a leader appends one only after applying the previous one.
+    /// If membership changes take effect when applied, a leader appends a change only after the previous one is committed.
     ChangeAfterApply,
-    /// If membership changes take effect when applied, a candidate has at most one unapplied change in its log.
+    /// If membership changes take effect when applied, a candidate wins with at most one unapplied change in its log.
     CandidateKnowsItsMembers,
-    /// After a recovery, the members can still be changed.
+    /// Once faults stop and the cluster has recovered, its leader can still remove a server.
     MembersCanChange,
     /// A check that the driver defines, with its name.
     Own(String),
-    /// A server that never was a voter does not lead.
+    /// A server that has never been a voter does not become leader.
     OnlyVotersLead,
-    /// A client is told that its command is done only when that is committed.
+    /// A command is acknowledged to its client only after it is committed.
     DoneIsCommitted,
     /// An acknowledged command is never lost.
     DoneIsNeverLost,
     /// A command that was refused is never applied.
     RefusedIsNeverApplied,
-    /// A command is applied once, however often its client tries.
+    /// A command is applied at most once, however often its client retries.
     RetryCountsOnce,
-    /// The election timer of a follower runs out if it hears no leader and grants no vote.
+    /// A follower's election timer expires if it hears from no leader and grants no vote.
     TimerRunsOut,
-    /// After a recovery, a read that is retried is served or refused.
+    /// Once faults stop and the cluster has recovered, a retried read is eventually served or refused.
     ReadEnds,
 }
 
@@ -45,20 +44,20 @@ pub enum Check {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Harm {
-    /// A property of Figure 3 is violated, a read is stale, or a client got a false result.
+    /// A safety property of the Raft paper's Figure 3 is violated, a read is stale, or a client got a false result.
     Damage,
-    /// A server panics, or a check of the driver fails.
+    /// A server panics, or a check that the driver defines fails.
     Halt,
     /// A connected majority makes no progress.
     Stall,
     /// A proof obligation is violated, so data loss may follow.
     Danger,
-    /// An index or a timer violates a rule of Figure 2 that safety does not depend on.
+    /// An index or a timer violates a rule of the Raft paper's Figure 2, but safety does not depend on that rule.
     Slip,
 }
 
 impl Check {
-    /// Returns its name in reports.
+    /// Returns the name that reports use for this check.
     pub fn name(&self) -> &str {
         match self {
             Check::Obligation(obligation) => obligation.name(),
@@ -163,13 +162,13 @@ impl Check {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Breach {
-    /// The check.
+    /// The violated check.
     pub check: Check,
     /// Distinguishes violations of the same check: for example `vote`, or a panic message without its numbers.
     pub variety: String,
-    /// What happens, in a sentence.
+    /// A sentence that describes the violation.
     pub detail: String,
-    /// The step, counted from 1. For a stall, the last step before the recovery attempt.
+    /// The violating step, counted from 1. For a stall, the last step before faults were stopped to test recovery.
     pub step: usize,
 }
 
@@ -182,7 +181,7 @@ impl Breach {
         Breach { variety: variety.to_owned(), ..self }
     }
 
-    /// Returns the name by which findings are grouped, and listed as known: `promise-waits-for-disk: vote`.
+    /// Returns the name used to group findings and to list them as known, such as `promise-waits-for-disk: vote`.
     pub fn name(&self) -> String {
         let colon = if self.variety.is_empty() { "" } else { ": " };
         format!("{}{colon}{}", self.check.name(), self.variety)
@@ -192,8 +191,8 @@ impl Breach {
         self.check.harm()
     }
 
-    /// Returns whether this violation could be a consequence of `cause`. Raft's safety proof proceeds from votes
-    /// through membership, elections and logs to commits, and a bug can affect only its own stage and later ones.
+    /// Returns whether this violation could be a consequence of `cause`. Raft's safety proof builds up in the order votes,
+    /// membership, elections, logs, commits. A bug can only break checks at its own position in that order or a later one.
     pub(crate) fn may_follow(&self, cause: &Breach) -> bool {
         use Obligation as O;
         let place = |breach: &Breach| match &breach.check {

@@ -1,4 +1,4 @@
-//! What a driver offers beyond elections and replication.
+//! The features that a driver supports beyond elections and replication.
 
 use std::collections::BTreeSet;
 
@@ -30,9 +30,9 @@ pub enum Feature {
     Learners,
     /// Leadership can be transferred.
     Transfers,
-    /// A leader that hears no majority steps down.
+    /// A leader steps down if it does not hear from a majority.
     CheckQuorum,
-    /// A follower notices that its leader is silent.
+    /// A follower notices that its leader has been silent for an election timeout, and may then vote for another server.
     LeaderSilent,
     /// Writes and other background jobs can finish late.
     Jobs,
@@ -40,22 +40,22 @@ pub enum Feature {
     Errors,
     /// A server can start outside the cluster, and be added.
     Joining,
-    /// Clients are told what became of their commands.
+    /// Clients are told the outcomes of their commands.
     Outcomes,
     /// A retried command is applied only once.
     Retries,
-    /// Servers that do not lead take requests too.
+    /// Non-leaders also accept client requests.
     AnyServer,
     /// Servers have virtual clocks.
     Clock,
     /// Reads rely on a leader lease.
     Leases,
-    /// Servers have threads of their own.
+    /// Servers run their own threads, so a replay may diverge.
     Threads,
 }
 
 impl Feature {
-    /// Returns its name in reports.
+    /// Returns the name that reports use for this feature.
     pub fn name(self) -> &'static str {
         match self {
             Feature::BlankEntries => "no-op entries",
@@ -97,12 +97,12 @@ impl Feature {
     }
 }
 
-/// An input that not every driver knows: its name in the protocol, and its feature.
+/// An input or response field that not every driver supports: its name in the protocol, and the feature it belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Optional(pub(crate) &'static str, pub(crate) Feature);
 
 impl Optional {
-    /// Response fields that prove that a driver really uses a feature which its handshake declares.
+    /// This and the next three are response fields. Each shows that the driver really uses a feature from its handshake.
     pub(crate) const JOBS: Optional = Optional("jobs", Feature::Jobs);
     pub(crate) const FALLIBLE: Optional = Optional("fallible", Feature::Errors);
     pub(crate) const DONE: Optional = Optional("done", Feature::Outcomes);
@@ -144,7 +144,7 @@ impl MemberRole {
     }
 }
 
-/// The results of calibration: everything that the fuzzer may ask of this driver.
+/// The features and cluster sizes that this driver supports, as found by calibration (trial runs before fuzzing).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capabilities {
     pub(crate) about: About,
@@ -183,7 +183,7 @@ impl Capabilities {
         }
     }
 
-    /// Returns whether the driver accepts an input. It may still ignore it.
+    /// Returns whether the driver accepts an input without failing. The driver may still ignore the input.
     pub(crate) fn takes(&self, input: &Input) -> bool {
         Optional::of(input).is_none_or(|it| !self.refused.contains(&it))
     }

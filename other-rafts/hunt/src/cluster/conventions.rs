@@ -8,20 +8,20 @@ pub(crate) struct Conventions {
     pub(crate) is_ordered: bool,
     pub(crate) never_crashes: bool,
     pub(crate) never_repeats: bool,
-    /// Whether the membership can change without a log entry that shows it.
+    /// Whether the membership can change without a visible log entry.
     pub(crate) hides_members: bool,
-    /// Whether a recovery may be required to succeed [by heartbeats alone](raft_driver::parts::FairSchedule::quiet).
+    /// Whether liveness checks may require catching up [by heartbeats alone](raft_driver::parts::FairSchedule::quiet).
     pub(crate) recovers_quietly: bool,
     pub(crate) learners_campaign: bool,
     pub(crate) tells_outcomes: bool,
     pub(crate) has_retries: bool,
-    /// Whether servers that do not lead take requests too.
+    /// Whether non-leaders also accept client requests.
     pub(crate) asks_any_server: bool,
     pub(crate) timing: Option<Timing>,
 }
 
 impl Conventions {
-    /// Reads the driver's handshake. Membership counts as hidden until calibration sees a change in a log.
+    /// Takes the settings from the driver's handshake. `hides_members` is set until calibration sees a membership log entry.
     pub(crate) fn new(is_ordered: bool, offers: &Offers) -> Conventions {
         Conventions {
             is_ordered,

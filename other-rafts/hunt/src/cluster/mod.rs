@@ -1,8 +1,8 @@
 //! The simulated cluster: the servers under test, their network and their clocks. It makes no random choices.
 //!
 //! Invariants:
-//! - Every step goes through [`Cluster::take`], which shows it to the safety oracle and records it in `events`.
-//! - Replaying `events` on a new cluster gives the same servers, so every run is a script.
+//! - Every step goes through [`Cluster::take`], which runs the safety oracle on it and records it in `events`.
+//! - Replaying `events` on a new cluster reproduces the servers' states, so every run can be saved as a script.
 //! - A cluster holds the servers' input histories, not their processes. Cloning it is a cheap fork of the run.
 
 mod capabilities;
@@ -45,9 +45,9 @@ struct Server {
     path: Path,
     view: Arc<View>,
     host: Arc<HostOutput>,
-    /// The kinds of background job that it delays until told to finish them.
+    /// The kinds of background job that the server delays until it is told to finish them.
     held: Vec<Arc<str>>,
-    /// Whether an I/O error was injected since its last restart.
+    /// Whether an I/O error was injected since the server's last restart.
     has_failed: bool,
 }
 
@@ -60,16 +60,16 @@ pub(crate) struct Cluster {
     pub(crate) ghost: GhostState,
     pub(crate) clocks: Option<Clocks>,
     pub(crate) events: Vec<Event>,
-    /// The reads that were neither served nor refused: the server that was asked, and the id.
+    /// The pending reads (neither served nor refused), as pairs of server id and read id.
     pub(crate) open_reads: Vec<(u64, u64)>,
     /// The number of steps. An event with a crash or an I/O error counts as two.
     pub(crate) steps: usize,
     pub(crate) violations: Violations,
-    /// Whether the run has ended: after damage or a panic, or because the oracle lost track of the logs.
+    /// Whether the run has ended, as after a safety violation or a panic, or because the oracle lost track of the logs.
     pub(crate) is_over: bool,
-    /// All steps with their views. Recorded only for a run that will be reported.
+    /// Every step, with the server's state after it. Recorded only for a run that will be reported.
     pub(crate) trace: Option<Vec<RunStep>>,
-    /// The replies to clients, each with its index in `trace`.
+    /// The replies to clients, each with the index of its step in `trace`.
     pub(crate) replies: Vec<(usize, String)>,
 }
 
@@ -190,12 +190,12 @@ impl Cluster {
         triggers.filter(|it| matches!(it, Trigger::Local(input) if is_it(input))).count()
     }
 
-    /// Returns the id for a new read, unless a script has used the last one.
+    /// Returns an unused read id, or `None` if a script has already used `u64::MAX`.
     pub(crate) fn next_read(&self) -> Option<u64> {
         self.events.iter().filter_map(Event::read).max().unwrap_or(0).checked_add(1)
     }
 
-    /// Estimates the memory of a clone, as a number of elements.
+    /// Estimates the size of a clone, as the number of events, messages and committed entries.
     pub(crate) fn footprint(&self) -> usize {
         self.events.len() + self.network.envelopes.len() + self.ghost.history.common.decided.len()
     }
@@ -211,7 +211,7 @@ impl Cluster {
         self.view(server).calls.iter().filter_map(envelope).collect()
     }
 
-    /// Returns whether the protocol allows a stimulus now.
+    /// Returns whether the driver protocol and the fault model allow giving this stimulus to the server now.
     pub(crate) fn allows(&self, server: u64, stimulus: &Stimulus) -> bool {
         let view = self.view(server);
         let takes_requests = self.leads(server) || self.conventions.asks_any_server;
@@ -247,8 +247,8 @@ impl Cluster {
         is_possible && view.role != Role::Stopped && !self.is_over
     }
 
-    /// Executes an [allowed](Cluster::allows) step, and returns the server's fault-free response. `fault` sees that
-    /// response and may choose a crash or an I/O error, which is ignored unless the step has such a write or operation.
+    /// Executes an [allowed](Cluster::allows) step, and returns the server's fault-free response. `fault` sees that response
+    /// and may choose a crash or an I/O error to inject. The choice is ignored if the step has no such write or operation.
     pub(crate) fn take(
         &mut self,
         target: &mut Target<'_>,
@@ -302,14 +302,14 @@ impl Cluster {
         }
     }
 
-    /// Checks a server's election timer after a step. `is_idle` means that it only waited or got a pre-vote request.
+    /// Checks that a server's election is not overdue. `is_idle` means the step was a wait or a pre-candidate's message.
     fn judge_timer(&mut self, server: u64, before: &View, response: &Response, is_idle: bool) {
         let (Some(mut clocks), Response::Done { sent, .. }) = (self.clocks, response) else {
             return;
         };
         let Server { view, held, has_failed, .. } = &self.servers[place(server)];
         let signature = |it: &View| (it.role, it.term, it.voted_for, it.last_index(), it.commit);
-        // Some Rafts campaign only with a working disk, and with all membership changes applied.
+        // Some Rafts campaign only if their disk works and all membership changes are applied, so require it only then.
         let (ghost, known) = (&self.ghost, Index(view.commit.min(view.applied)));
         let members = ghost.from(self.log(server), known).exactly_one();
         let is_bound = members.is_ok_and(|it| it.is_voter(NodeId(server)))
@@ -322,7 +322,7 @@ impl Cluster {
         judged.unwrap_or_else(|breach| self.note(breach));
     }
 
-    /// Updates the network for a stimulus. Returns the server's input, its message if any, and its form in a script.
+    /// Updates the network for a stimulus. Returns the server's input, the packet if any, and the trigger to record.
     fn begin(
         &mut self,
         server: u64,
@@ -383,7 +383,7 @@ impl Cluster {
 
     fn mention(&self, envelope: usize, peer: u64) -> MessageRef {
         let packet = self.network.packet(envelope);
-        // The number only disambiguates messages in a printed script, so untraced runs skip this work.
+        // `number` only tells apart messages with the same text in a printed script, so runs without a trace skip it.
         let number = self.trace.as_ref().and_then(|_| {
             let beside =
                 self.network.between(packet.from, packet.to).map(|it| self.network.packet(it));
@@ -417,7 +417,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Rejects a driver response that delays a background job, answers a read or completes a command without being asked to.
+    /// Rejects a response that delays a job, answers a read or reports a command's outcome when no input requested it.
     fn match_requests(
         &mut self,
         server: u64,
@@ -431,7 +431,7 @@ impl Cluster {
         if let Some(read) = output.reads.iter().find(|read| !was_asked(read.id)) {
             return Err(ProtocolError::ReadNotAsked(read.id));
         }
-        // A server cannot distinguish a forwarded request from a network duplicate, and may answer both.
+        // If the network duplicates a forwarded request, the server cannot tell, and may answer both copies.
         let may_repeat = self.conventions.asks_any_server && self.network.disorder.repeats;
         for command in [&host.done, &host.refused, &host.unknown].into_iter().flatten() {
             let clients = self.ghost.clients.as_mut().ok_or(ProtocolError::OutcomesNotOffered)?;
@@ -480,7 +480,7 @@ impl Cluster {
         } else if view.role != Role::Stopped || (!sent.is_empty() && shows_disk) {
             self.judge(taken, response, &sent, crash_after.is_some() || view.role == Role::Stopped);
         } else {
-            // The stopped server shows no state, so the oracle cannot check what its last messages promise.
+            // The stopped server reports no state, so the oracle cannot check the votes or acknowledgements it just sent.
             self.is_over |= !sent.is_empty();
             self.ghost.has_stopped[place(server)] = true;
         }

@@ -1,8 +1,8 @@
 //! The simulated network. It keeps every message ever sent, so that any of them can be delayed or duplicated.
 //!
 //! An *unordered* network may deliver any message at any time. An *ordered* network models TCP: each pair of servers
-//! has a FIFO connection that loses messages only when it breaks. One end notices that first. The other end gets a
-//! *reset* packet, queued behind the messages that may still arrive.
+//! has a FIFO connection that loses messages only when it breaks. One end notices the break first. The other end then gets
+//! a *reset* packet, queued behind the messages that may still arrive.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::fuzz_target::Packet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Delivery {
     InFlight,
-    /// An unordered network may still deliver it later.
+    /// Dropped, although an unordered network may still deliver the message later.
     Lost,
     Arrived,
 }
@@ -21,7 +21,7 @@ pub(crate) enum Delivery {
 pub(crate) struct Envelope {
     pub(crate) packet: Arc<Packet>,
     pub(crate) delivery: Delivery,
-    /// Whether a pre-candidate sent it. Such a message must not reset the receiver's election timer.
+    /// Whether the sender was a pre-candidate. Such a message must not reset the receiver's election timer.
     pub(crate) is_of_pre_candidate: bool,
 }
 
@@ -101,7 +101,7 @@ impl Network {
         }
     }
 
-    /// Breaks a connection at `server`'s end, which receives nothing more from it.
+    /// Breaks the connection at `server`'s end. `server` receives no more messages over that connection.
     pub(crate) fn break_connection(&mut self, server: u64, peer: u64) {
         if let Some(reset) = self.reset(peer, server) {
             return self.lose_between(peer, server, 0..=reset);

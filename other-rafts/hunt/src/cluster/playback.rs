@@ -1,4 +1,4 @@
-//! Plays the events of a script on a cluster, by finding the message or job that each refers to.
+//! Plays a script's events on a cluster, resolving each event's reference to a message or job.
 
 use itertools::Itertools as _;
 use raft_driver::{DriverError, HostInput};
@@ -12,9 +12,9 @@ use crate::script::{Event, MessageRef, StepFault, Trigger};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Matching {
-    /// Only the very message that the script names.
+    /// Accepts only the message that the script names.
     Exact,
-    /// Falls back to a message of the same kind, so that a script survives shrinking and changes to the Raft.
+    /// Falls back to a message of the same kind, so that a script survives shrinking and changes to the Raft under test.
     Loose,
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn take(
     Ok(is_whole || fit == Matching::Loose)
 }
 
-/// Finds a job or an operation by its name, or by a prefix of it.
+/// Finds a job or I/O operation by its name or a prefix of it. Loose matching falls back to any name of the same kind.
 fn named(names: &[String], words: &str, fit: Matching) -> Option<String> {
     let first = |fits: &dyn Fn(&str) -> bool| names.iter().find(|name| fits(name)).cloned();
     first(&|name| name == words)
@@ -60,7 +60,7 @@ fn named(names: &[String], words: &str, fit: Matching) -> Option<String> {
         .or_else(|| first(&|name| fit == Matching::Loose && kind(name).eq(kind(words))))
 }
 
-/// Says why an event was not possible.
+/// Explains why an event could not be executed.
 pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
     let (server, network) = (event.server, &cluster.network);
     let listed = |envelopes: Vec<usize>| {
@@ -128,7 +128,7 @@ fn arriving(cluster: &mut Cluster, server: u64, name: &MessageRef, fit: Matching
     is_it.then_some(next)
 }
 
-/// Returns the best match among `possible`. `sent` holds all messages between the two servers.
+/// Returns the message in `possible` that best matches `name`. `sent` holds all messages from that sender to that receiver.
 fn choose(
     cluster: &Cluster,
     sent: &[usize],

@@ -1,4 +1,4 @@
-//! One step of one server, and the facts that follow from that step alone.
+//! A single step of a server, and helpers that classify it as a vote, a restart or a panic.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl<'t> Taken<'t> {
         response: &Response,
         emitted: &[&Arc<Packet>],
     ) -> Option<(NodeId, LogPosition)> {
-        // After an I/O error, the view may show a vote that was denied. It counts only if the reply is unchanged.
+        // After an I/O error, the view may show a denied vote. Count it only if the error left the replies unchanged.
         let (Response::Done { view, sent, .. }, Response::Done { view: after, .. }) =
             (self.intended.unwrap_or(response), response)
         else {
@@ -44,7 +44,7 @@ impl<'t> Taken<'t> {
         let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
         let is_asked = (request.term, Some(request.from), request.to, after.term)
             == (view.term, view.voted_for, self.server, view.term);
-        // Messages are opaque, so any reply to the candidate may be the vote. Require that all were sent.
+        // Messages are opaque, so any reply to the candidate may carry the vote. Count it only if all replies were sent.
         let mut answers = sent.iter().filter(|it| request.may_be_answered_by(it)).peekable();
         let was_sent = |answer: &Arc<Packet>| match self.crash_after {
             Some(writes) => answer.after_writes <= writes,
@@ -59,7 +59,7 @@ pub(crate) fn is_restart(input: &Input) -> bool {
     matches!(input, Input::Restart { .. })
 }
 
-/// Converts a panic to a violation. Numbers are removed from its variety, so that equal panics are deduplicated.
+/// Converts a panic to a violation. Its `variety` omits words with digits, so panics that differ only in numbers are merged.
 pub(crate) fn panic(server: u64, text: &str) -> Breach {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let line = if text.starts_with("Traceback") { lines.next_back() } else { lines.next() };

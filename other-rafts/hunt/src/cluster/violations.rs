@@ -1,4 +1,4 @@
-//! Separates the root cause of a run from the violations that follow it.
+//! Separates the root cause of a run's failure from the violations that follow it.
 
 use std::sync::Arc;
 
@@ -6,21 +6,21 @@ use crate::breach::{Breach, Check, Harm};
 
 #[derive(Clone, Default)]
 pub(crate) struct Violations {
-    /// In order: each kind of [`Harm::Slip`] once, the first violated obligation, and the failure that ended the run.
+    /// In order: each distinct harmless violation ([`Harm::Slip`]), the first violated obligation, and the final failure.
     pub(crate) all: Vec<Arc<Breach>>,
-    /// The other obligations that later steps violated, each once.
+    /// The other obligations that were violated after the root cause, without duplicates.
     pub(crate) later: Vec<Arc<Breach>>,
-    /// The check that the latest step violated, even if it was not recorded.
+    /// The first check that the latest step violated, even if the violation was not added to `all`.
     pub(crate) of_last_step: Option<Check>,
 }
 
 impl Violations {
-    /// Returns the root cause: the first violation that is worse than a [`Harm::Slip`].
+    /// Returns the root cause: the first violation that is not a harmless [`Harm::Slip`].
     pub(crate) fn cause(&self) -> Option<&Arc<Breach>> {
         self.all.iter().find(|breach| breach.harm() != Harm::Slip)
     }
 
-    /// Records an obligation that is violated after a different one. Either may be the cause of a later failure.
+    /// Adds a violated obligation to `later` if it differs from the root cause. Either may be to blame for a later failure.
     pub(super) fn record_later(&mut self, breach: &Breach, step: usize) {
         let is_other = |earlier: &Arc<Breach>| !earlier.is_like(breach);
         let is_new = self.cause().is_some_and(is_other) && self.later.iter().all(is_other);
@@ -34,7 +34,7 @@ impl Violations {
         let (cause, is_repeat) = (self.cause(), self.all.iter().any(|it| it.is_like(&breach)));
         let (is_new, ends_run) = match breach.harm() {
             Harm::Slip => (cause.is_none() && !is_repeat, false),
-            // If the run continued past a second, unrelated bug, its damage would be blamed on the first.
+            // End the run at a second, unrelated bug. Otherwise any damage from it would be blamed on the first bug.
             Harm::Danger => (cause.is_none(), cause.is_some_and(|it| !breach.may_follow(it))),
             _ => (!run_is_over, true),
         };

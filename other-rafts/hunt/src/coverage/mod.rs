@@ -1,6 +1,6 @@
 //! Coverage and corpus: decides whether a run did something new, and keeps its cluster as a seed for later runs.
 //!
-//! The target is not instrumented, so coverage is computed from views: `new_states`, rare `transitions` and feature `pairs`.
+//! The target is not instrumented, so coverage comes from server states: `new_states`, rare `transitions`, feature `pairs`.
 //! Invariants: every corpus is bounded, and no oracle depends on coverage.
 
 mod new_states;

@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::fuzz_target::hash;
 use crate::safety_oracle::ghost_state::{Tenure, log};
 
-/// A seed may exceed the initial cluster by at most this many steps, and by this much [`depth`].
+/// A seed may be at most `MAX_STEPS` steps and `MAX_DEPTH` levels of [`depth`] beyond the corpus's first cluster.
 const MAX_STEPS: usize = 150;
 const MAX_DEPTH: usize = 10;
 
@@ -27,7 +27,7 @@ struct Seed {
 
 pub(crate) struct StateCorpus {
     first: Cluster,
-    /// The limit of seeds per depth. Beyond it, a new seed evicts one that was chosen often.
+    /// The maximum number of seeds per `depth`. At the limit, a new seed evicts a frequently chosen seed.
     capacity: usize,
     by_depth: BTreeMap<usize, Vec<Seed>>,
     /// For each signature, the depth and index of its seed in `by_depth`.
@@ -40,7 +40,7 @@ impl StateCorpus {
         StateCorpus { first, capacity, by_depth, places: FxHashMap::default() }
     }
 
-    /// Chooses the seed of the next run. All depths are equally likely.
+    /// Chooses the next run's seed: usually a rarely chosen seed at a uniformly random `depth`, sometimes the first cluster.
     pub(crate) fn choose(&mut self, rng: &mut Rng) -> Cluster {
         let depths = self.by_depth.len();
         let level = (depths > 0 && rng.u8(..100) >= 3).then(|| rng.usize(..depths));
@@ -61,7 +61,7 @@ impl StateCorpus {
         &self.first
     }
 
-    /// Adds a cluster to the corpus if its signature is new, and returns whether it was.
+    /// Adds a cluster to the corpus if its signature is new and it is within the limits. Returns whether it was added.
     pub(crate) fn keep(&mut self, cluster: &Cluster, rng: &mut Rng) -> bool {
         let depth = depth(cluster);
         if depth > self::depth(&self.first) + MAX_DEPTH || cluster.steps > self.max_steps() {

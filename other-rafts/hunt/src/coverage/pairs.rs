@@ -1,6 +1,6 @@
 //! Pairwise coverage. Features are usually tested alone, so bugs hide where two overlap.
 //!
-//! Two activities *meet* if the second begins after the first, and no entry is committed in between.
+//! Two activities overlap, or *meet*, if the second begins after the first and no entry is committed in between.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 
 use crate::cluster::{Capabilities, Cluster, Delivery, Feature, FeatureSet, Stimulus};
 
-/// The rarest of this many random pairs is chosen. Always choosing the rarest would waste all runs on an impossible pair.
+/// `Pairs::rare` picks the rarest of this many random pairs. The rarest of all may be impossible, and waste every run.
 const DRAWS: usize = 3;
 
 /// The use of a feature, or a fault.
@@ -31,7 +31,7 @@ pub(crate) enum Activity {
     /// A lost or already delivered message arrives.
     LateMessage,
     SlowJob,
-    /// Some servers hear no leader for an election timeout.
+    /// Some servers are cut off from the leader for an election timeout.
     Partition,
 }
 
@@ -78,7 +78,7 @@ impl Activity {
     }
 }
 
-/// An ordered pair of activities. Timed runs are counted separately, because only they check leases.
+/// An ordered pair of activities. Runs in virtual time (`timed`) are counted separately, because only they can test leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Pair {
     pub(crate) first: Activity,

@@ -17,9 +17,9 @@ use crate::safety_oracle::ghost_state::log;
 pub struct Reach {
     /// The number of runs.
     pub runs: u64,
-    /// The number of their steps.
+    /// The total number of steps.
     pub steps: u64,
-    /// The number of attempts to recover.
+    /// The number of liveness checks, each of which stops all faults and waits for the cluster to recover.
     pub recoveries: u64,
     /// The largest cluster size.
     pub servers: u64,
@@ -27,13 +27,13 @@ pub struct Reach {
     pub terms: u64,
     /// The largest number of terms with a leader in one run.
     pub leaders: u64,
-    /// The longest log.
+    /// The length of the longest log.
     pub entries: u64,
     /// The largest number of membership entries in one log.
     pub changes: u64,
     /// The number of runs discarded because multithreaded servers did not reproduce them.
     pub dropped: u64,
-    /// The replies to clients.
+    /// The counts of replies to clients.
     pub replies: Tally,
     pub(crate) pairs: Pairs,
     /// For each optional input that was tried, whether it ever had a visible effect.

@@ -1,4 +1,4 @@
-//! Transition coverage: counts kinds of step, and keeps a seed after each rare one.
+//! Transition coverage: counts how often each kind of step occurs, and keeps the cluster after a rare step as a seed.
 //!
 //! A step's *signature* hashes the server's abstract state, the kind of input, and the effect. It approximates a branch
 //! in the Raft's code, which a driver does not expose. Bugs hide in the branches that few runs take.
@@ -48,7 +48,7 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     signature ^ kinds(&cluster.host(server).jobs)
 }
 
-/// Returns the signature of a majority before an election: whose log is ahead, and which voters each server knows.
+/// Returns a signature of the majority `up` before an election: how its logs rank, and each server's view of the membership.
 pub(crate) fn majority(cluster: &Cluster, up: &[u64]) -> u64 {
     let position = |id: u64| last(cluster.log(id));
     let signature = |&id: &u64| {
@@ -61,7 +61,7 @@ pub(crate) fn majority(cluster: &Cluster, up: &[u64]) -> u64 {
     hash(&up.iter().map(signature).sorted_unstable().collect_vec())
 }
 
-/// Returns the kinds of some jobs or operations, as a bit set.
+/// Hashes the `kind` of each job or I/O operation name into a 64-bit set.
 fn kinds<'n>(names: impl IntoIterator<Item = &'n String>) -> u64 {
     names.into_iter().fold(0, |all, name| all | 1 << (hash(&kind(name).collect::<String>()) % 64))
 }
@@ -122,7 +122,7 @@ pub(crate) struct Step<'s> {
 }
 
 impl Step<'_> {
-    /// Extends the signature of the input and response by any injected fault and any suspicious behaviour.
+    /// Mixes any injected fault and any suspicious behaviour into `signature`, which covers the step's input and response.
     pub(crate) fn transition(&self, cluster: &Cluster, signature: u64) -> Transition {
         let (before, after) = (self.before, &**cluster.view(self.server));
         let Response::Done { view: intended, sent, .. } = self.response else {
@@ -152,7 +152,7 @@ impl Step<'_> {
     }
 }
 
-/// Returns whether a candidate asks servers other than the voters in its log, which suggests a stale membership.
+/// Returns whether a candidate and the servers it asks for votes differ from its log's voters: a sign of a stale membership.
 fn campaigns_oddly(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool {
     let members = cluster.members(server);
     let votes = |id: u64| members.is_voter(NodeId(id));
@@ -169,7 +169,7 @@ pub(crate) struct Transition {
 
 struct Seed {
     cluster: Cluster,
-    /// The server that has taken the step.
+    /// The server that took the rare step.
     server: u64,
     transition: Transition,
     chosen: u32,
@@ -193,7 +193,7 @@ impl TransitionCorpus {
 
     /// Increments the hit count of a signature, and returns it.
     pub(crate) fn count(&mut self, signature: u64) -> u32 {
-        // The text of opaque messages could produce an unbounded number of signatures.
+        // Signatures depend on message text, which the driver chooses, so cap their number. Treat the excess as common.
         if self.seen.len() > MAX_SIGNATURES && !self.seen.contains_key(&signature) {
             return COMMON;
         }

@@ -1,4 +1,4 @@
-//! Caches responses by path, and detects a driver that is not deterministic.
+//! Caches responses by the server's input history (`Path`), and detects a nondeterministic driver.
 
 use std::sync::Arc;
 
@@ -14,9 +14,9 @@ const CAPACITY: usize = 2_000;
 #[derive(Default)]
 pub(crate) struct Cache {
     pub(super) current: FxHashMap<u64, Arc<Response>>,
-    /// The responses before the last [`Cache::invalidate`], which are kept only for comparison.
+    /// The responses cached before the last [`Cache::invalidate`], kept only to compare new responses with them.
     previous: FxHashMap<u64, Arc<Response>>,
-    /// Describes the first request that got a different response since then.
+    /// The error for the first request whose new response differs from its response in `previous`.
     pub(crate) difference: Option<DriverError>,
 }
 

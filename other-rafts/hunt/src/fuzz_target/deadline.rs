@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use raft_driver::{Control, DriverError};
 
-/// The minimum extra time after the limit for confirming a violation.
+/// The minimum grace period after the time limit, in which a violation can still be confirmed.
 const GRACE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy)]
@@ -32,7 +32,7 @@ impl<'c> Deadline<'c> {
         !self.has_time(Duration::ZERO)
     }
 
-    /// Returns whether it is too late even to confirm a finding.
+    /// Returns whether the hunt was stopped or the grace period for confirming a finding has expired too.
     pub(crate) fn is_overdue(&self) -> bool {
         let grace = GRACE.max(self.time / 10);
         self.control.stopped().is_some() || self.elapsed() > self.time.saturating_add(grace)

@@ -1,7 +1,7 @@
-//! The fuzz target: one worker's real servers, behind one driver connection each.
+//! The fuzz target: the real servers that a worker tests, each behind its own driver connection.
 //!
 //! Invariant: a response depends only on the server's input history, its [`Path`]. That allows caching, and restoring
-//! any server by replay. Multithreaded servers may break this, so their views are compared after each replay.
+//! any server by replay. Multithreaded servers may break this invariant, so their states are checked after each replay.
 
 mod cache;
 mod deadline;
@@ -24,13 +24,13 @@ pub(crate) use protocol::ProtocolError;
 pub(crate) use response::Response;
 pub use tally::Tally;
 
-/// How often a multithreaded server is replayed before a confirmation gives up.
+/// The maximum number of replays to restore a multithreaded server's state, unless `Target::explores` is set.
 const TRIES: usize = 3;
 
 #[derive(Default)]
 struct Slot<'d> {
     connection: Option<Box<dyn Connection + 'd>>,
-    /// The key of the path that the live server has executed, or `None` if it must be started again.
+    /// The hash of the live server's input history (`Link::key`), or `None` if the server must be started afresh.
     at: Option<u64>,
 }
 
@@ -48,16 +48,16 @@ pub(crate) struct Target<'d> {
     pub(crate) cache: Cache,
     pub(crate) has_threads: bool,
     pub(crate) deadline: Option<Deadline<'d>>,
-    /// Whether a random run is executing. Unlike a confirmation, it gets no grace period and no second replay.
+    /// Set during random runs and calibration. They get no grace period at the deadline, and no retry of a diverged replay.
     pub(crate) explores: bool,
     pub(crate) interruption: Option<Interruption>,
-    /// The number of steps, including cache hits, so that it depends only on the seed.
+    /// The number of steps. Cache hits count too, so that the number depends only on the random seed.
     pub(crate) steps: u64,
     /// The number of requests to the driver.
     pub(crate) requests: u64,
     /// The number of runs discarded because a replay diverged.
     pub(crate) dropped: u64,
-    /// The replies to clients since this was last reset.
+    /// The counts of replies to clients since this field was last reset.
     pub(crate) tally: Tally,
     /// Whether any response has had a `timer` field.
     pub(crate) shows_timers: bool,
@@ -85,7 +85,7 @@ impl<'d> Target<'d> {
         self.interruption == Some(Interruption::TimeIsOver)
     }
 
-    /// Maps the error of a diverged replay to `None`.
+    /// Returns `Ok(None)` if `result` failed because the replay of a multithreaded server diverged.
     pub(crate) fn unless_dropped<T>(
         &self,
         result: Result<T, DriverError>,
@@ -147,7 +147,7 @@ impl<'d> Target<'d> {
         Ok(response)
     }
 
-    /// Replays a multithreaded server up to the last observed prefix of `path`, and checks that its state is the same.
+    /// Replays the longest previously executed prefix of `path` on a multithreaded server, and checks the resulting state.
     fn retrace(&mut self, path: &Path) -> Result<(), DriverError> {
         let Some((last, seen)) = path.prefixes().find_map(|it| Some((it, *it.seen.get()?))) else {
             return Ok(());
@@ -161,7 +161,7 @@ impl<'d> Target<'d> {
             }
             self.slots[place(path.server)].at = None;
         }
-        // The cached response may be the unusual one, so do not keep it.
+        // The cached response, rather than the replay, may be the outlier, so clear the cache.
         self.cache.current.clear();
         (self.dropped, self.interruption) = (self.dropped + 1, Some(Interruption::ServerDiffers));
         Err(DriverError {

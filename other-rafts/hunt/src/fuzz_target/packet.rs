@@ -14,18 +14,18 @@ pub(crate) struct Packet {
     pub(crate) from: u64,
     pub(crate) to: u64,
     pub(crate) arrival: Arc<Input>,
-    /// The message as tables show it.
+    /// The message's text, as printed in reports and scripts.
     pub(crate) words: Arc<str>,
-    /// A hash of its [`kind`].
+    /// A hash of the message's [`kind`].
     pub(crate) kind: u64,
     /// The term of the sender.
     pub(crate) term: u64,
     /// Whether the message's term is older than its sender's.
     is_of_former_term: bool,
-    /// The end of the sender's log, if the sender is a candidate.
+    /// The sender's last log position, if the sender is a candidate.
     pub(crate) candidate: Option<LogPosition>,
     pub(crate) after_writes: u64,
-    /// Whether the sender waits for an answer to it.
+    /// Whether this is an RPC request, for which the sender awaits a response.
     is_call: bool,
 }
 
@@ -73,7 +73,7 @@ impl Packet {
         })
     }
 
-    /// Spaces are ignored because a narrow table wraps long words.
+    /// Compares the text with `words`, ignoring spaces: text pasted from a report's table may be wrapped in mid-word.
     pub(crate) fn matches_ignoring_spaces(&self, words: &str) -> bool {
         let is_visible = |it: &char| *it != ' ';
         self.words.chars().filter(is_visible).eq(words.chars().filter(is_visible))
@@ -83,8 +83,8 @@ impl Packet {
         self.arrival.breaks_connection_to().is_some()
     }
 
-    /// Returns whether `other` could be the response to this request, in the responder's current term. Only RPCs make
-    /// the link explicit.
+    /// Returns whether `other` could be the response to this request, sent in the responder's current term. An RPC response
+    /// names its request. Without RPCs, any message back to the sender qualifies.
     pub(crate) fn may_be_answered_by(&self, other: &Packet) -> bool {
         let Input::Receive { message, answers: None, .. } = &*self.arrival else { return false };
         let is_named =
@@ -92,7 +92,7 @@ impl Packet {
         other.to == self.from && !other.is_of_former_term && (is_named || !self.is_call)
     }
 
-    /// Returns whether the receiver accepts this packet. A response needs an open RPC.
+    /// Returns whether the receiver accepts this packet. It must be running, and accepts a response only to a pending RPC.
     pub(crate) fn reaches(&self, receiver: &View) -> bool {
         let is_awaited = match &*self.arrival {
             Input::Receive { answers: Some(request), .. } => {
@@ -103,7 +103,7 @@ impl Packet {
         is_awaited && receiver.role != Role::Stopped
     }
 
-    /// Returns the message as the driver has sent it.
+    /// Converts the packet back to the driver's message type. Returns `None` for a connection reset.
     pub(crate) fn sent(&self) -> Option<Sent> {
         let Input::Receive { message, answers, .. } = Input::clone(&self.arrival) else {
             return None;
@@ -119,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns a message from n1 to n2, or back. Its sender waits for an answer if it ends with `?`.
+    /// Returns a message between n1 and n2. If `message` ends with `?`, it is an RPC request.
     fn packet(to: u64, message: &str, answers: Option<&str>) -> Arc<Packet> {
         let calls =
             Vec::from_iter(message.ends_with('?').then(|| Call { to, message: message.into() }));

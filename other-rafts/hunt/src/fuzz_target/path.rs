@@ -78,7 +78,7 @@ impl Path {
         std::iter::successors(Some(self), |path| Some(&path.last.as_ref()?.0)).skip(1)
     }
 
-    /// Returns the request that executes this path. If `from` is the key of a prefix, only the remaining inputs are sent.
+    /// Returns the driver request that replays these inputs. If `from` is a proper prefix's `key`, it omits that prefix.
     pub(crate) fn request(&self, from: Option<u64>) -> Request {
         let (mut inputs, mut link) = (Vec::new(), &*self.0);
         let is_there = |link: &Link, inputs: &[_]| Some(link.key) == from && !inputs.is_empty();

@@ -20,7 +20,7 @@ pub(crate) enum ProtocolError {
 }
 
 impl ProtocolError {
-    /// Returns the driver error for the response to the last input of `path`.
+    /// Converts this violation to a driver error. `path` holds the server's inputs up to the offending response.
     pub(crate) fn at(&self, path: &Path) -> DriverError {
         let advice = match self {
             ProtocolError::JobNotHeld(_) => {

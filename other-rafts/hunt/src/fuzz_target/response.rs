@@ -34,7 +34,7 @@ impl Response {
         Ok(Response::Done { view: view.into(), sent, output, host: Arc::new(host) })
     }
 
-    /// Formats the replies to clients for a table.
+    /// Formats the replies to clients for a report's table of steps.
     pub(crate) fn replies(&self) -> Option<String> {
         let Response::Done { output, host, .. } = self else { return None };
         let outcomes =
@@ -76,7 +76,7 @@ impl Response {
     }
 }
 
-/// Removes the fields that a hunt does not read, which may differ between replays.
+/// Clears the fields that the fuzzer never reads, because they may differ between replays.
 fn comparable(view: &View) -> View {
     View { disk: None, more: std::collections::BTreeMap::new(), ..view.clone() }
 }

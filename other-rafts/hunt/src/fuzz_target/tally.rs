@@ -3,7 +3,7 @@
 use raft_driver::{HostOutput, Output};
 use serde::Serialize;
 
-/// The replies to clients in some steps.
+/// Counts of the replies that clients received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Tally {
@@ -11,7 +11,7 @@ pub struct Tally {
     pub reads: u64,
     /// The answered reads that were not checked, because the run's clocks exceeded the drift that the Raft's lease allows.
     pub skipped_reads: u64,
-    /// The outcomes `done` and `refused` of proposals.
+    /// The proposals that were reported as `done` or `refused`.
     pub outcomes: u64,
 }
 

@@ -18,7 +18,7 @@ use crate::script::text::{Paragraph, Statement, paragraphs, without_comment};
 
 const MAX_STEPS: usize = 2000;
 
-/// The inputs of a run. [`Display`](fmt::Display) writes what [`parse`](Script::parse) reads.
+/// The inputs of a run. [`Display`](fmt::Display) prints them in the format that [`parse`](Script::parse) reads.
 ///
 /// ```
 /// let script = raft_hunt::Script::parse("
@@ -49,7 +49,7 @@ pub(crate) struct Event {
 pub(crate) enum StepFault {
     /// The server crashes after this many writes, and restarts.
     Crash(u64),
-    /// The first operation of this name fails.
+    /// The step's first I/O operation with this name fails.
     Error(String),
 }
 
@@ -57,9 +57,8 @@ pub(crate) enum StepFault {
 pub(crate) enum Trigger {
     /// An input other than a message, such as a timeout or a client's request.
     Local(Arc<Input>),
-    /// A message arrives.
     Arrival(MessageRef),
-    /// The call with this request fails.
+    /// The RPC that sent this request fails.
     Failure(MessageRef),
     Host(HostInput),
 }
@@ -96,14 +95,14 @@ pub(crate) struct MessageRef {
     pub(crate) exactly: Option<Arc<Input>>,
 }
 
-/// A line that is not a step.
+/// An error in parsing a script.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
 #[non_exhaustive]
 pub struct ScriptError {
     /// The line, counted from 1.
     pub line: usize,
-    /// What is wrong with it.
+    /// The reason why the line was rejected.
     pub reason: String,
 }
 
@@ -125,20 +124,21 @@ const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- cli
     `connection to n2 breaks`, `holds: KIND`, `finishes: JOB`, `releases its jobs`, \
     `ERROR in its next step: OPERATION`, `waits 150 ms`";
 
-/// The longest wait of a script, in ms: a day.
+/// The longest wait that a script may contain, in ms: one day.
 const MAX_WAIT: u64 = 86_400_000;
 
 const DANGLING_ERROR: &str =
     "`ERROR in its next step` must be followed immediately by a step of the same server";
 
 impl Script {
-    /// Reads a script. It may contain tables of runs, with the title before them and the sentences after them. Without a
-    /// line `servers N`, the cluster has all servers that take a step, and at least three. With a line
-    /// `founders N`, those after the first N start outside the cluster.
+    /// Parses a script. It may include tables of steps pasted from a report, whose titles and explanations are skipped.
+    ///
+    /// A line `servers N` sets the cluster size. The default is the highest server id in the script, and at least three.
+    /// A line `founders N` makes the first N servers the initial members, and the others start outside the cluster.
     ///
     /// # Errors
     ///
-    /// At the first line that is not a step, or if there are only comments.
+    /// Fails at the first invalid line, or if the text contains only comments.
     pub fn parse(text: &str) -> Result<Script, ScriptError> {
         let mut script = Script { topology: Topology::all_members(3), events: Vec::new() };
         let (mut servers, mut initial) = (None, None);
@@ -208,14 +208,14 @@ impl Script {
         script
     }
 
-    /// Returns the number of its steps. A crash or an error in the middle of an input is a step of its own.
+    /// Returns the number of steps. A crash or an I/O error in the middle of an input counts as an extra step.
     pub fn steps(&self) -> usize {
         self.events.iter().map(|event| 1 + usize::from(event.fault.is_some())).sum()
     }
 
     fn read(&mut self, step: &str) -> Result<(), String> {
         let (first, rest) = step.split_once(' ').unwrap_or((step, ""));
-        // Skip `lost` rows: a message that no step delivers is lost anyway.
+        // Skip the `lost` rows of a pasted table: any message that the script does not deliver is lost anyway.
         if first == "lost" {
             return Ok(());
         }
@@ -249,7 +249,7 @@ impl Script {
         is_unique.then_some(()).ok_or_else(|| "each read needs a unique number".to_owned())
     }
 
-    /// Adds a step. A crash that keeps only some writes belongs to the step before it.
+    /// Adds a step. A crash that keeps only some writes is instead attached as a fault to the step that it interrupts.
     fn push(&mut self, server: u64, trigger: Trigger) {
         let last = self.events.last_mut().filter(|it| it.server == server && it.fault.is_none());
         match (&trigger, last) {
@@ -262,7 +262,7 @@ impl Script {
         }
     }
 
-    /// Returns the servers that its steps name.
+    /// Returns the id of every server that the script's steps mention.
     pub(crate) fn named(&self) -> impl Iterator<Item = u64> {
         self.events.iter().flat_map(|event| {
             let others = match &event.trigger {
@@ -279,8 +279,8 @@ impl Script {
     }
 }
 
-/// Returns whether a paragraph is a report's commentary around a table. Anything that resembles a step is not, so that
-/// a typo causes an error rather than a silently skipped step.
+/// Returns whether a paragraph is a report's commentary around a table. A paragraph with anything resembling a step does
+/// not count as commentary, so that a typo causes an error rather than a silently skipped step.
 fn is_prose(paragraph: &Paragraph, is_before_table: bool) -> bool {
     let mut lines = paragraph.statements.iter().map(|it| it.text.as_str());
     let is_like_step = |text: &str| {
@@ -303,7 +303,7 @@ fn after<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
     head.eq_ignore_ascii_case(beginning).then_some(rest)
 }
 
-/// Returns the number in the first word, if that looks like a server.
+/// If the first word looks like a server name, such as `n2`, returns the part after the `n`.
 fn server_name(step: &str) -> Option<&str> {
     let name = after(step.split(' ').next()?, "n")?;
     name.starts_with(|it: char| it.is_ascii_digit()).then_some(name)

@@ -1,4 +1,4 @@
-//! Splits a script into statements. People type lines with comments, and paste tables whose rows may be wrapped.
+//! Splits a script into statements. The input may mix typed lines, comments, and pasted tables whose rows may be wrapped.
 //!
 //! This file does not parse actions. Each line is part of a statement, or is blank, a comment or a table header.
 
@@ -6,7 +6,7 @@ use itertools::Itertools as _;
 
 /// A line, or the action column of a table row, with normalized spaces.
 pub(crate) struct Statement {
-    /// Its first line, counted from 1.
+    /// The number of the statement's first line, counted from 1.
     pub(crate) line: usize,
     pub(crate) text: String,
 }
@@ -45,8 +45,8 @@ pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
     without_recovery_attempts(all)
 }
 
-/// Drops a pasted report's recovery attempt: a title, a table and the final states. That table may be abridged, and a
-/// replay makes its own attempt.
+/// Drops the part of a pasted report that shows a failed liveness check: a title, a table and the servers' final states.
+/// That table may be abridged, and a replay runs its own liveness check anyway.
 fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
     let text = |it: &Paragraph| it.statements.iter().map(|it| &it.text).join(" ");
     let is_attempt = |(title, table, end): (&Paragraph, &Paragraph, &Paragraph)| {
@@ -57,7 +57,7 @@ fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
     let places = all.iter().tuple_windows().positions(is_attempt).collect_vec();
     for place in places {
         all[place..place + 2].fill_with(Paragraph::default);
-        // Steps may follow without a blank line, so only the lines of the list of servers are dropped.
+        // More steps may follow without a blank line, so drop only the lines that list the servers' final states.
         let (mut list, lines) = (String::new(), &mut all[place + 2].statements);
         let continues = |it: &&Statement| {
             let server = list.rsplit(", n").next().unwrap_or_default();
@@ -71,13 +71,13 @@ fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
     all
 }
 
-/// Returns whether a line begins with an index of a server's state, such as `c2`.
+/// Returns whether a line begins like `c2`, `a2` or `w2`: a server's commit index, applied index or pending writes.
 fn begins_with_index(line: &str) -> bool {
     matches!(line.as_bytes(), [b'c' | b'a' | b'w', b'0'..=b'9', ..])
 }
 
-/// Strips the marker and the step number from a table row. A wrapped line may also begin with a number, but is not
-/// followed by an action.
+/// Strips the marker (`X` or `>`) and the step number from a table row, or returns `None` if the line does not start a row.
+/// The continuation of a wrapped row may also begin with a number, but no action follows that number.
 fn row(line: &str) -> Option<&str> {
     let numbered = line.trim_start_matches(['X', '>', ' ', '\t']);
     let rest = numbered.trim_start_matches(|it: char| it.is_ascii_digit());
@@ -99,7 +99,7 @@ fn single_blanks(text: &str) -> String {
     text.split_whitespace().join(" ")
 }
 
-/// Strips a trailing comment. A message may contain words like `#3`, so a comment after one must begin with `# `.
+/// Strips a trailing comment. A message may contain words like `#3`, so if `has_message`, a comment must begin with `# `.
 pub(crate) fn without_comment(text: &str, has_message: bool) -> &str {
     let is_comment = |place: &usize| {
         !has_message || matches!(text[place + 2..].chars().next(), None | Some(' '))
