@@ -19,10 +19,10 @@ const USUAL: u64 = 3;
 /// The topologies in which servers join later, as (all servers, initial members).
 const GROWING: [(u64, u64); 5] = [(4, 3), (3, 2), (5, 3), (2, 1), (3, 1)];
 
-/// The number of attempts at calibration if multithreaded servers behave differently on replay.
+/// The maximum number of attempts. Calibration is retried if a multithreaded server behaves differently on replay.
 const TRIES: usize = 3;
 
-/// Tries the driver with each of `sizes`. Sizes that fail are dropped, unless the user chose them.
+/// Detects the driver's features and which of `sizes` work. A failing size is dropped, unless it is 3 or the user chose it.
 pub(crate) fn calibrate(
     target: &mut Target<'_>,
     sizes: &[u64],
@@ -45,7 +45,7 @@ pub(crate) fn calibrate_for_replay(
 ) -> Result<Capabilities, DriverError> {
     let capabilities = calibrate(target, size.as_slice())?;
     let mut this = Calibration { target, capabilities };
-    // If reads hang with a single voter, a tiny cluster would make them look unsupported and hide the bug.
+    // Also probe reads with three servers: if they hang only with a single voter, that bug would pass for lack of support.
     if size == Some(1) || (size == Some(2) && this.capabilities.conventions.asks_any_server) {
         this.try_readers(USUAL);
     }
@@ -98,7 +98,7 @@ impl Calibration<'_, '_> {
         Ok(cluster)
     }
 
-    /// Checks determinism, which restoring a server by replay depends on. Only a view's `more` may differ.
+    /// Checks that fresh servers reach the same views as `first`, ignoring `View::more`. Restoring by replay needs this.
     fn compare_with_new_servers(&mut self, first: &Cluster) -> Result<(), DriverError> {
         self.target.forget();
         let new = Cluster::start(self.target, first.topology, self.capabilities.conventions)?;
@@ -132,7 +132,7 @@ impl Calibration<'_, '_> {
         all.growing = growing.map(|&(servers, initial)| Topology { servers, initial }).collect();
     }
 
-    /// Skips a size that fails without faults, unless it `is_required`: many drivers support only three servers.
+    /// Accepts a cluster size if it works without faults or `is_required`. Many drivers support only three servers.
     fn try_size(&mut self, size: u64, is_required: bool) {
         let healthy =
             Cluster::start(self.target, Topology::all_members(size), self.capabilities.conventions)
@@ -166,7 +166,7 @@ impl Calibration<'_, '_> {
         let mut packets =
             healthy.network.envelopes.iter().map(|envelope| &*envelope.packet.arrival);
         let has_calls = packets.any(|it| matches!(it, Input::Receive { answers: Some(_), .. }));
-        // Some Rafts take no snapshot of a short log.
+        // Grow the log first, because some Rafts do not snapshot a short log.
         let mut counts_writes = false;
         for command in ["a", "b", "c"] {
             let input = Stimulus::from(Input::Propose { command: command.to_owned() });
@@ -267,7 +267,7 @@ impl Calibration<'_, '_> {
         for _ in 0..3 {
             self.give(&mut alone, leader, Input::CheckQuorum)?;
         }
-        // If the transferee campaigns but never wins, transfers are supported and have a bug.
+        // A transfer target that campaigns but never wins still counts: transfers are then supported, but buggy.
         let takes_over = |after: Cluster| {
             let mut new = after.network.envelopes[healthy.network.envelopes.len()..].iter();
             let campaigns = |it: &Envelope| it.is_of_pre_candidate || it.packet.candidate.is_some();
@@ -280,7 +280,7 @@ impl Calibration<'_, '_> {
         ])
     }
 
-    /// Returns the cluster a few heartbeats after an input. An input that makes the driver fail is marked as unsupported.
+    /// Returns a copy of `cluster` a few heartbeats after an optional input. If the driver fails, disables that input.
     fn try_input(&mut self, cluster: &Cluster, server: u64, input: Input) -> Option<Cluster> {
         let (mut cluster, optional) = (cluster.clone(), Optional::of(&input)?);
         let known = cluster.violations.all.len();

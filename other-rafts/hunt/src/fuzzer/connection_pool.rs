@@ -9,8 +9,8 @@ use crate::fuzzer::shared_state::SharedState;
 
 type Connections<'d> = Vec<Box<dyn Connection + 'd>>;
 
-/// A driver whose requests count as progress, and fail at the deadline. A search checks its own time limit only between
-/// two states, which may be hundreds of requests apart.
+/// Wraps a driver so that each request updates the progress counter, and fails once the hunt's time is up. The search
+/// itself checks its time limit only between states, which may be hundreds of requests apart.
 pub(crate) struct ConnectionPool<'l, 'd> {
     driver: &'d dyn Driver,
     shared: &'l SharedState<'l>,

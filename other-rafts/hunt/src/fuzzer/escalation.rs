@@ -1,6 +1,6 @@
-//! Continues from a violated obligation, in search of the data loss that it allows.
+//! An escalation fuzzes onward from a run that violated a proof obligation, in search of the resulting data loss.
 //!
-//! An escalation earns steps only as the ordinary runs take theirs, so it cannot starve the search for other bugs.
+//! Its step budget grows only in proportion to the ordinary runs' steps, so it cannot starve the search for other bugs.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use crate::breach::Breach;
 use crate::fuzz_target::{MAX_SERVERS, hash, place};
 use crate::generator::Scheduler;
 
-/// An escalation gets its full share for this many steps, and a quarter of that share afterwards.
+/// For this many steps, an escalation is credited its full share of the ordinary runs' steps; afterwards, a quarter.
 pub(super) const EAGER_STEPS: u64 = 60_000;
 
 pub(super) struct Escalation {
     pub(super) cause: Arc<Breach>,
     pub(super) runs: Scheduler,
     pub(super) steps: u64,
-    /// The steps earned so far. The last run may overdraw them.
+    /// The total number of steps allowed so far. The last run may exceed it.
     budget: u64,
     /// For each cluster size, the value of `steps` at which the next shrunk seed is due.
     next_shrink: [u64; MAX_SERVERS],

@@ -1,5 +1,5 @@
-//! Bounded model checking with growing bounds, which proves what random runs cannot. Its counterexamples are confirmed
-//! by the same oracles as any other run.
+//! Bounded model checking with growing bounds. Unlike random runs, it can prove that no violation exists within them. Its
+//! counterexamples are confirmed by the same oracles as any other run.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ use crate::safety_oracle::ghost_state::agreement;
 use crate::safety_oracle::members::{changes, violation};
 use crate::script::Script;
 
-/// A search stops when this process uses this many bytes, which leaves the rest of 2 GB to the drivers.
+/// A search stops once this process uses this many bytes. Of a 2 GB budget, that leaves the rest to the drivers.
 const MAX_MEMORY: usize = 1_200_000_000;
 
 fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
@@ -97,7 +97,7 @@ pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result
             Some(actions) => examine(worker, &report, actions)?,
             None => end(&report),
         };
-        // Disable the check that stopped this search, or it would stop every later one too.
+        // Once `breaks_an_obligation` has stopped a search, disable it, or it would stop every later search too.
         suspicion = suspicion.filter(|_| !was_suspect);
         if was_suspect && end != End::Finding {
             continue;
@@ -115,7 +115,7 @@ pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result
     Ok(())
 }
 
-/// One search may take a sixth of the time.
+/// Stops a search when the hunt ends, when it has taken a sixth of the hunt's time, or when memory exceeds `MAX_MEMORY`.
 fn stop_at_limit(control: &Control, shared: &SharedState<'_>, taken: Duration) {
     if !shared.is_running() || taken > shared.options.time / 6 {
         control.stop(StopReason::TimeLimit);
@@ -136,7 +136,7 @@ fn end(report: &Report) -> End {
     End::Incomplete(reason.to_owned())
 }
 
-/// Replays a counterexample under the oracles. If they see nothing, all servers restart to expose their disks.
+/// Replays a counterexample under the oracles. If they find nothing, also restarts all servers to expose unpersisted state.
 fn examine(
     worker: &mut Worker<'_>,
     report: &Report,
@@ -157,8 +157,8 @@ fn examine(
     Ok(if is_finding { End::Finding } else { End::Incomplete(reason) })
 }
 
-/// Returns whether a single state suggests a violated obligation. The search already checks the obligations about
-/// steps. This is only a filter: the safety oracle then decides on the whole run.
+/// Returns whether a single state suggests a violated obligation; the model checker already checks those that concern
+/// transitions. This is only a filter: the safety oracle then decides, based on the whole run.
 fn breaks_an_obligation(servers: &[View<'_>], history: &History) -> bool {
     let initial = Membership::of_voters(servers.iter().map(|it| it.id).collect());
     let is_up = |server: &&View<'_>| server.role != Role::Stopped;

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Workers share only [`SharedState`]. Each has its own servers, corpus and random numbers.
-//! - A hunt that is interrupted, or that a driver error ends, never reports that it found nothing.
+//! - A hunt that is interrupted, or is ended by a driver error, never reports that it found nothing.
 
 mod calibration;
 mod connection_pool;
@@ -56,11 +56,11 @@ pub fn hunt(driver: &dyn Driver) -> Report {
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Hunts like [`hunt`], with options. `control` can stop the hunt, and counts its steps as transitions.
+/// Like [`hunt`], but with options. `control` can stop the hunt, and its transition counter receives the number of steps.
 ///
 /// # Errors
 ///
-/// If the hunt cannot begin. A later failure of the driver is in the report, beside the findings so far.
+/// If the hunt cannot begin. A later driver failure is recorded in the report, along with the findings so far.
 ///
 /// # Panics
 ///
@@ -146,7 +146,7 @@ fn nothing_yet(shared: &SharedState<'_>) -> Report {
     }
 }
 
-/// Hunts with one thread per target.
+/// Calibrates, replays the stored runs, fuzzes with one thread per target, and builds the report.
 fn hunt_on<'h>(
     mut targets: Vec<Target<'h>>,
     sizes: &[u64],
@@ -245,13 +245,13 @@ struct Work {
     reach: Reach,
     requests: u64,
     searches: Vec<Search>,
-    /// The first failure of the driver.
+    /// The first driver error.
     error: Option<DriverError>,
     /// Whether time ran out while a violation was being reproduced.
     is_unfinished: bool,
 }
 
-/// Runs the workers. Worker 0 spends the last third on exhaustive searches, which find fewer bugs per second.
+/// Runs the workers. Exhaustive searches find fewer bugs per second, so they get only the last third of worker 0's time.
 fn run_threads<'h>(workers: Vec<Worker<'h>>, roots: &[Cluster]) -> Work {
     let Worker { capabilities, shared, .. } = workers[0];
     let options = shared.options;

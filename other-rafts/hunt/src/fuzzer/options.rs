@@ -8,35 +8,35 @@ use crate::breach::Breach;
 use crate::fuzz_target::MAX_SERVERS;
 use crate::script::Script;
 
-/// Pairs of (milder, worse) findings: listing the worse one as known also covers the milder. One bug usually causes
-/// both, and existing files of known findings may predate the milder name.
+/// Pairs of (milder, worse) finding names. Listing the worse finding as known also covers the milder: one bug usually
+/// causes both, and existing files of known findings may predate the milder name.
 const MILDER: [(&str, &str); 1] = [("can-recover: only by a command", "can-recover: no progress")];
 
-/// The options of a hunt. Begin with the [default](Options::default), and set fields.
+/// The options of a hunt. Start from the [default](Options::default), and change the fields that you need.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
-    /// The time limit, not counting the drivers' startup; 60 s by default. Confirming a finding may exceed it by 10% or by 2 s,
+    /// The time limit, excluding driver startup; 60 s by default. Confirming a finding may exceed it by 10% or by 2 s,
     /// whichever is more.
     pub time: Duration,
     /// Limits the steps of each thread's random runs, so that slow and fast machines execute the same runs. The
-    /// searches of [`Method::Whole`] then get the remaining time.
+    /// exhaustive searches of [`Method::Whole`] then get the remaining time.
     pub most_steps: Option<u64>,
-    /// The same seed and number of threads give the same search for root causes.
+    /// The random seed. With the same seed and number of threads, the search for root causes is reproducible.
     pub seed: u64,
-    /// The number of threads; one for each processor by default. Each has five connections to the driver.
+    /// The number of threads; one per processor by default. Each has a driver connection per server of the largest cluster.
     pub threads: usize,
     /// This machine's part of a distributed hunt: a subset of the cluster sizes, features and searches.
     pub shard: Shard,
-    /// The numbers of servers that clusters may have; 1 to 5 by default.
+    /// The cluster sizes to test; 1 to 5 servers by default.
     pub servers: Vec<u64>,
-    /// The [names](Breach::name) of findings that do not fail the hunt. The name of a check covers all its varieties.
+    /// The [names](Breach::name) of findings that do not fail the hunt. A check's name covers all findings of that check.
     /// Case is ignored, and a comment may follow after a space and `#`.
     pub known: Vec<String>,
     /// The scripts of earlier findings. They are replayed first, skipping steps that are no longer possible.
     pub stored: Vec<Script>,
-    /// A prefix for all random runs. It disables the exhaustive searches.
+    /// A script that every random run starts with. Setting it disables the exhaustive searches.
     pub from: Option<Script>,
     /// Whether to stop at the first finding that is not listed as known, after a short search for the damage that it causes.
     pub until_first: bool,
@@ -44,7 +44,7 @@ pub struct Options {
     pub method: Method,
     /// Whether random runs crash servers. Disable it for a Raft that has no persistence yet.
     pub crashes: bool,
-    /// Whether a message may arrive twice in long runs, where the network is not ordered.
+    /// Whether random runs may deliver a message twice, provided that the driver does not require in-order delivery.
     pub repeats: bool,
     /// Whether some recovery attempts require heartbeats alone to bring all members up to date.
     pub quiet_recovery: bool,
@@ -54,12 +54,12 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Method {
-    /// Random runs, and exhaustive searches in the last third of the time.
+    /// Random runs, plus exhaustive searches by one worker in the last third of the time.
     #[default]
     Whole,
     /// Only random runs.
     LongRuns,
-    /// A baseline for comparisons: unguided random steps at fixed fault rates. Only actual failures are reported.
+    /// A baseline: unguided random steps at fixed fault rates. A violated obligation is reported only if a failure follows.
     PlainSteps,
 }
 

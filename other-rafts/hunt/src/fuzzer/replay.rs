@@ -16,7 +16,7 @@ use crate::shrink::{Finding, Shrinker};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The options or the script name a number of servers that is not possible.
+    /// The options or the script specify an unsupported cluster size, or a server outside the cluster.
     #[error(
         "a cluster must have 1 to {MAX_SERVERS} servers, and a run may name only those servers"
     )]
@@ -29,12 +29,12 @@ pub enum Error {
     NotPossible {
         /// The step, counted from 1.
         step: usize,
-        /// The reason.
+        /// Why the step cannot be executed.
         reason: String,
     },
 }
 
-/// Lets a driver's servers take a script, judges each step as a hunt does, and lets every majority recover.
+/// Runs a script on a driver's servers, checks each step as a hunt does, then checks that every majority can recover.
 ///
 /// # Errors
 ///
@@ -46,7 +46,7 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
     let calibrated = std::mem::take(&mut target.tally);
     let mut cluster = follow_exactly(&mut target, &capabilities, script, true)?;
     let (tally, replies) = (target.tally, cluster.replies.clone());
-    // Delayed jobs and I/O errors occur only if the script asks for them.
+    // Delayed jobs and I/O errors occur only if the script asks for them, so their absence deserves no note.
     let unused = unused_offers(&capabilities, |offer| match offer {
         Optional::TIMER => target.shows_timers,
         Optional::DONE => calibrated.and(tally).outcomes > 0,
@@ -136,7 +136,7 @@ pub(super) fn unused_offers(
     })
 }
 
-/// Returns a note if the script's clock jumps have disabled the check of reads.
+/// Returns a note if the script breaks the clock assumptions of leader leases, which disables the check for stale reads.
 pub(super) fn void_lease(cluster: &Cluster) -> Option<String> {
     Some(format!("In the script, {}. Later reads are not checked.", cluster.voids_lease()?))
 }

@@ -13,7 +13,7 @@ use crate::fuzzer::options::Options;
 use crate::shrink::Finding;
 use crate::shrink::execution::Rank;
 
-/// Without a limit, a driver that invents a new name for each failure would exhaust memory.
+/// Caps the distinct findings. Otherwise a driver that invents a new name for each failure would exhaust memory.
 const MAX_FINDINGS: usize = 50;
 
 /// At most this much time is reserved for shrinking at the end of a hunt.
@@ -70,7 +70,7 @@ impl<'b> SharedState<'b> {
         self.findings().get(&cause.name())?.last().map(|finding| finding.rank)
     }
 
-    /// Returns whether a counterexample would improve the report. One is enough for a known finding, or after the deadline.
+    /// Returns whether a counterexample is worth reporting. For a known finding, or past the deadline, only the first is.
     pub(crate) fn wants(&self, cause: &Breach, rank: Rank) -> bool {
         match self.rank(cause) {
             Some(best) => rank < best && !self.options.knows(cause) && !self.deadline.is_over(),
@@ -114,7 +114,7 @@ impl<'b> SharedState<'b> {
 
     /// Returns the findings: new before known, then by severity.
     ///
-    /// A panic or a stall that also occurs by itself is not shown as the effect of another cause.
+    /// If a panic or a stall is a finding in its own right, prefers counterexamples that do not blame it on another cause.
     pub(crate) fn take_findings(&self) -> Vec<Finding> {
         let runs = std::mem::take(&mut *self.findings());
         let is_alone =

@@ -1,7 +1,7 @@
-//! One fuzzing thread: it executes runs, confirms and shrinks their failures, and escalates violated obligations.
+//! One fuzzing thread: executes runs, confirms and shrinks failures, and searches on from violated obligations for damage.
 //!
-//! Other workers' findings affect only what is reported and how long an escalation lasts. So a worker's search for root
-//! causes depends on the seed alone.
+//! Other workers' findings affect only what is reported and how long such a search (an *escalation*) lasts. The search
+//! for root causes therefore depends only on the worker's random seed.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub(crate) struct Worker<'h> {
     thread: usize,
     seed: u64,
     escalations: Vec<Escalation>,
-    /// Whether a stall has turned out to be a slow recovery.
+    /// Whether a suspected stall has ever failed confirmation, which means that the cluster was only slow to recover.
     saw_slow_recovery: bool,
 }
 
@@ -63,7 +63,7 @@ impl<'h> Worker<'h> {
         Scheduler::for_causes(roots, self.capabilities, share, CORPUS_CAPACITY / threads, rng)
     }
 
-    /// Executes runs until `thirds`/3 of the time or of the step limit is used.
+    /// Executes runs until `thirds` thirds of the time limit or of the step limit are used up.
     pub(crate) fn run(&mut self, runs: &mut Scheduler, thirds: u32) -> Result<(), DriverError> {
         let shared = self.shared;
         let most = shared.options.most_steps.map(|most| most.saturating_mul(thirds.into()) / 3);
@@ -91,7 +91,7 @@ impl<'h> Worker<'h> {
         Ok(causes.any(|cause| self.shared.rank(cause).is_some()))
     }
 
-    /// Runs only escalations, until each has succeeded or used its initial steps.
+    /// Runs only the escalations (searches for damage), until each is resolved or has taken a quarter of `EAGER_STEPS`.
     pub(crate) fn escalate_eagerly(&mut self) -> Result<(), DriverError> {
         let is_young = |it: &Escalation| it.steps < EAGER_STEPS / 4;
         while self.shared.is_running()
@@ -134,7 +134,7 @@ impl<'h> Worker<'h> {
         }
         let Some((finding, execution)) = confirmed? else {
             self.saw_slow_recovery |= rank.harm == Harm::Stall;
-            // A suspected stall may be a slow recovery, and threads may race. Anything else is a driver error.
+            // Stalls (slow recoveries) and thread races may fail to reproduce. Otherwise, suspect a nondeterministic driver.
             if rank.harm != Harm::Stall && self.target.has_threads {
                 self.target.dropped += 1;
             } else if rank.harm != Harm::Stall {
@@ -157,8 +157,8 @@ impl<'h> Worker<'h> {
         Ok(())
     }
 
-    /// Adds an execution to the corpus of its cause's escalation. Sometimes a shrunk copy is added too: damage is
-    /// easier to reach before the other servers have moved on.
+    /// Adds an execution to the corpus of the escalation that searches for damage from `cause`. Sometimes a shrunk copy is
+    /// added too, because damage is easier to reach before the other servers have moved on.
     fn add_to_escalation(
         &mut self,
         cause: &Arc<Breach>,
@@ -199,7 +199,7 @@ impl<'h> Worker<'h> {
         })
     }
 
-    /// Divides `steps` among the unresolved escalations, and runs them.
+    /// Divides `steps` among the escalations that still lack an ideal counterexample, and runs them.
     fn escalate(&mut self, steps: u64) -> Result<(), DriverError> {
         let open =
             self.escalations.iter().filter(|it| self.is_unresolved(&it.cause)).count().max(1);
@@ -214,7 +214,7 @@ impl<'h> Worker<'h> {
                 let ran =
                     escalation.runs.next(&mut self.target, self.capabilities, &mut self.reach);
                 escalation.steps += self.reach.steps - began + 1;
-                // Driver errors are ignored: after a violation, a server may be in a state that its driver cannot show.
+                // Ignore driver errors: after a violation, a server may be in a state that its driver cannot represent.
                 for execution in &ran.unwrap_or_default() {
                     if let Some(cause) = execution.cluster.violations.cause() {
                         self.report(execution, cause)?;

@@ -1,4 +1,4 @@
-//! Declares stalls. Faults stop, and a majority must elect a leader, commit, and serve requests: see [`attempt`].
+//! Detects stalls. Once faults stop, a majority must *recover*: elect a leader, commit and serve requests. See [`attempt`].
 //!
 //! Invariants, which prevent false alarms:
 //! - Only servers that form a majority of every membership in use are required to recover.
@@ -20,17 +20,17 @@ use crate::cluster::{Capabilities, Cluster, Conventions, Delivery, Feature, Stim
 use crate::fuzz_target::{Target, place};
 use crate::safety_oracle::ghost_state::{decided_log, log};
 
-/// The limit of deliveries after one input. Some Rafts retry a rejected request immediately, forever.
+/// The maximum number of deliveries after one input. Some Rafts retry a rejected request immediately, forever.
 const MAX_ARRIVALS: usize = 100;
 
 /// A leader that ignores this many requests for a membership change is reported as stalled.
 const REQUESTS_FOR_A_CHANGE: usize = 8;
 
-/// The default number of election timeouts within which a timed recovery must succeed. If only one server of three can
+/// The default number of election timeouts allowed for a recovery in virtual time. If only one server of three can
 /// win, and it campaigns first in a third of the rounds, a correct Raft exceeds this about once in 10^10 attempts.
 const TIMEOUTS_TO_RECOVER: u16 = 60;
 
-/// The limit of clock advances in one attempt. If the timers need more, the attempt ends without a verdict.
+/// The maximum number of clock advances in one attempt. If the timers need more, the attempt ends without a verdict.
 const MAX_INTERVALS: usize = 20_000;
 
 /// The parameters of one recovery attempt.
@@ -48,7 +48,7 @@ pub(crate) struct Recovery {
 /// What drives a recovery. Each workload exposes stalls that the others miss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Workload {
-    /// A leader gets a command at once.
+    /// A client proposes a command as soon as there is a leader.
     #[default]
     Busy,
     /// Heartbeats alone must bring all servers up to date [before any command](FairSchedule::quiet).
@@ -66,10 +66,10 @@ impl Workload {
     }
 }
 
-/// Returns all recoveries that must succeed, largest first.
+/// Returns one recovery attempt for each set of servers that must be able to recover, largest set first.
 ///
-/// The running servers form a majority of the latest committed configuration, and of every later one that any of them
-/// may use. A lagging server must follow them (thesis, 4.1), unless changes take effect only when applied.
+/// Each set is a majority of the latest committed configuration, and of every later one that its servers may use. A lagging
+/// server must follow a leader outside its older configuration (thesis, 4.1), unless changes take effect only when applied.
 pub(crate) fn recoveries(cluster: &Cluster) -> Vec<Recovery> {
     let ghost = &cluster.ghost;
     let decided = decided_log(&ghost.history);
@@ -93,7 +93,7 @@ pub(crate) fn recoveries(cluster: &Cluster) -> Vec<Recovery> {
     all.map(recovery).sorted_by_key(|recovery| std::cmp::Reverse(recovery.up.len())).collect()
 }
 
-/// Returns the recoveries with a minimal majority, and the recovery with all servers.
+/// Returns the recovery attempts in which no running server is redundant, and the attempt with all servers running.
 pub(crate) fn hardest_recoveries(cluster: &Cluster) -> Vec<Recovery> {
     let all = recoveries(cluster);
     let has_spare = |Recovery { up, .. }: &Recovery| {
@@ -115,8 +115,8 @@ pub(crate) fn attempt(
     recovery: &Recovery,
 ) -> Result<(), DriverError> {
     let step = cluster.steps;
-    // The membership may turn out to need a server that is down: a stopped server may have stored a change in its last
-    // step, and any server may forward an old request only now.
+    // The membership may change during the attempt, and then need a server that is down: a stopped server may have
+    // persisted a change in its last step, and any server may belatedly forward an old request for a change.
     let may_surprise =
         capabilities.conventions.asks_any_server || cluster.ghost.has_stopped.contains(&true);
     let mut attempt = Attempt { cluster, target, capabilities, recovery, load: Load::None };
@@ -159,7 +159,7 @@ enum Load {
     None,
     /// A client proposes a command before any message has arrived.
     Command,
-    /// The transferee has pending jobs for a command. They finish once all messages are delivered.
+    /// The transfer target's background jobs for a command are delayed until all messages are delivered.
     SlowTarget,
 }
 
@@ -216,7 +216,7 @@ impl Attempt<'_, '_> {
         let (tenures, members) =
             (self.cluster.ghost.tenures.len(), self.cluster.members(from).clone());
         let Some(reason) = self.schedule().transfer(leader, successor)? else { return Ok(()) };
-        // An old request that was forwarded only now may have undone or prevented the transfer.
+        // An old client request, forwarded late, may have undone or prevented the transfer.
         let has_led = self.cluster.ghost.tenures.iter().skip(tenures).any(|it| it.leader.0 == to);
         if self.capabilities.conventions.asks_any_server
             && (has_led || *self.cluster.members(from) != members)
@@ -269,7 +269,7 @@ impl Attempt<'_, '_> {
         let timeouts = if self.recovery.is_patient { stated } else { stated.div_ceil(3) };
         let (mut now, mut next_retry, mut asked_in) = (0, 0, None);
         for _ in 0..MAX_INTERVALS {
-            // Once in each election timeout, calls time out, stopped servers start, and the client asks again.
+            // Once per election timeout, pending RPCs fail, stopped servers restart, and the client retries.
             if now >= next_retry {
                 for place in 0..self.recovery.up.len() {
                     self.give(place, Prompt::FailCalls)?;
@@ -291,7 +291,7 @@ impl Attempt<'_, '_> {
             if now >= timeouts * clocks.timeout() {
                 // If the cluster is stuck even with timers fired directly, report that stall instead.
                 self.recover()?;
-                // Report the full limit: a patient attempt waits that long before the stall is confirmed.
+                // Report the full limit even after a short attempt: confirming the stall does wait that long.
                 return Err(End::of(&Stall::TooLate { timeouts: stated }));
             }
             let timers = self.recovery.up.iter().filter_map(|id| self.cluster.host(*id).timer);
@@ -302,7 +302,7 @@ impl Attempt<'_, '_> {
         Ok(())
     }
 
-    /// Lets all servers that are up wait, and delivers what they send.
+    /// Advances the clocks of all running servers by `ms`, and delivers the messages that they send.
     fn pass_time(&mut self, ms: u64) -> Result<(), End> {
         let first = self.first_new_envelope();
         self.recovery.up.iter().try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
@@ -325,7 +325,7 @@ impl Attempt<'_, '_> {
                 members.voters.iter().filter(|id| Some(*id) != other).map(|id| id.0).collect();
             let learners = members.learners.iter().map(|id| id.0).collect();
             if asked.is_some() {
-                // A leader may wait for a commit in its own term.
+                // A leader may refuse changes until it has committed an entry in its own term.
                 self.take(leader, Input::Propose { command: command.to_string() }.into())?;
                 self.take(leader, Input::Heartbeat.into())?;
             }
@@ -369,7 +369,7 @@ impl Attempt<'_, '_> {
         self.deliver_from(first)
     }
 
-    /// Returns the index from which to deliver after the next step. An ordered network must deliver older messages first.
+    /// Returns the message index at which delivery starts after the next step: 0 if older messages must arrive first.
     fn first_new_envelope(&self) -> usize {
         let network = &self.cluster.network;
         if network.is_ordered { 0 } else { network.envelopes.len() }

@@ -1,7 +1,7 @@
 //! Checks that a cluster which has recovered serves or refuses reads.
 //!
-//! A correct Raft may drop any single read, for example during a leader change. So a client retries with new reads, and
-//! only the silence of a server that is up to date under a stable leader counts.
+//! A correct Raft may drop any single read, for example during a leader change. The client therefore retries, and a stall
+//! is reported only if an up-to-date server under a stable leader answers none of the reads.
 
 use raft_core::NodeId;
 use raft_driver::parts::{Majority as _, Prompt};
@@ -11,7 +11,7 @@ use super::{Attempt, End, TIMEOUTS_TO_RECOVER};
 use crate::breach::{Breach, Check};
 use crate::cluster::MemberRole;
 
-/// The number of reads at each server in a short recovery attempt.
+/// The number of reads sent to each server, except when confirming a stall, which sends `TIMEOUTS_TO_RECOVER` reads.
 const TRIES: u16 = 4;
 
 /// An election timeout is split into this many waits, so that heartbeats arrive in time.
@@ -21,13 +21,13 @@ const PARTS_OF_A_TIMEOUT: u64 = 10;
 const COMMAND: &str = "o";
 
 impl Attempt<'_, '_> {
-    /// Reads at each running member. `leader` is an index into the running servers.
+    /// Checks that each running member answers reads. `leader` is an index into the running servers.
     pub(super) fn read_everywhere(&mut self, leader: usize) -> Result<(), End> {
-        // The leader goes first, because the reads of all others depend on it.
+        // The leader goes first, because reads at all other servers depend on it.
         let others = (0..self.recovery.up.len()).filter(|it| *it != leader);
         for place in std::iter::once(leader).chain(others) {
             let role = self.role(leader, place).filter(|it| self.capabilities.readers.contains(it));
-            // New reads may queue behind a lost request. Without a clock, only a leader has a timer to resend it.
+            // New reads may queue behind a lost request. Without virtual time, only a leader has a timer to resend it.
             let may_queue = place != leader
                 && self.cluster.clocks.is_none()
                 && self.cluster.open_reads.iter().any(|(at, _)| *at == self.recovery.up[place]);
@@ -38,7 +38,7 @@ impl Attempt<'_, '_> {
         Ok(())
     }
 
-    /// Returns the role of a running member, or `None` if `leader` no longer leads and votes.
+    /// Returns the role of the running member at `place`, or `None` if `leader` is no longer both the leader and a voter.
     fn role(&mut self, leader: usize, place: usize) -> Option<MemberRole> {
         let leads = self.schedule().leader() == Some(leader);
         let members = self.cluster.members(self.recovery.up[leader]);
@@ -70,7 +70,7 @@ impl Attempt<'_, '_> {
                 return Ok(());
             }
         }
-        // If replication is stuck, reads are not to blame.
+        // If the server has not applied `COMMAND`, replication is stuck, and reads are not to blame.
         if !self.view(place).commands.iter().any(|it| it == COMMAND) {
             return Ok(());
         }
@@ -78,7 +78,7 @@ impl Attempt<'_, '_> {
         Err(End::Stall(Breach::new(Check::ReadEnds, reason).by(role.name())))
     }
 
-    /// Tries to unblock a pending read. Successive rounds add a heartbeat, a commit, and elapsed time.
+    /// Tries to unblock a read: fails pending RPCs and sends a heartbeat. Round 1 also proposes; later rounds let time pass.
     fn help_reads(&mut self, leader: usize, round: u16) -> Result<(), End> {
         match (round, self.cluster.clocks) {
             (1, _) => {

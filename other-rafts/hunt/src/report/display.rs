@@ -17,7 +17,7 @@ use crate::fuzz_target::{Tally, Topology, place};
 use crate::report::{End, MIN_STEPS, Replay, Report, Search};
 use crate::shrink::Finding;
 
-/// Nearly all hunts find an unpersisted vote in the starter drivers within this many steps (docs/hunt.md, "Limits").
+/// A hunt with fewer steps is flagged as short: it may miss even an unpersisted vote (`docs/hunt.md`, "Limits").
 const SHORT: u64 = 50_000;
 
 impl Finding {
@@ -38,7 +38,7 @@ impl Finding {
         }
     }
 
-    /// Returns the table of its run, and the [explanation](Finding::explanation).
+    /// Formats the finding's run as a table, followed by the [explanation](Finding::explanation).
     pub fn show(&self, style: Style) -> String {
         let mut common = raft_view::run::Run::from(&self.run);
         common.also_wrong = self.steps_between();
@@ -168,7 +168,7 @@ fn breach(mark: char, breach: &Breach, style: Style) -> Vec<String> {
 }
 
 impl Report {
-    /// Returns what was explored, the names of the findings, and the result.
+    /// Formats the end of the report: what was explored, the names of the findings, and the verdict.
     pub fn conclusion(&self, style: Style) -> String {
         let wrap = |text: &str, indent| wrap_to(text, indent, style.width);
         let mut lines =

@@ -16,39 +16,39 @@ use crate::shrink::Finding;
 /// A hunt with fewer random steps is reported as incomplete.
 pub(crate) const MIN_STEPS: u64 = 1000;
 
-/// The result of a hunt. Its [`Display`](std::fmt::Display) is what `raftcheck hunt` prints.
+/// The result of a hunt. `raftcheck hunt` prints its [`Display`](std::fmt::Display) output.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Report {
-    /// What the driver says about itself.
+    /// The driver's description of itself.
     pub about: About,
-    /// Whether the network was like TCP, as the driver has asked.
+    /// Whether random runs delivered messages in order, like TCP, because the driver requires it.
     pub is_ordered: bool,
-    /// What the driver offers.
+    /// The optional features that the driver supports.
     pub features: Vec<Feature>,
     /// The findings: new before known, then by severity.
     pub findings: Vec<Finding>,
     /// The lines of [`Options::known`](crate::Options::known) that match no finding.
     pub known_not_found: Vec<String>,
-    /// The exhaustive searches that were begun.
+    /// The exhaustive searches that were started, including unfinished ones.
     pub searches: Vec<Search>,
     /// Coverage statistics of the random runs.
     pub reach: Reach,
-    /// The number of requests to the driver, by long runs and searches.
+    /// The total number of requests sent to the driver.
     pub requests: u64,
-    /// The inputs of the protocol that have never had an effect.
+    /// The names of the optional inputs that the driver accepted, but that never had a visible effect.
     pub without_effect: Vec<&'static str>,
     /// Further remarks for the reader, such as skipped checks.
     pub notes: Vec<String>,
-    /// The failure of the driver that has ended the hunt.
+    /// The driver error that ended the hunt, if any.
     pub error: Option<DriverError>,
     /// Whether the hunt tested nothing: no leader was ever elected, or the prefix script already violated a check.
     pub is_vacuous: bool,
     /// Whether time ran out before 1,000 random steps (or [`Options::most_steps`](crate::Options::most_steps), if
     /// less), or while a violation was being reproduced.
     pub is_too_short: bool,
-    /// Whether the hunt was stopped from outside.
+    /// Whether the caller stopped the hunt early.
     pub was_stopped: bool,
     /// The seed of the random number generator.
     pub seed: u64,
@@ -56,7 +56,7 @@ pub struct Report {
     pub threads: usize,
     /// This machine's part of a distributed hunt.
     pub shard: Shard,
-    /// The time that it took, without the start of the drivers.
+    /// The duration of the hunt, excluding driver startup.
     pub time: Duration,
 }
 
@@ -66,7 +66,7 @@ impl Report {
         self.findings.iter().filter(|finding| !finding.is_known)
     }
 
-    /// Returns whether the hunt completed without a new finding. Only its exhaustive [searches](Report::searches) are proofs.
+    /// Returns whether the hunt completed without a new finding. Only the exhaustive [searches](Report::searches) are proof.
     pub fn found_nothing(&self) -> bool {
         self.exit() == Exit::Fine
     }
@@ -87,7 +87,7 @@ impl Report {
     }
 }
 
-/// The result of a script.
+/// The result of replaying a script.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Replay {
@@ -95,38 +95,38 @@ pub struct Replay {
     pub run: Run,
     /// The violations in the run and in the recovery attempts after it, worst first.
     pub findings: Vec<Finding>,
-    /// Whether the replay stopped because a view hid the effect of a step. No later step or recovery was tried then.
+    /// Whether the replay ended early because a step's effect could not be observed. No recovery was attempted then.
     pub is_cut_short: bool,
-    /// The replies to clients in the run.
+    /// Counts of the replies to clients in the run.
     pub tally: Tally,
     /// Explanations of the checks that were skipped.
     pub notes: Vec<String>,
     pub(crate) replies: Vec<(usize, String)>,
 }
 
-/// An exhaustive search of a hunt.
+/// One exhaustive search within a hunt.
 #[derive(Clone, Debug, serde::Serialize)]
 #[non_exhaustive]
 pub struct Search {
-    /// A description of the runs that it covers.
+    /// A description of the runs that the search covers.
     pub claim: String,
-    /// Its bounds.
+    /// The bounds of the search.
     pub bounds: Bounds,
-    /// How it has ended.
+    /// How the search ended.
     pub end: End,
     /// The properties that were not checked, because an earlier search stopped at a violation of them.
     pub except: Vec<Property>,
 }
 
-/// How a search has ended.
+/// How an exhaustive search ended.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum End {
-    /// It has explored all runs within its bounds, and none breaks a property.
+    /// The search explored all runs within its bounds, and found no violation.
     Complete,
-    /// It stopped at a counterexample, which is among the findings.
+    /// The search stopped at a counterexample, which is among the findings.
     Finding,
-    /// It has no result, for this reason.
+    /// The search was inconclusive, for the given reason.
     Incomplete(String),
 }

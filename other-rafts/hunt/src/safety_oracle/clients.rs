@@ -1,4 +1,4 @@
-//! Checks the results that clients received against what the servers commit and apply.
+//! Checks the replies that clients received against the entries that the servers commit and apply.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ struct Proposals {
     is_applied: bool,
 }
 
-/// The clients of a run whose driver reports outcomes.
+/// The status of every proposed command. Tracked only if the driver reports the outcomes of proposals.
 #[derive(Clone, Default)]
 pub(crate) struct Clients(Vec<Proposals>);
 
@@ -39,7 +39,7 @@ impl Clients {
         }
     }
 
-    /// Records an outcome. Fails if no proposal is open, unless the network may have duplicated it.
+    /// Records an outcome. Fails if the command was never proposed, or if it has no open proposal and `may_repeat` is false.
     pub(crate) fn end(&mut self, command: &str, may_repeat: bool) -> Result<(), ProtocolError> {
         let known =
             self.of(command).ok_or_else(|| ProtocolError::NotProposed(command.to_owned()))?;
@@ -54,7 +54,7 @@ impl Clients {
         self.0.iter_mut().find(|it| *it.command == *command)
     }
 
-    /// Records what a server has applied, and what it has told its clients.
+    /// Records the commands that a server has applied, and those that it has acknowledged or refused to its clients.
     pub(crate) fn record(&mut self, view: &View, host: &HostOutput) {
         for it in &mut self.0 {
             let count = |list: &[String]| list.iter().filter(|name| **name == *it.command).count();

@@ -36,8 +36,8 @@ pub(crate) fn commit(ghost: &GhostState, step: &Step<'_>) -> Result<Option<Commi
     }
 }
 
-/// Returns the highest index that a leader may have committed in the step in which it stopped, when only its disk is
-/// visible. A leader that removes itself commits under a membership that its followers may no longer use.
+/// Returns the highest index that a leader may have committed in the step in which it stopped; its view then shows only its
+/// disk. This matters if it removed itself: it committed under a configuration that its followers may no longer use.
 pub(crate) fn of_stopped_leader(ghost: &GhostState, step: &Step<'_>) -> Option<Commit> {
     let tenure = ghost.tenure(step.after.term).filter(|_| step.leads())?;
     let mut after = step.after.clone();
@@ -49,7 +49,7 @@ pub(crate) fn of_stopped_leader(ghost: &GhostState, step: &Step<'_>) -> Option<C
     Some(Commit { term: tenure.term, index })
 }
 
-/// An entry of an earlier term is committed by counting only if every voter has it (paper, 5.4.2).
+/// Returns whether `tenure`'s leader could commit `index`. An earlier term's entry must be on every voter (paper, 5.4.2).
 fn is_committed(ghost: &GhostState, step: &Step<'_>, tenure: &Tenure, index: Index) -> bool {
     let entries = log(step.after);
     let has = |id: NodeId| tenure.kept[place(id.0)] >= index;
@@ -105,7 +105,7 @@ fn false_commit(ghost: &GhostState, step: &Step<'_>, index: Index) -> Breach {
             "{commits}. In that term, only {holders} had it. Its voters are {}.",
             describe::voters(members)
         );
-        // If a match index is false, blame the acknowledgement rather than the leader's counting.
+        // If a match index overstates a follower's log, blame the acknowledgement rather than the leader's counting.
         let believes = step.after.followers.iter().any(|known| {
             known.match_index >= index && tenure.acknowledged[place(known.follower.0)] < index
         });

@@ -1,4 +1,4 @@
-//! Checks for actual damage: the properties of Figure 3 and linearizable reads, as raft-view defines them.
+//! Checks for actual damage: violations of the paper's Figure 3 or of linearizable reads, as raft-view defines them.
 
 use raft_core::{Index, ReadId};
 use raft_driver::Output;
@@ -56,7 +56,7 @@ pub(crate) fn record(
     }
 }
 
-/// Compares the logs after a step.
+/// Checks Leader Append-Only, Log Matching and Leader Completeness after a step.
 pub(crate) fn logs(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (before, after) = (step.before, step.after);
     if !step.restarts && after.still_leads(before) && !log(after).starts_with(log(before)) {

@@ -21,7 +21,7 @@ pub(crate) fn voters(members: &Membership) -> String {
     }
 }
 
-/// Names the entry at an index of a whole log: `a2 at index 3`.
+/// Describes the entry at `index` of a log that starts at index 1, for example `a2 at index 3`.
 pub(crate) fn entry(log: &[Entry], index: Index) -> String {
     let entry = up_to(log, index).last().filter(|_| index.0 <= log.len() as u64);
     entry.map_or(format!("index {index}"), |it| format!("{} at index {index}", describe_entry(it)))

@@ -70,8 +70,8 @@ pub(crate) fn term(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
 
 /// Checks that the winner of an election had a majority of valid votes.
 ///
-/// A view can show a vote without a request: after a torn write, or because the server heard of a candidate. Views do
-/// not show whether it is then granted, so such a vote is checked here, once it has counted.
+/// A view can show a vote that no request asked for: after a crash between writes, or because the server heard of a
+/// candidate. Views do not show whether that vote is later sent, so it is checked here, once it has helped elect a leader.
 pub(crate) fn election(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (candidate, term) = (step.after.id, step.after.term);
     if step.after.voted_for != Some(candidate) || ghost.members_are_hidden {

@@ -12,11 +12,11 @@ use crate::safety_oracle::clients::Clients;
 /// A server's view with its full log, including the entries that its snapshot replaces.
 pub(crate) type FullView = raft_view::View<'static>;
 
-/// A step of one server, as views show it.
+/// One step of one server, described by its views before and after.
 pub(crate) struct Step<'s> {
     pub(crate) before: &'s FullView,
     pub(crate) after: &'s FullView,
-    /// The server after the step, as its driver shows it.
+    /// The raw view that the driver reported after the step.
     pub(crate) shown: &'s raft_driver::View,
     pub(crate) restarts: bool,
     /// Whether an I/O error was injected.
@@ -34,7 +34,7 @@ impl Step<'_> {
         self.after.leads().or(was) == Some(self.after.term)
     }
 
-    /// Returns whether the server may lose what it has not stored.
+    /// Returns whether the server may lose unpersisted state in this step.
     pub(crate) fn forgets(&self) -> bool {
         self.restarts || self.fails
     }
@@ -44,7 +44,7 @@ impl Step<'_> {
         !self.restarts && self.after.applied > self.before.applied
     }
 
-    /// Returns the commit index from which the step begins.
+    /// Returns the commit index before the step, or 0 for a restart.
     pub(crate) fn former_commit(&self) -> Index {
         if self.restarts { Index::ZERO } else { self.before.commit }
     }
@@ -55,8 +55,8 @@ impl Step<'_> {
 pub(crate) struct Tenure {
     pub(crate) term: Term,
     pub(crate) leader: NodeId,
-    /// Whether the term may be won again: the leader crashed in the step in which it won, has not led since, and either
-    /// told nobody or needed only its own vote.
+    /// Whether the term may legitimately be won again: the leader crashed in the step in which it won, has not led since,
+    /// and either sent no message in that step or needed only its own vote.
     pub(crate) may_be_undone: bool,
     /// The longest log that the leader has had.
     pub(crate) log: Arc<[Entry]>,
@@ -80,11 +80,11 @@ pub(crate) struct GhostState {
     pub(crate) initial: Arc<Membership>,
     /// The latest view of each server. For a stopped server, its last view while running.
     pub(crate) servers: Vec<Arc<FullView>>,
-    /// Whether each server has stopped. Its disk may then hold more than its last view.
+    /// Whether each server stopped or crashed mid-step. Its disk may then hold more than its view in `servers` shows.
     pub(crate) has_stopped: [bool; MAX_SERVERS],
     pub(crate) history: History,
     pub(crate) tenures: Vec<Tenure>,
-    /// Every vote seen in a view, with the voter's last log position. A candidate may count only these votes.
+    /// Every vote seen in a view, with the voter's least up-to-date log position. A candidate may count only these votes.
     pub(crate) shown_votes: Vec<(Vote, (Term, Index))>,
     /// The binding votes: those that were sent, and each leader's vote for itself.
     pub(crate) cast_votes: Vec<Vote>,
@@ -92,9 +92,9 @@ pub(crate) struct GhostState {
     pub(crate) members_are_hidden: bool,
     /// Whether the driver says that a learner may lead.
     pub(crate) learners_campaign: bool,
-    /// The clients, if the driver says what they were told.
+    /// The outcomes of client proposals, if the driver reports them.
     pub(crate) clients: Option<Clients>,
-    /// Whether a command that is proposed again is a retry.
+    /// Whether proposing the same command again is a client retry, which must be applied only once.
     pub(crate) has_retries: bool,
     highest_terms: [Term; MAX_SERVERS],
 }
@@ -122,7 +122,7 @@ pub(crate) fn agreement(log: &[Entry], other: &[Entry]) -> Index {
 }
 
 impl GhostState {
-    /// `initial` is the number of initial members.
+    /// Creates the ghost state of a cluster whose initial members are the servers 1 to `initial`.
     pub(crate) fn new(servers: Vec<Arc<FullView>>, initial: u64, history: History) -> GhostState {
         let initial = Membership::of_voters((1..=initial).map(NodeId).collect());
         GhostState {
@@ -161,7 +161,7 @@ impl GhostState {
         configurations(log).next_back().unwrap_or(&self.initial)
     }
 
-    /// Returns the configuration of a log at an index, and all later ones.
+    /// Returns the configuration in effect at `index` of a log, followed by all later configurations.
     pub(crate) fn from<'l>(
         &'l self,
         log: &'l [Entry],
@@ -188,7 +188,7 @@ impl GhostState {
         self.from(up_to(log(after), last), first)
     }
 
-    /// Records the votes, leadership and entries that a step shows. Others may rely on them even if a crash interrupts it.
+    /// Records a step's votes, leadership and entries, even if a crash interrupts it (`is_torn`): peers may rely on them.
     pub(crate) fn note(&mut self, step: &Step<'_>, is_torn: bool) {
         let (after, own) = (step.after, place(step.after.id.0));
         let (term, entries) = (after.term, log(after));
@@ -215,7 +215,7 @@ impl GhostState {
             let new = Tenure { term, leader, may_be_undone, log, commit, acknowledged, kept };
             self.tenures.push(new);
         }
-        // A leader may append entries and leave its term in one step, when several jobs or timers end in it.
+        // A leader may append entries and leave its term in one step, if several background jobs or timers finish in it.
         let former = step.before.leads().filter(|former| !step.restarts && *former < term);
         for tenure in
             self.tenures.iter_mut().filter(|it| Some(it.term) == former && it.leader == after.id)

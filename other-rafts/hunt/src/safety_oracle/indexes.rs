@@ -1,4 +1,4 @@
-//! The rules of Figure 2 about indexes that safety does not depend on.
+//! Checks the rules of the paper's Figure 2 about commit, applied, match and next indexes. Safety does not depend on them.
 
 use raft_core::Index;
 use raft_driver::Follower;
@@ -10,8 +10,8 @@ use crate::safety_oracle::ghost_state::Step;
 
 /// Returns the rules that a step violates. `sender` sent the message that the step handles.
 ///
-/// A Raft that follows Figure 2 literally lowers a next index to the match index if a rejection is duplicated or
-/// reordered. So equal indexes are reported only if the run `is_in_order`.
+/// A Raft that follows Figure 2 literally can lower a next index to the match index if a rejection is duplicated or
+/// reordered. Equal indexes are therefore reported only if no message was (`is_in_order`).
 pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> Vec<Breach> {
     let (before, after, mut slips) = (step.before, step.after, Vec::new());
     let mut rises = |name: &str, of: &dyn std::fmt::Display, was: Index, is: Index| {
@@ -21,7 +21,7 @@ pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> 
         }
     };
     rises("commit index", &after.id, before.commit, after.commit);
-    // If both indexes decrease, that is one bug.
+    // If the commit index decreased too, report only that: both have the same cause.
     if after.commit >= before.commit {
         rises("applied index", &after.id, before.applied, after.applied);
     }

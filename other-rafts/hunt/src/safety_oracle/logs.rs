@@ -22,8 +22,8 @@ pub(crate) fn leader_appends(step: &Step<'_>) -> Result<(), Breach> {
     Err(Breach::new(Obligation::LeaderOnlyAppends, detail))
 }
 
-/// Checks that a server truncates only entries that its leader lacks or that conflict with a commit. A leader that steps down
-/// may also discard its own uncommitted entries, since a crash could lose them too.
+/// Checks that a server truncates only entries that its leader lacks or that conflict with a commit. A leader that steps
+/// down may also discard its own uncommitted entries, since a crash could lose them too.
 pub(crate) fn keeps_what_agrees(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (before, after) = (step.before, step.after);
     let kept = agreement(log(before), log(after));
@@ -63,7 +63,7 @@ pub(crate) fn takes_from_leader(ghost: &GhostState, step: &Step<'_>) -> Result<(
     Err(Breach::new(Obligation::FollowerKeepsWhatAgrees, detail).by("takes"))
 }
 
-/// Checks a leader's match indexes. Those at or below the commit index are skipped, since they cannot commit anything.
+/// Checks a leader's match indexes against the followers' logs. Skips indexes up to the commit index: they commit nothing.
 pub(crate) fn matches_are_facts(ghost: &GhostState, leader: &FullView) -> Result<(), Breach> {
     let Some(tenure) = leader.leads().and_then(|term| ghost.tenure(term)) else { return Ok(()) };
     let is_shown = tenure.leader == leader.id && !log(leader).is_empty();

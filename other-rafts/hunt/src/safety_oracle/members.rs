@@ -19,7 +19,7 @@ pub(crate) struct Change<'l> {
     pub(crate) to: &'l Membership,
 }
 
-/// Returns the changes in a whole log.
+/// Returns the voter changes in a log that starts at index 1.
 pub(crate) fn changes<'l>(initial: &'l Membership, log: &'l [Entry]) -> Vec<Change<'l>> {
     let (mut all, mut from) = (Vec::new(), initial);
     for (index, entry) in (1..).map(Index).zip(log) {
@@ -55,10 +55,10 @@ pub(crate) fn appended(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach
     Ok(())
 }
 
-/// Returns the violation in a membership change, with an explanation.
+/// Returns the rule that a membership change violates, if any, with an explanation.
 ///
-/// This is more lenient than the theorem in one case: leaving a joint configuration needs no commit in the leader's own
-/// term, because only one next configuration is possible.
+/// This is more lenient than the safety proof in one case: leaving a joint configuration needs no commit in the leader's
+/// own term, because only one next configuration is possible.
 pub(crate) fn violation(
     Change { from, to, .. }: &Change<'_>,
     former_is_committed: bool,
@@ -85,8 +85,8 @@ pub(crate) fn violation(
     }
 }
 
-/// Checks that some leader's log has made an election's winner a voter. Its own log is not decisive: its removal may be
-/// uncommitted (thesis, 4.2.2), or it may not have received its promotion.
+/// Checks that an election's winner is a voter initially or in some leader's log. The winner's own log is not decisive: its
+/// removal may be uncommitted (thesis, 4.2.2), or it may not have received its promotion.
 pub(crate) fn only_voters_lead(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let (id, term) = (step.after.id, step.after.term);
     let mut all = ghost.tenures.iter().flat_map(|tenure| ghost.from(&tenure.log, Index::ZERO));
@@ -99,7 +99,7 @@ pub(crate) fn only_voters_lead(ghost: &GhostState, step: &Step<'_>) -> Result<()
     Err(Breach::new(Check::OnlyVotersLead, detail))
 }
 
-/// Checks that a winner has at most one unapplied change. Majorities that are two changes apart need not intersect.
+/// Checks that an election's winner has at most one unapplied voter change: majorities two changes apart may be disjoint.
 pub(crate) fn candidate_knows_them(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let winner = step.after;
     let all = changes(&ghost.initial, log(winner));

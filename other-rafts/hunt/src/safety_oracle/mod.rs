@@ -1,7 +1,7 @@
-//! Checks every step for safety, from the server's views before and after it and from the ghost state: see [`judge`].
+//! Checks each step for safety, using the server's state (*view*) before and after it and the run's history: see [`judge`].
 //!
-//! The proof's obligations concern messages and writes, which are opaque here. So the oracle checks their consequences
-//! for views. Invariants:
+//! The obligations of Raft's safety proof concern messages and disk writes, which the oracle cannot inspect. It checks
+//! their visible consequences in the views instead. Invariants:
 //! - A correct Raft is never flagged. Where safe implementations differ, a check is lenient, and a comment says why.
 //! - A step's violations are ordered with causes before effects, so the first one names the bug.
 
@@ -42,7 +42,7 @@ pub(crate) struct Observation<'s> {
     pub(crate) restarts: bool,
     pub(crate) fails: bool,
     pub(crate) is_mute: bool,
-    /// Whether a crash interrupts the step. Then only its messages count, and the restart shows what was stored.
+    /// Whether a crash interrupts the step. If so, only the messages sent count, and the restart shows what was persisted.
     pub(crate) is_torn: bool,
     /// The server whose message arrives.
     pub(crate) sender: Option<u64>,
@@ -53,7 +53,7 @@ pub(crate) struct Observation<'s> {
 
 #[derive(Default)]
 pub(crate) struct Verdict {
-    /// In order: at most one obligation, the harmless index violations, and at most one safety property.
+    /// In order: at most one violated obligation, any harmless index violations, and at most one violated safety property.
     pub(crate) breaches: Vec<Breach>,
     /// Any other obligations that the step violates.
     pub(crate) further: Vec<Breach>,
@@ -147,12 +147,12 @@ pub(crate) fn judge(ghost: &mut GhostState, shown: &Observation<'_>) -> Verdict 
     Verdict { breaches: breaches.collect(), further: broken.collect(), is_blind: false }
 }
 
-/// Records a step's replies to clients. Checks first that they are justified, and then that all earlier replies still hold.
+/// Records a step's replies to clients. Returns two checks: acknowledged commands are committed, and no reply proved false.
 fn outcomes(ghost: &mut GhostState, shown: &Observation<'_>) -> [Result<(), Breach>; 2] {
     let Some(clients) = &mut ghost.clients else { return [Ok(()), Ok(())] };
     clients.record(shown.view, shown.host);
     let logs: Vec<&[Entry]> = ghost.servers.iter().map(|server| log(server)).collect();
-    // Views without a log do not show what is committed.
+    // If the driver exposes no logs, the oracle cannot tell what is committed.
     if ghost.tenures.iter().all(|tenure| tenure.log.is_empty()) {
         return [Ok(()), clients.refused_is_never_applied()];
     }
@@ -165,7 +165,7 @@ fn outcomes(ghost: &mut GhostState, shown: &Observation<'_>) -> [Result<(), Brea
     ]
 }
 
-/// Checks the obligations about elections and logs, causes before effects.
+/// Checks the obligations about elections and logs, ordered so that a cause comes before its effects.
 fn obligations(
     ghost: &GhostState,
     step: &Step<'_>,

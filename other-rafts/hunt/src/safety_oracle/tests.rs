@@ -1,10 +1,10 @@
-//! Steps in the notation of the tables. Each test ends with the step that it is about.
+//! Tests of the safety oracle, written in the notation of the report tables. Only the last step of a case may fail a check.
 
 use raft_driver::{Entry, Follower, Position, Role};
 
 use super::*;
 
-/// Reads a server: `L2 v1 {1@1} [a1 {1,2}2] c1 n2=2`. `{1,2!}2` counts when applied, and `n2=2` is a match index.
+/// Parses a view like `L2 v1 {1@1} [a1 {1,2}2] c1 n2=2`. `n2=2` is a match index; `{1,2!}2` takes effect only when applied.
 fn view(id: u64, text: &str) -> View {
     let number = |text: &str| text.parse::<u64>().unwrap();
     let ids =
@@ -58,8 +58,8 @@ fn view(id: u64, text: &str) -> View {
     view
 }
 
-/// Judges steps of three servers, such as `n2 F1 v1 [] c0`. A step may begin with `restarts`, with `torn`, with `hears`
-/// (of n2), or with `grants`: it answers the candidate that it has voted for. Returns the names of what the last one breaks.
+/// Checks three servers' steps, such as `n2 F1 v1 [] c0`, and returns the last step's violations. Optional prefixes:
+/// `restarts`, `fails` (I/O error), `torn` (crash), `mutely-torn` (silent crash), `hears` (from n2), `grants` (a vote).
 fn broken(steps: &str) -> Vec<String> {
     let (mut ghost, mut names) = (open(&[(); 3].map(|()| Arc::default()), 3), Vec::new());
     for line in steps.split(';').map(str::trim) {
@@ -92,10 +92,10 @@ fn broken(steps: &str) -> Vec<String> {
 /// n1 leads term 1, and n2 has its no-op entry.
 const LEADS: &str = "n1 C1 []; grants n2 F1 v1 []; n1 L1 [-1]; n2 F1 v1 [-1]";
 
-/// The same, and the entry is committed.
+/// Like `LEADS`, but the entry is also committed.
 const COMMITS: &str = "n1 C1 []; grants n2 F1 v1 []; n1 L1 [-1]; n2 F1 v1 [-1]; n1 L1 [-1] c1 n2=1";
 
-/// n2 leads term 2, with an entry that only it has had in term 1.
+/// n2 leads term 2, and holds an entry from term 1 that it never replicated.
 const SUCCEEDS: &str =
     "n2 C1 []; grants n1 F1 v2 []; n2 L1 [-1]; n2 C2 [-1]; grants n3 F2 v2 []; n2 L2 [-1]";
 
@@ -204,7 +204,7 @@ fn a_removed_leader_does_not_count_itself() {
 
 #[test]
 fn a_snapshot_stands_for_what_was_committed_and_does_not_agree_with_everything() {
-    // n1 has the stale entry of term 1 that the snapshot of term 2 replaces, and drops it.
+    // n1 has a stale entry from term 1, and drops it when it installs the snapshot from term 2.
     let stale = "n1 C1 []; grants n2 F1 v1 []; n1 L1 [-1]; n2 C2 []; grants n3 F2 v2 []; n2 L2 [-2]; n3 F2 v2 [-2]";
     assert_breaks(stale, "n2 L2 {1@2} [] c1; n1 F2 {1@2} [] c1", &[]);
 }

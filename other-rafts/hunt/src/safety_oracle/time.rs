@@ -1,6 +1,6 @@
-//! Virtual clocks: checks that election timers fire, and tracks whether the clocks stay within a lease's drift.
+//! Virtual clocks: checks that election timers fire, and tracks whether clock drift stays within the bound that leases need.
 //!
-//! Each server's clock advances in a step of its own. Consecutive waits form one *interval* of real time.
+//! Each server's clock advances in a separate wait step. Consecutive waits represent one *interval* of real time.
 
 use raft_driver::{Input, Timing};
 
@@ -10,7 +10,7 @@ use crate::fuzz_target::{MAX_SERVERS, place};
 /// A follower must campaign within this many election timeouts. Some Rafts poll their clock only once per timeout.
 pub(crate) const TIMEOUTS_TO_CAMPAIGN: u64 = 2;
 
-/// A violation of the clock assumptions by the run itself, with its step, counted from 1.
+/// A step, counted from 1, at which the run itself (not the Raft) breaks the clock assumptions.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(crate) enum Jump {
     #[error("step {0} fires a timer without waiting for it")]
@@ -24,13 +24,13 @@ pub(crate) struct Clocks {
     pub(crate) timing: Timing,
     /// How long each server has waited in the current interval, in ms.
     interval: [u64; MAX_SERVERS],
-    /// The first clock jump of the run.
+    /// The run's first violation of the clock assumptions.
     jump: Option<Jump>,
     /// How long each server has had no reason to reset its election timer, in ms.
     silence: [u64; MAX_SERVERS],
 }
 
-/// Returns whether an input fires a timer that is not due.
+/// Returns whether an input fires a timer directly, without waiting for it to expire.
 pub(crate) fn forces_timer(input: &Input) -> bool {
     use Input::{CheckQuorum, ElectionTimeout, EndTransfer, Heartbeat, LeaderSilent};
     matches!(input, ElectionTimeout | Heartbeat | CheckQuorum | LeaderSilent | EndTransfer)
@@ -68,7 +68,7 @@ impl Clocks {
         self.jump.is_none()
     }
 
-    /// Returns the clock jump that has invalidated leases, if the Raft uses them.
+    /// Returns the violation of the clock assumptions that has invalidated leases, if the Raft uses leases.
     pub(crate) fn voids_lease(&self) -> Option<Jump> {
         self.timing.drift.and(self.jump)
     }
