@@ -107,20 +107,24 @@ impl Announced {
     }
 
     /// Returns what this member lacks to read a command of a `writer`.
+    ///
+    /// It must read every part that the writer reads: if it skipped one as write-only, the servers would diverge. It must also
+    /// know the parts that the writer only writes, or it would stop at them. That is asked only of a member that lists such parts,
+    /// or else an upgrade of this library alone would block every command that has one.
     pub(super) fn lacks(&self, command: &Value, writer: &Announced) -> Option<String> {
-        // Otherwise an upgrade of this library alone would block every command that has a write-only part.
-        let listed = if self.lists_writes {
-            &writer.schema
-        } else {
-            &writer.schema.clone().without_write_only_parts()
-        };
-        self.schema.lacks(command, listed).map(|it| it.to_string())
+        let unread = self.read_parts().lacks(command, &writer.read_parts());
+        let unknown = || self.lists_writes.then(|| self.schema.lacks(command, &writer.schema))?;
+        unread.or_else(unknown).map(|it| it.to_string())
+    }
+
+    fn read_parts(&self) -> Schema {
+        self.schema.clone().without_write_only_parts()
     }
 
     pub(super) fn says_less_than(&self, other: &Announced) -> bool {
         self.schema.0.is_empty()
             || other.is_extended && !self.is_extended
-            || !self.lists_writes && other.schema.clone().without_write_only_parts() != other.schema
+            || !self.lists_writes && other.read_parts() != other.schema
     }
 }
 

@@ -1,5 +1,7 @@
 //! Every way in which a type writes more than it reads, within every kind of container.
 
+use raft_node::{Announcement, large_stack};
+use serde::de::DeserializeOwned;
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
@@ -91,6 +93,21 @@ fn exactly_the_commands_whose_write_only_parts_would_stop_the_old_program_are_re
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert_eq!(rejected, 9 * 9);
+}
+
+#[test]
+fn a_field_that_the_writer_reads_is_rejected_while_a_member_only_writes_it() {
+    types! { struct Reads { a: u8, b: u8 } }
+    fn announced<T: Serialize + DeserializeOwned>() -> Announced {
+        let announcement = large_stack::run(|| announce::<T>(Announcement::MAX_SCHEMA, true).0);
+        Announced::decode(announcement.unwrap().as_slice(), true)
+    }
+    let (skips, reads) = (announced::<Within<new::Skips>>(), announced::<Within<Reads>>());
+    for command in everywhere(&Reads { a: 1, b: 0 }) {
+        let value = decode_known_fields(encode(&command).unwrap().as_slice()).unwrap();
+        assert_eq!(skips.lacks(&value, &reads).as_deref(), Some("the field `b`"), "{command:?}");
+        assert_eq!(reads.lacks(&value, &skips), None, "{command:?}");
+    }
 }
 
 #[test]
