@@ -261,8 +261,11 @@ impl Config {
         }
         HostPort::parse(address).map_err(|error| NodeError::Config(error.to_string()))?;
         address.to_socket_addrs().ok().and_then(|mut all| all.next()).ok_or_else(|| {
-NodeError::Config(format!("cannot resolve the host of {address:?}; correct the address, or set `Config::listen`"))
-})
+            NodeError::Config(format!(
+                "cannot resolve the host of {address:?}; correct the address, or set \
+                 `Config::listen`"
+            ))
+        })
     }
 
     /// Returns this configuration with the address to listen on, and warns of suspect addresses.

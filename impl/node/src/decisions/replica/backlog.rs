@@ -80,6 +80,7 @@ impl Backlog {
             () if cx.log.unwritten() > 2 * cx.bounds.client_bytes() as u64 => true,
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
             () if cx.restores() => cx.is_log_full(),
+            // No snapshot has the commands in flight, so the log may grow to 1.5 times its limit to take them.
             () if self.is_long(cx) && self.is_awaited && !self.is_far_behind => {
                 cx.log.bytes() / 3 >= cx.bounds.log_bytes / 2
             }
