@@ -152,7 +152,7 @@ pub(crate) struct Capabilities {
     pub(crate) conventions: Conventions,
     /// The cluster sizes that work without faults.
     pub(crate) sizes: Vec<u64>,
-    /// The topologies to test in which some servers start outside the cluster.
+    /// The topologies for membership changes: some of their servers start outside the cluster.
     pub(crate) growing: Vec<Topology>,
     pub(crate) features: Vec<Feature>,
     /// The roles in which a server served or refused a read. A driver may ignore reads in the other roles.

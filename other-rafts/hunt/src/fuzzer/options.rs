@@ -46,7 +46,7 @@ pub struct Options {
     pub crashes: bool,
     /// Whether random runs may deliver a message twice, provided that the driver does not require in-order delivery.
     pub repeats: bool,
-    /// Whether some recovery attempts require heartbeats alone to bring all members up to date.
+    /// Whether some liveness checks submit no command, so that heartbeats alone must bring all members up to date.
     pub quiet_recovery: bool,
 }
 

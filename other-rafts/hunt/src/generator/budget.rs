@@ -13,10 +13,12 @@ const PLAIN_SHARE: u64 = 10;
 /// The percentage of steps for isolation scenarios. A search for damage (`Goal::Damage`) uses a third of this share.
 const ISOLATION_SHARE: u64 = 45;
 
-/// The percentage of steps for overlap scenarios: this much with membership changes, twice as much in virtual time, else 0.
+/// The percentage of all steps for `scenarios::overlap`. A profile with simulated clocks gets twice this share. A profile
+/// with neither clocks nor membership changes gets none.
 const OVERLAP_SHARE: u64 = 20;
 
-/// The percentage of steps for late-job scenarios. This share and `OVERLAP_SHARE` are of all steps, the others of the rest.
+/// The percentage of all steps for `scenarios::late_job`. The first three shares above are percentages of the steps that
+/// remain after overlap and late-job scenarios.
 const LATE_JOB_SHARE: u64 = 15;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
