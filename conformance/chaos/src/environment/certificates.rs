@@ -19,7 +19,7 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, format!("CA {}", rand::random::<u32>()));
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let issuer = KeyPair::generate().and_then(|key| CertifiedIssuer::self_signed(params, key));
+        let issuer = generate_key().and_then(|key| CertifiedIssuer::self_signed(params, key));
         issuer.map(Authority).map_err(io::Error::other)
     }
 
@@ -40,7 +40,7 @@ impl Authority {
             target if target.is_service() => vec![id],
             _ => vec![id, host],
         };
-        let key = KeyPair::generate().map_err(io::Error::other)?;
+        let key = generate_key().map_err(io::Error::other)?;
         let certificate = CertificateParams::new(names).and_then(|it| it.signed_by(&key, &self.0));
         let texts = [trusted, &certificate.map_err(io::Error::other)?.pem(), &key.serialize_pem()];
         PEM_FILES
@@ -48,4 +48,9 @@ impl Authority {
             .zip(texts)
             .try_for_each(|(name, text)| fs::write(directory.join(name), text))
     }
+}
+
+/// With rcgen's default, P-384, handshakes take twice the CPU time, and time out on a busy machine.
+fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }

@@ -146,6 +146,17 @@ fn the_keys_of_certificates_are_for_their_owner() {
 }
 
 #[test]
+fn generated_keys_are_on_the_curve_p_256() {
+    let directory = tempfile::tempdir().unwrap();
+    assert_exit(&raftctl(&["cert", "--out"]).arg(directory.path()).output().unwrap(), 0);
+    for name in ["ca.key", "node-1.key", "client.key"] {
+        let pem = std::fs::read_to_string(directory.path().join(name)).unwrap();
+        let key = rcgen::KeyPair::from_pem(&pem).unwrap();
+        assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256, "{name}");
+    }
+}
+
+#[test]
 fn a_client_waits_as_long_as_it_is_told_whatever_it_meets() {
     // `the_deadline_covers_all_attempts_and_pauses` checks the exact duration, in simulated time.
     let mut cluster = Cluster::new("");
