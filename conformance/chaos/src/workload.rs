@@ -43,6 +43,7 @@ pub(crate) struct Shared {
     pub(crate) hosts: Mutex<Vec<Host>>,
     /// The number of writes that were answered.
     pub(crate) writes: AtomicU64,
+    pub(crate) operator_awaits_comparison: AtomicBool,
 }
 
 impl Shared {
@@ -420,7 +421,9 @@ impl Worker {
     #[expect(clippy::unnecessary_wraps, reason = "it is a `Step`")]
     fn compare_states(&mut self) -> Checked {
         self.pause(150);
-        let _ = self.send(&Request::CompareStates);
+        if !self.shared.operator_awaits_comparison.load(Relaxed) {
+            let _ = self.send(&Request::CompareStates);
+        }
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! The way back to a healthy cluster, and the checks of one.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
 
 use checked_raft::node::Locked as _;
 use raft_kv::api::AlarmKind;
@@ -165,22 +166,34 @@ impl Cluster<'_> {
         Ok(true)
     }
 
-    /// Counts a poll, and asks for a consistency check if one is due. A request abandons the running check, so each
-    /// gets twice as long as the one before.
-    pub(crate) fn request_comparison(&mut self, leader: usize, polls: &mut u32) {
-        if polls.is_multiple_of(16) && (*polls / 16 + 1).is_power_of_two() {
-            let _ = self.servers[leader].ask(&Request::CompareStates);
-        }
-        *polls += 1;
+    /// Requests consistency checks, and polls with the leader's status until there is a result.
+    ///
+    /// A request abandons the running check, and a lagging member never completes one. So each check gets twice as long as the
+    /// one before, and the clients request none meanwhile.
+    pub(crate) fn wait_for_comparison<T>(
+        &mut self,
+        what: &str,
+        mut poll: impl FnMut(&mut Self, &Status) -> Checked<Option<T>>,
+    ) -> Checked<T> {
+        let mut polls = 0_u32;
+        self.shared.operator_awaits_comparison.store(true, Relaxed);
+        let result = self.wait_for(what, |it| {
+            let Some((leader, status)) = it.find_leader() else { return Ok(None) };
+            if polls.is_multiple_of(16) && (polls / 16 + 1).is_power_of_two() {
+                let _ = it.servers[leader].ask(&Request::CompareStates);
+            }
+            polls += 1;
+            poll(it, &status)
+        });
+        self.shared.operator_awaits_comparison.store(false, Relaxed);
+        result
     }
 
     /// Waits for a consistency check that finds all members equal.
     pub(crate) fn await_equal_states(&mut self) -> Checked {
-        let (due, mut polls) = (self.shared.ledger.locked().acknowledged(), 0_u32);
-        self.wait_for("a consistency check with equal states", |it| {
-            let Some((leader, status)) = it.find_leader() else { return Ok(None) };
-            it.check_alarms(&status)?;
-            it.request_comparison(leader, &mut polls);
+        let due = self.shared.ledger.locked().acknowledged();
+        self.wait_for_comparison("a consistency check with equal states", |it, status| {
+            it.check_alarms(status)?;
             Ok(status.equal_at.filter(|it| *it >= due).map(drop))
         })?;
         if self.has(Feature::ConsistencyChecks) {

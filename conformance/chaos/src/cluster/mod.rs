@@ -90,6 +90,7 @@ impl<'r> Cluster<'r> {
             ledger: Mutex::default(),
             hosts: Mutex::default(),
             writes: AtomicU64::new(0),
+            operator_awaits_comparison: false.into(),
         };
         let mut cluster = Cluster {
             target: plan.target,

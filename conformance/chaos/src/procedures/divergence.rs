@@ -74,10 +74,9 @@ enum Verdict {
 }
 
 fn await_verdict(cluster: &mut Cluster, at: usize) -> Checked<Verdict> {
-    let (due, mut polls, mut disputed) = (cluster.leader()?.1.applied, 0_u32, 0);
-    let verdict = cluster.wait_for("a consistency check to find the diverged server", |it| {
-        let Some((leader, status)) = it.find_leader() else { return Ok(None) };
-        it.request_comparison(leader, &mut polls);
+    let (due, mut disputed) = (cluster.leader()?.1.applied, 0);
+    let what = "a consistency check to find the diverged server";
+    let verdict = cluster.wait_for_comparison(what, |it, status| {
         disputed += u32::from(status.raises(AlarmKind::Differs));
         let server = &mut it.servers[at];
         let has_alarm = server.status().is_some_and(|it| it.raises(AlarmKind::Differs));
