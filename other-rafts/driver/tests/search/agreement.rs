@@ -153,7 +153,7 @@ fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
 }
 
 #[test]
-#[ignore = "sweep: some mutants, at night 52"]
+#[ignore = "sweep: some mutants, at night 58"]
 fn mutants_break_the_properties_that_the_registry_names() {
     let mut killed = 0;
     for mutant in mutants::all().into_iter().step_by(at_night(4, 1)) {
@@ -168,6 +168,13 @@ fn mutants_break_the_properties_that_the_registry_names() {
             // leader that hands over first brings its target up to date, and takes no proposal. The last one needs
             // the nightly tier in the checker's own cluster as well.
             "RE-08" | "P-13" | "P-13b" | "SN-04" => continue,
+            // It resets a timer too often, and the fair schedule fires the timers of a driver itself.
+            "LV-01" => continue,
+            // From outside, a transfer that never ends shows when the others have to recover without its target.
+            "LV-14" => {
+                (bounds.servers, bounds.commands, bounds.recovery) = (3, 0, Recovery::All);
+                named = Property::CanRecover;
+            }
             // A view may have a commit index below its snapshot.
             "SN-07" => named = Property::SnapshotIsPrefix,
             // From outside, only a command shows what a snapshot contains.
@@ -187,7 +194,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, at_night(15, 52), "mutants that were tried");
+    assert_eq!(killed, at_night(16, 58), "mutants that were tried");
 }
 
 #[test]
