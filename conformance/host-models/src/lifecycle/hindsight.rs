@@ -26,7 +26,10 @@ impl World {
         let known = own.addresses().into_values().chain(self.settings(place).seeds.iter().cloned());
         let known: Vec<usize> = known.map(|it| place_of(&it)).collect();
         let is_in_earshot = |it: usize| match earshot {
-            Earshot::All => true,
+            // It has to dial back, which a private address behind NAT does not allow.
+            Earshot::All => {
+                known.contains(&it) || self.network.routes(place, &self.settings(it).address)
+            }
             // A server that is about to create a cluster can wait for a late answer. One that merely restarts must not.
             Earshot::Asked(Some((fault, to))) if to == it => {
                 fault != Fault::Lost && before == Participation::None
@@ -186,6 +189,23 @@ impl World {
             Fact::Blind(place, cause) => Some((*place, *cause)),
             _ => None,
         })
+    }
+
+    /// Records whether the seed that an empty initial member asks has met its id with another disk.
+    pub(super) fn note_warning(&mut self, place: usize, address: &str) {
+        if !self.knows(Fact::ReusedId(place)) || !self.settings(place).seeds.contains(address) {
+            return;
+        }
+        let seed = place_of(address);
+        let both = self.pods[place].data().zip(self.pods[seed].data());
+        let objects = both.is_some_and(|(own, other)| {
+            own.log.cluster == 0
+                && own.seat.founders.keys().eq(other.seat.founders.keys())
+                && other.known_disks.get(&own.seat.id).is_some_and(|it| *it != own.disk)
+        });
+        if objects && self.pods[seed].runs() && self.reaches(place, seed) {
+            self.note(Fact::Warned(place));
+        }
     }
 
     /// Records which servers one that begins a round has a chance to see.

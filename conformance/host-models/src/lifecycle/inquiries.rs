@@ -105,7 +105,9 @@ impl World {
 
     /// Returns the answers that an offline operation at a pod gets.
     pub(super) fn ask(&self, from: usize, addresses: BTreeSet<String>) -> Answers {
-        let answer = |at: &str| Answer::clone(&self.answer(from, self.resolve(at)));
+        let answer = |at: &str| {
+            Answer::clone(&self.resolve(from, at).map_or_else(silence, |to| self.answer(from, to)))
+        };
         addresses.into_iter().map(|at| (at.clone(), answer(&at))).collect()
     }
 
@@ -141,7 +143,7 @@ impl World {
             // No server follows the referrals of another deployment.
             self.pod_after(from, &self.begin_round(from)).unanswered().cloned().collect()
         };
-        asked.into_iter().filter(move |it| self.resolve(it) == to)
+        asked.into_iter().filter(move |it| self.resolve(from, it) == Some(to))
     }
 
     fn begin_round(&self, place: usize) -> Input<'static> {
@@ -179,7 +181,8 @@ impl World {
     }
 
     fn inquire(&mut self, from: usize, address: &str) -> Shared<Answer> {
-        let (sender, to) = (self.pods[from].clone(), self.resolve(address));
+        let Some(to) = self.resolve(from, address) else { return silence() };
+        let sender = self.pods[from].clone();
         match &sender.process {
             _ if !self.reaches(from, to) => {}
             Process::Member(_) => {
@@ -201,6 +204,7 @@ impl World {
             let is_delayed = |address: &String| matches!(&self.delayed, Some(Delayed::Inquiry(from, to, _)) if *from == place && to == address);
             let Some(address) = pod.unanswered().find(|it| !is_delayed(it)) else { return asked };
             let answer = self.inquire(place, address);
+            self.note_warning(place, address);
             self.input(place, &Input::Receive(address, answer));
             asked.push(address.clone());
         }

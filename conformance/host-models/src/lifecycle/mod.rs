@@ -9,6 +9,7 @@
 //! | `steps`, `procedures`, `inquiries` | the transition function, the operator's steps, and the servers' own |
 //! | `raft` | the abstraction of Raft |
 //! | `world`, `pod`, `action` | the state and the actions |
+//! | `network` | the addresses behind NAT and gateways |
 //! | `outcome` | what can be observed of real servers too |
 
 mod action;
@@ -16,6 +17,7 @@ mod configurations;
 mod hindsight;
 mod inquiries;
 mod model;
+mod network;
 mod outcome;
 mod pod;
 mod procedures;
@@ -27,6 +29,7 @@ mod world;
 pub use action::{Action, Fault, Kind};
 pub use configurations::{Configuration, GUARDS, configurations};
 pub use model::searches;
+pub use network::Network;
 pub use outcome::Observation;
 pub use pod::{Loss, place_of};
 pub use procedures::Operation;

@@ -51,12 +51,16 @@ impl Model for Configuration {
             };
             if self.mode == Mode::FixedIds {
                 let id = |place: usize| NodeId((place - first) as u64 + 1);
-                pod.assign(id(place), &founders.map(|it| (id(it), address_of(it))).collect());
+                pod.assign(
+                    id(place),
+                    &founders.map(|it| (id(it), self.network.address(place - first, it))).collect(),
+                );
             }
             Shared::new(pod)
         };
         let empty = World {
             pods: (0..self.pods()).map(pod).collect(),
+            network: self.network,
             isolated: None,
             detours: Vec::new(),
             own_pods,
@@ -101,6 +105,7 @@ impl Model for Configuration {
             always("writes-survive", |_, it| it.keeps_acknowledged_writes()),
             always("poison-stays-out", |_, it| it.leaders.iter().all(|at| !it.log(*at).has_poison)),
             always("copies-stay-out", |_, it| it.keeps_copies_out()),
+            always("used-ids-stay-out", |_, it| it.keeps_used_ids_out()),
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
             always("twins-stay-apart", |_, it| it.keeps_twins_apart()),
             always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
@@ -176,6 +181,11 @@ impl Explorable for Configuration {
                 &["no-false-alarm", "cluster-completes"],
                 "an operator has erred, or a majority of the disks is lost",
                 |_, it| it.needs_operator(),
+            ),
+            exemption(
+                &["no-false-alarm"],
+                "a stale name has led an empty initial member to the twin, so it waits",
+                |_, it| it.waits_for_stale_name(),
             ),
             exemption(
                 &["dead-members-do-not-accumulate"],

@@ -75,6 +75,8 @@ pub(super) struct Data {
     pub(super) disk: u64,
     /// The disks of the servers whose handshakes it has accepted. Drawn ids need none, so the model leaves those out.
     pub(super) known_disks: Disks,
+    /// The addresses in those handshakes, behind NAT or gateways.
+    pub(super) advertised: Addresses,
     /// Those of the seat. Only a server that is no member uses them, so the model then forgets them.
     pub(super) contacts: Addresses,
     pub(super) record: Option<Record>,
@@ -158,6 +160,7 @@ impl Data {
             seat: Arc::new(seat),
             disk,
             known_disks: Disks::new(),
+            advertised: Addresses::new(),
             record: None,
             is_restored: false,
         }
@@ -220,6 +223,7 @@ impl Pod {
             backup: data.is_restored.then_some(Index(GAP)),
             disk: data.disk,
             known_disks: data.known_disks.clone(),
+            advertised: data.advertised.clone(),
         })
     }
 

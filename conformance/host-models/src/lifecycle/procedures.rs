@@ -144,22 +144,31 @@ impl World {
                 pod,
                 Settings { seeds: [address_of(pod)].into(), ..self.settings(pod).clone() },
             ),
-            Action::Respell(pod) => reinstall(
-                pod,
-                Settings { address: format!("other-name-{pod}"), ..self.settings(pod).clone() },
-            ),
+            Action::Respell(pod) => self.respell(pod),
             _ => Vec::new(),
         }
     }
 
-    /// Returns the operation that gives a pod an unused fixed id. The server at pod `founder` becomes the only initial member.
-    fn new_id(&self, pod: usize, founder: Option<usize>) -> Option<Operation> {
-        let next = |pod| self.assigned(pod).map(|it| NodeId(it.id.0 + 10));
-        let founders = match founder {
-            Some(founder) => [(next(founder)?, address_of(founder))].into(),
-            None => self.assigned(pod)?.founders.clone(),
-        };
-        Some(Operation::Assign(pod, next(pod)?, founders))
+    /// Returns the operations that wipe a pod and give it another address. A fixed id stays.
+    fn respell(&self, pod: usize) -> Vec<Operation> {
+        let address = format!("other-name-{pod}");
+        let assign = self.assigned(pod).map(|Seat { id, founders, .. }| {
+            let founders = founders.clone().into_iter().chain([(*id, address.clone())]);
+            Operation::Assign(pod, *id, founders.collect())
+        });
+        let deploy = Operation::Deploy(pod, Settings { address, ..self.settings(pod).clone() });
+        [Operation::Stop(pod), Operation::Wipe(pod), deploy].into_iter().chain(assign).collect()
+    }
+
+    /// Returns the operations that give a pod an unused fixed id. The server at pod `founder` becomes the only initial member.
+    fn new_id(&self, pod: usize, founder: Option<usize>) -> Vec<Operation> {
+        let Some(seat) = self.assigned(pod) else { return Vec::new() };
+        let next = |seat: &Seat| NodeId(seat.id.0 + 10);
+        let sole = |it| Some([(next(self.assigned(it)?), self.network.public(it))].into());
+        let founders = founder.and_then(sole).unwrap_or_else(|| seat.founders.clone());
+        let public = Settings { address: self.network.public(pod), ..self.settings(pod).clone() };
+        let advertise = (public != *self.settings(pod)).then_some(Operation::Deploy(pod, public));
+        advertise.into_iter().chain([Operation::Assign(pod, next(seat), founders)]).collect()
     }
 
     /// Performs an operation. Returns none if it is refused.
@@ -170,7 +179,10 @@ impl World {
                 self.delayed.take_if(|it| matches!(it, Delayed::Inquiry(from, ..) if *from == pod));
                 self.input(pod, &Input::Stop);
             }
-            Operation::Wipe(pod) => self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0)),
+            Operation::Wipe(pod) => {
+                self.history.facts.remove(&Fact::Warned(pod));
+                self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0));
+            }
             Operation::Assign(pod, id, ref founders) => {
                 self.edit(pod, |it| it.assign(id, founders));
             }
@@ -265,6 +277,8 @@ impl World {
         }
         let (member, node, data) = (pod.open()?, pod.node(false), pod.data()?.clone());
         let record = offline::recover(&member, &node, |it| self.ask_patiently(place, it)).ok()?;
+        // A recovery lifts every fence.
+        self.history.facts.remove(&Fact::Warned(place));
         if !self.knows(Fact::Staging(place)) {
             self.note(Fact::Recovered(data.log.cluster));
             let is_beside_quorum = self.could_find_quorum(place, &whole);
@@ -326,6 +340,9 @@ impl World {
                 vec![Fact::OperatorError]
             }
             Action::Bootstrap if has_data => vec![Fact::OperatorError],
+            Action::Respell(pod) if self.has_fixed_ids() => {
+                vec![Fact::OperatorError, Fact::ReusedId(pod)]
+            }
             Action::Move(..) | Action::Swap(..) | Action::Respell(_) => vec![Fact::Moved],
             Action::MoveAll => vec![Fact::Moved, Fact::UnconfirmedMove],
             Action::ReuseId(pod) => vec![Fact::OperatorError, Fact::ReusedId(pod)],

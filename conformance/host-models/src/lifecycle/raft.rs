@@ -15,6 +15,7 @@ use raft_node::protocol::wire::{Hello, Purpose};
 use raft_node::storage::log_store::Identity;
 use raft_node::{Address, MemberChange};
 
+use super::network::Network;
 use super::pod::{Data, Disk, Input, Log, Pod, place_of};
 use super::world::{Fact, Leader, World};
 use crate::shared::{Shared, cached};
@@ -88,13 +89,15 @@ impl World {
     pub(super) fn route(&self, from: usize, to: usize) -> Option<Route> {
         let (one, other) = (&self.pods[from], &self.pods[to]);
         self.can_connect(from, to).then_some(())?;
-        cached(("route", one, other, &self.detours), || {
+        cached(("route", one, other, &self.detours, self.network), || {
             // Each sends on its own connection. Without an address, it takes the one in the other's handshake.
             let (there, back) = (self.dials(one, other), self.dials(other, one));
-            let answers = |it: &Pod, place| self.resolve(&it.settings.address) == place;
+            let answers = |it: &Pod, dialler, place| {
+                self.resolve(dialler, &it.settings.address) == Some(place)
+            };
             let route = match (there, back) {
-                (Some(_), None) => there.filter(|_| answers(one, from)),
-                (None, Some(_)) => answers(other, to).then_some(Route::Fallback),
+                (Some(_), None) => there.filter(|_| answers(one, to, from)),
+                (None, Some(_)) => answers(other, from, to).then_some(Route::Fallback),
                 _ => there,
             };
             route.filter(|_| are_peers(one, other))
@@ -103,9 +106,9 @@ impl World {
 
     fn dials(&self, from: &Pod, to: &Pod) -> Option<Route> {
         let (data, id) = (from.data()?, to.id()?);
-        let is_there = |at: Option<&String>| {
-            at.is_some_and(|it| self.resolve(it) == place_of(&to.settings.address))
-        };
+        let [here, there] = [from, to].map(|it| place_of(&it.settings.address));
+        let is_there =
+            |at: Option<&String>| at.is_some_and(|it| self.resolve(here, it) == Some(there));
         if is_there(data.addresses().get(&id).or(from.contacts()?.get(&id))) {
             return Some(Route::Usual);
         }
@@ -129,12 +132,15 @@ impl World {
             if !receiver.known_disks.contains_key(&sender.seat.id)
                 && self.can_connect(from, to)
                 && (self.route(from, to).is_some()
-                    || cached(("greets", one, other, &self.detours), || {
+                    || cached(("greets", one, other, &self.detours, self.network), || {
                         self.dials(one, other).is_some() && accepts(one, other)
                     }))
             {
                 let mut data = receiver.clone();
                 data.known_disks.insert(sender.seat.id, sender.disk);
+                if self.network != Network::Flat {
+                    data.advertised.insert(sender.seat.id, one.settings.address.clone());
+                }
                 self.edit(to, |it| it.disk = Disk::Data(data));
             }
         }

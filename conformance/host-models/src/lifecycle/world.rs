@@ -8,12 +8,14 @@ use raft_node::MemberChange;
 use raft_node::lifecycle::{Seat, Settings};
 use raft_node::protocol::inquiry::Answer;
 
+use super::network::Network;
 use super::pod::{Data, Input, Pod, place_of};
 use crate::shared::{Shared, cached};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct World {
     pub(super) pods: Vec<Shared<Pod>>,
+    pub network: Network,
     /// The pod that no other can reach.
     pub(super) isolated: Option<usize>,
     /// The pods whose addresses lead to other pods.
@@ -99,6 +101,8 @@ pub(super) enum Fact {
     Staging(usize),
     /// This pod has got an empty disk, and has kept its fixed id.
     ReusedId(usize),
+    /// The empty server at this pod has heard from a seed of its own deployment that its id belongs to another disk.
+    Warned(usize),
     /// An empty server has taken the address of this member, which had moved and could not be found.
     Vacated(NodeId),
     /// A server has had this member removed.
@@ -146,10 +150,11 @@ impl World {
         self.leaders.iter().copied().filter(|it| it.place < self.own_pods)
     }
 
-    /// Returns the pod at which a dial arrives.
-    pub(super) fn resolve(&self, address: &str) -> usize {
+    /// Returns the pod at which a dial arrives, if the address has a route.
+    pub(super) fn resolve(&self, from: usize, address: &str) -> Option<usize> {
         let place = place_of(address);
-        self.detours.iter().find(|it| it.0 == place).map_or(place, |it| it.1)
+        let to = self.detours.iter().find(|it| it.0 == place).map_or(place, |it| it.1);
+        self.network.routes(from, address).then_some(to)
     }
 
     pub fn settings(&self, place: usize) -> &Settings {

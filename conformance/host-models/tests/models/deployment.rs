@@ -130,7 +130,11 @@ impl Deployment {
             (Arc::<Mutex<Vec<Transport>>>::default(), watch::Sender::<Weather>::default());
         for from in world.places() {
             let (others, weather) = (Arc::downgrade(&transports), weather.subscribe());
+            let network = world.network;
             let dial = move |address: String| {
+                if !network.routes(from, &address) {
+                    return Err(ErrorKind::HostUnreachable.into());
+                }
                 let ((near, far), dialled) = (duplex(64 << 10), place_of(&address));
                 let to = weather.borrow().resolve(dialled);
                 let target =

@@ -22,6 +22,9 @@ pub(crate) const MAX_ANSWER: usize = 32 << 10;
 /// The number of its seeds that a server names. More may not fit into an answer.
 pub(crate) const NAMED_SEEDS: usize = 8;
 
+/// The total length of the aliases that a server names, in bytes. More may not fit into an inquiry.
+const MAX_ALIAS_BYTES: usize = 1000;
+
 /// Servers, each with the random name of its disk.
 pub type Disks = BTreeMap<NodeId, u64>;
 
@@ -112,6 +115,10 @@ pub struct Profile {
     /// The disks with which the initial members began, as far as it knows them. They travel at the end of the frame.
     #[serde(skip)]
     pub(crate) founder_disks: Disks,
+    /// The addresses that initial members advertise, where it knows them by others. They travel at the end of the frame.
+    /// Releases up to 0.5.0 do not name them.
+    #[serde(skip)]
+    pub(crate) aliases: Option<BTreeSet<String>>,
 }
 
 /// What a server with data is doing. Variants keep their order.
@@ -145,6 +152,20 @@ impl Profile {
     /// Returns the address that the server advertises.
     pub fn address(&self) -> &str {
         &self.address
+    }
+
+    pub(crate) fn aliases(&self) -> impl Iterator<Item = &String> {
+        self.aliases.iter().flatten()
+    }
+
+    /// Returns whether the server has met an initial member that advertised this address behind NAT or a gateway.
+    pub(crate) fn has_alias(&self, address: &str) -> bool {
+        self.aliases().any(|it| it == address)
+    }
+
+    /// Returns whether the server sends and accepts progress bytes. Releases up to 0.5.0 do neither.
+    pub(crate) fn knows_progress_bytes(&self) -> bool {
+        self.aliases.is_some()
     }
 
     pub(crate) fn has_leader(&self) -> bool {
@@ -190,10 +211,10 @@ impl Profile {
         self.founder_disks.iter().filter_map(compare).max()
     }
 
-    /// Adds the disks from the end of a frame.
-    fn with_disks(self, mut founder_disks: Disks) -> Profile {
+    /// Adds the fields from the end of a frame.
+    fn with_tail(self, mut founder_disks: Disks, aliases: Option<BTreeSet<String>>) -> Profile {
         founder_disks.retain(|id, _| self.founders.contains(id));
-        Profile { founder_disks, ..self }
+        Profile { founder_disks, aliases, ..self }
     }
 
     /// Returns whether the two servers run on copies of one directory.
@@ -247,11 +268,11 @@ impl Inquiry {
 
     /// Appends the inquiry for an address to `out`, as a frame.
     pub(crate) fn encode(&self, to: &str, out: &mut Vec<u8>) {
-        let disks = match &self.sender {
-            Sender::Member(profile) | Sender::Peer(profile) => &profile.founder_disks,
-            _ => &Disks::new(),
+        let (disks, aliases) = match &self.sender {
+            Sender::Member(it) | Sender::Peer(it) => (&it.founder_disks, &it.aliases),
+            _ => (&Disks::new(), &None),
         };
-        wire::encode_body(&(tag::INQUIRY, &self.cluster, &self.sender, disks, to), out);
+        wire::encode_body(&(tag::INQUIRY, &self.cluster, &self.sender, disks, to, aliases), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
@@ -260,13 +281,15 @@ impl Inquiry {
             postcard::take_from_bytes(body.strip_prefix(&[tag::INQUIRY])?).ok()?;
         let (sender, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (disks, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (to, rest) = postcard::take_from_bytes(rest).ok().unzip();
+        let aliases = postcard::from_bytes(rest.unwrap_or_default()).unwrap_or_default();
         let sender = match sender {
             Sender::Member(it) | Sender::Peer(it) if !is_address(&it.address) => return None,
-            Sender::Member(profile) => Sender::Member(profile.with_disks(disks)),
-            Sender::Peer(profile) => Sender::Peer(profile.with_disks(disks)),
+            Sender::Member(profile) => Sender::Member(profile.with_tail(disks, aliases)),
+            Sender::Peer(profile) => Sender::Peer(profile.with_tail(disks, aliases)),
             sender => sender,
         };
-        Some(Inquiry { cluster, sender, to: postcard::from_bytes(rest).ok() })
+        Some(Inquiry { cluster, sender, to })
     }
 }
 
@@ -295,8 +318,10 @@ impl Answer {
             }
         };
         let end = match self {
-            Answer::Member(it) => (&it.profile.founder_disks, it.has_removed_asker, &it.seeds),
-            _ => (&Disks::new(), false, &None),
+            Answer::Member(Report { profile, has_removed_asker, seeds, .. }) => {
+                (&profile.founder_disks, *has_removed_asker, seeds, &profile.aliases)
+            }
+            _ => (&Disks::new(), false, &None, &None),
         };
         wire::encode_body(&(tag::INQUIRY, summary, self, end), out);
     }
@@ -309,8 +334,9 @@ impl Answer {
             (Summary::InCluster { founders, .. }, Ok((Answer::Member(report), rest))) => {
                 let ((disks, has_removed_asker), rest) =
                     postcard::take_from_bytes(rest).unwrap_or_default();
-                let seeds = postcard::from_bytes(rest).unwrap_or_default();
-                let profile = report.profile.with_disks(disks);
+                let (seeds, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+                let aliases = postcard::from_bytes(rest).unwrap_or_default();
+                let profile = report.profile.with_tail(disks, aliases);
                 let report = Report { profile, founders, has_removed_asker, seeds, ..report };
                 is_address(&report.profile.address).then_some(Answer::Member(report))
             }
@@ -333,6 +359,7 @@ impl Answer {
                         Status::WithLeader
                     },
                     founder_disks: Disks::new(),
+                    aliases: None,
                 };
                 Some(Answer::Member(Report {
                     profile,
@@ -346,6 +373,16 @@ impl Answer {
             }
         }
     }
+}
+
+/// Returns as many aliases as fit into a [`Profile`].
+pub(crate) fn named_aliases(aliases: &Addresses) -> BTreeSet<String> {
+    let mut bytes = 0;
+    let fits = |alias: &&String| {
+        bytes += alias.len() + 2;
+        bytes <= MAX_ALIAS_BYTES
+    };
+    aliases.values().take_while(fits).cloned().collect()
 }
 
 /// Returns whether text from another server can be stored and printed as an address.
@@ -369,6 +406,7 @@ mod tests {
             last: LogPosition::default(),
             status: Status::Leaderless,
             founder_disks,
+            aliases: None,
         };
         let (members, learners, basis, has_removed_asker, seeds) = Default::default();
         Report { profile, founders, members, learners, basis, has_removed_asker, seeds }
@@ -381,8 +419,9 @@ mod tests {
     }
 
     #[test]
-    fn both_frames_carry_the_disks_of_the_initial_members() {
-        let report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
+    fn both_frames_carry_the_disks_and_the_aliases_of_the_initial_members() {
+        let mut report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
+        report.profile.aliases = Some(["private".to_owned()].into());
         let (profile, answer) = (report.profile.clone(), Answer::Member(report));
         assert_eq!(Answer::decode(&body(|out| answer.encode(out)), "one"), Some(answer));
         let inquiry = Inquiry::new("", Sender::Member(profile.clone()));
@@ -395,12 +434,13 @@ mod tests {
     fn an_answer_of_release_0_3_0_names_no_disk_and_no_removal() {
         let answer = Answer::Member(report(Disks::new()));
         let mut bytes = body(|out| answer.encode(out));
-        assert_eq!(bytes.split_off(bytes.len() - 3), [0, 0, 0], "no disks, false, and no seeds");
+        let tail = bytes.split_off(bytes.len() - 4);
+        assert_eq!(tail, [0; 4], "no disks, false, no seeds, and no aliases");
         assert_eq!(Answer::decode(&bytes, "one"), Some(answer));
     }
 
     #[test]
-    fn the_longest_answer_fits_into_the_limit_of_every_release() {
+    fn the_longest_inquiry_and_answer_fit_into_the_limits_of_every_release() {
         let ids = || (0..crate::types::MAX_VOTERS as u64).map(|it| NodeId(u64::MAX - it));
         let address = |id: NodeId| format!("{:1$}", id.0, MAX_ADDRESS);
         let mut report = report(ids().map(|id| (id, u64::MAX)).collect());
@@ -411,6 +451,9 @@ mod tests {
         (profile.address, profile.founders) = (address(NodeId(1)), ids().collect());
         profile.recoveries = Some((0..128).map(|it| u64::MAX - it).collect());
         profile.status = Status::WithLeader;
+        profile.aliases = Some(named_aliases(&report.founders));
+        let inquiry = Inquiry::new(&address(NodeId(0)), Sender::Peer(profile.clone()));
+        assert!(body(|out| inquiry.encode(&address(NodeId(2)), out)).len() <= 4096);
         assert!(body(|out| Answer::Member(report).encode(out)).len() <= 32 << 10);
     }
 }

@@ -81,6 +81,10 @@ impl KnownPeers {
         self.known.locked().disks.clone()
     }
 
+    pub(crate) fn addresses(&self) -> BTreeMap<NodeId, String> {
+        self.known.locked().addresses.clone()
+    }
+
     /// Returns the address at which a server says that others reach it.
     pub(crate) fn address(&self, server: NodeId) -> Option<String> {
         self.known.locked().addresses.get(&server).cloned()

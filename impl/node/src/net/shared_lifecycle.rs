@@ -16,7 +16,7 @@ use crate::threads::lock::Locked as _;
 use crate::types::Overview;
 use crate::types::{Alarm, Identity, MAX_VOTERS, Members};
 
-/// The time for which a server counts as seen. It is longer than a round of inquiries can take.
+/// The time for which a server counts as seen. It is longer than a round of inquiries that waits for a silent address.
 const SEEN: Duration = Duration::from_secs(7);
 
 /// The maximum number of servers that are remembered as seen.
@@ -44,6 +44,7 @@ impl SharedLifecycle {
             contacts,
             has_leader: self.overview.borrow().leader.is_some(),
             known_disks: self.known_peers.disks(),
+            advertised: self.known_peers.addresses(),
             ..NodeView::at_rest(&self.identity, members, last)
         }
     }

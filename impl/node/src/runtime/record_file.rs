@@ -1,7 +1,7 @@
 //! The file with the lifecycle's [`Record`]. Releases up to 0.2.0 ignore it.
 
 use super::error::NodeError;
-use crate::decisions::lifecycle::Record;
+use crate::decisions::lifecycle::{KnownCluster, Record};
 use crate::storage::checksummed;
 use crate::storage::small_files::SmallFiles;
 
@@ -11,17 +11,20 @@ pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
     let if_damaged = "the file is corrupt. It records this server's address, and whether it is fenced. If the \
          directory is not a copy and its cluster was not recovered elsewhere, remove the file and \
          `expect-lifecycle`";
-    let decode = |bytes: Vec<u8>| match checksummed::decode(&bytes, if_damaged) {
-        Ok((record, cluster)) => Ok(Record { cluster, ..record }),
-        // Release 0.3.0 writes only the first part.
-        Err(_) => checksummed::decode(&bytes, if_damaged),
+    // Release 0.3.0 writes only the first part, and releases up to 0.5.0 the first two.
+    let decode = |bytes: Vec<u8>| {
+        checksummed::decode(&bytes, if_damaged)
+            .map(|(record, cluster, aliases)| (record, KnownCluster { aliases, ..cluster }))
+            .or_else(|_| checksummed::decode(&bytes, if_damaged))
+            .map(|(record, cluster)| Record { cluster, ..record })
+            .or_else(|_| checksummed::decode(&bytes, if_damaged))
     };
     let record = files.read(FILE).and_then(|bytes| bytes.map(decode).transpose());
     record.map_err(NodeError::file(files.directory.path(FILE)))
 }
 
 pub(crate) fn write(files: &SmallFiles, record: &Record) -> Result<(), NodeError> {
-    checksummed::encode(&(record, &record.cluster))
+    checksummed::encode(&(record, &record.cluster, &record.cluster.aliases))
         .and_then(|bytes| files.write(FILE, bytes))
         .map_err(NodeError::file(files.directory.path(FILE)))
 }
@@ -31,21 +34,27 @@ mod tests {
     use raft_core::NodeId;
 
     use super::*;
-    use crate::decisions::lifecycle::KnownCluster;
     use crate::storage::directory::OsDirectory;
 
     #[test]
-    fn a_rollback_to_release_0_3_0_loses_only_what_that_release_does_not_know() {
+    fn a_rollback_loses_only_what_the_earlier_release_does_not_know() {
         let home = tempfile::tempdir().unwrap();
         let files = SmallFiles::new(OsDirectory::at(home.path()).unwrap());
         let earlier = Record { address: "here".to_owned(), ..Record::default() };
-        let cluster =
-            KnownCluster { membership: None, founder_disks: Some([(NodeId(1), 7)].into()) };
-        let record = Record { cluster, ..earlier.clone() };
+        let mut record = earlier.clone();
+        record.cluster.founder_disks = Some([(NodeId(1), 7)].into());
+        record.cluster.aliases = [(NodeId(1), "private".to_owned())].into();
         write(&files, &record).unwrap();
+        assert_eq!(read(&files).unwrap().as_ref(), Some(&record));
+
+        // Release 0.5.0 reads and writes two parts.
+        let rolled_back: (Record, KnownCluster) =
+            checksummed::decode(&files.read(FILE).unwrap().unwrap(), "").unwrap();
+        files.write(FILE, checksummed::encode(&rolled_back).unwrap()).unwrap();
+        record.cluster.aliases.clear();
         assert_eq!(read(&files).unwrap(), Some(record));
 
-        // That release reads and writes a `Record` alone.
+        // Release 0.3.0 reads and writes a `Record` alone.
         let rolled_back: Record =
             checksummed::decode(&files.read(FILE).unwrap().unwrap(), "").unwrap();
         files.write(FILE, checksummed::encode(&rolled_back).unwrap()).unwrap();

@@ -3,6 +3,10 @@
 //!
 //! A cluster is identified by random numbers from its bootstrap: the drawn ids of its initial members, or with fixed ids
 //! the names of their disks. A server that does not know these yet has only its configuration to go by.
+//!
+//! Behind NAT or gateways, two configurations of one cluster may have no address in common. So a member remembers the
+//! *aliases* of the initial members: the addresses that they advertise in their handshakes. These connect a wiped or restored
+//! server with the rest of its deployment.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -54,7 +58,7 @@ pub(super) struct Deployment<'d> {
     settings: &'d Settings,
     /// None for a server without data.
     own: Option<&'d Profile>,
-    /// The addresses in its configuration, its log and its record.
+    /// The addresses in its configuration, its log and its record, including aliases.
     addresses: BTreeSet<String>,
 }
 
@@ -86,9 +90,12 @@ impl<'d> Deployment<'d> {
         }
     }
 
-    /// Returns whether the configuration or the log of a server with data has an address of this deployment.
+    /// Returns whether the configuration, the log or the aliases of a server with data have an address of this deployment.
     pub(super) fn knows(&self, report: &Report) -> bool {
-        self.has_any(report.members.values().chain(report.seeds()).chain([&report.profile.address]))
+        let (profile, configured) =
+            (&report.profile, report.members.values().chain(report.seeds()));
+        self.has_any(configured.chain(profile.aliases()).chain([&profile.address]))
+            || profile.has_alias(&self.settings.address)
     }
 
     pub(super) fn has_any<'a>(&self, mut addresses: impl Iterator<Item = &'a String>) -> bool {

@@ -24,9 +24,10 @@
 //!    of its cluster is fenced, and so is an empty initial member whose id is already in use or was removed.
 //! 2. **One directory speaks for an id.** A directory remembers its address. At any other address it may be a copy, so it
 //!    looks for its original first. A copy that has seen its original is fenced for good.
-//! 3. **A stranger changes nothing.** A [handshake] needs both servers to be in one cluster, and an answer from another
-//!    deployment counts as silence (`identity.rs`). A member of an established cluster is fenced only by answers from
-//!    addresses in its own configuration or log. Whatever else it hears can only raise an alarm.
+//! 3. **A stranger changes no cluster that has data.** A [handshake] needs both servers to be in one cluster, and an answer
+//!    from another deployment counts as silence (`identity.rs`). A member of an established cluster is fenced only by answers
+//!    from addresses in its own configuration or log. Whatever else it hears can only raise an alarm. An empty or restored
+//!    initial member cannot tell a stranger from its own cluster behind NAT, so it believes its seeds that its id is taken.
 //! 4. **Only a lost disk is replaced.** A server removes another only before its own promotion, only if it began empty at
 //!    the other's address, and only if the other answers nowhere.
 //!

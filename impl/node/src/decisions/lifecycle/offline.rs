@@ -12,7 +12,7 @@ use super::newcomer::{Obstacle, initial_members};
 use super::record::{Fence, Record};
 use super::round::{Answers, has_answering_majority, reports, with_quorum};
 use super::settings::{Guard, Mode, Settings};
-use crate::messages::inquiry::{Answer, Profile, Status};
+use crate::messages::inquiry::{Answer, Status};
 use crate::types::AddressBook;
 
 /// How often a server heals before an operator has to look at its disk.
@@ -111,7 +111,7 @@ pub fn restore(
     settings: &Settings,
     ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<(), Refusal> {
-    permit_new_cluster(settings, None, &BTreeSet::new(), ask)
+    permit_new_cluster(settings, &Deployment::of_seeds(settings), &BTreeSet::new(), ask)
 }
 
 /// Decides whether a stopped server may be recovered. Returns the record to store after its log has the
@@ -137,8 +137,11 @@ pub fn recover(
         1 => &peers | &member.record().former_members,
         _ => peers,
     };
-    permit_new_cluster(settings, Some(&member.profile(node)), &former_members, ask)?;
     let (address, cluster) = (settings.address.clone(), member.record().cluster.clone());
+    let known = former_members.iter().chain(cluster.aliases.values()).cloned().collect();
+    let own = member.profile(node);
+    let deployment = Deployment::new(settings, Some(&own), known);
+    permit_new_cluster(settings, &deployment, &former_members, ask)?;
     Ok(Record { address, former_members, cluster, ..Record::default() })
 }
 
@@ -201,7 +204,8 @@ pub fn heal(
     if attempts >= MAX_HEALINGS {
         return Err(Refusal::HealedTooOften);
     }
-    let answers = ask_with_members(settings, None, &BTreeSet::new(), ask);
+    let answers =
+        ask_with_members(settings, &Deployment::of_seeds(settings), &BTreeSet::new(), ask);
     // A server believes in its leader for a moment after the quorum is gone, so the voters have to answer too.
     let is_live = reports(&answers).any(|(_, it)| {
         it.profile.has_leader()
@@ -213,14 +217,14 @@ pub fn heal(
 
 fn permit_new_cluster(
     settings: &Settings,
-    own: Option<&Profile>,
+    deployment: &Deployment,
     members: &BTreeSet<String>,
     ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<(), Refusal> {
     if settings.mode == Mode::Automatic && !settings.is_seed() && settings.has(Guard::SeedsOnly) {
         return Err(Refusal::NotSeed(settings.address.clone()));
     }
-    let answers = ask_with_members(settings, own, members, ask);
+    let answers = ask_with_members(settings, deployment, members, ask);
     match with_quorum(&answers).next() {
         Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),
         _ => Ok(()),
@@ -230,12 +234,11 @@ fn permit_new_cluster(
 /// Asks the seeds and some `members`, and then the members that their answers name, because the former may be only a part of a quorum.
 fn ask_with_members(
     settings: &Settings,
-    own: Option<&Profile>,
+    deployment: &Deployment,
     members: &BTreeSet<String>,
     mut ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Answers {
-    let (deployment, mut addresses) =
-        (Deployment::new(settings, own, members.clone()), &settings.seeds | members);
+    let mut addresses = &settings.seeds | members;
     addresses.remove(&settings.address);
     let mut answers = deployment.filter(ask(addresses));
     let members = reports(&answers).flat_map(|(_, it)| it.members.values());

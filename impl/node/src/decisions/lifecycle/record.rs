@@ -58,6 +58,10 @@ pub struct KnownCluster {
     pub membership: Option<Arc<Membership>>,
     /// The disks of the initial members, once another member has named them.
     pub founder_disks: Option<Disks>,
+    /// The addresses that initial members advertise, where the configuration has others, as it does behind NAT. Releases up
+    /// to 0.5.0 have written none, and ignore them. So they are encoded last, and may be absent.
+    #[serde(skip)]
+    pub aliases: Addresses,
 }
 
 /// The reason why a server is fenced, with the address of the other server.
@@ -103,6 +107,17 @@ pub enum Fence {
         /// Whether the id is no longer a member.
         was_removed: bool,
     },
+    /// An empty or restored initial member has heard at this seed that its id is taken. The server there advertises another
+    /// address, so it may be this server's own cluster behind NAT, or a neighbour behind a stale name.
+    #[error(
+        "this data directory is empty or was just restored, but the server at {0:?} knows its id with \
+         a different data directory, or has removed it. If that server belongs to this cluster, give \
+         this one a new id and an empty directory, and add it as a new member. If it belongs to \
+         another deployment, correct the address or wait for DNS: the fence ends when every initial \
+         member answers at the address that it advertises. To create or restore a cluster all the \
+         same, stop that server, and begin again with empty directories"
+    )]
+    ContestedId(String),
 }
 
 impl Seat {
@@ -122,7 +137,7 @@ impl Seat {
 impl Fence {
     /// Returns whether waiting cannot lift the fence.
     pub(crate) fn is_permanent(&self) -> bool {
-        !matches!(self, Fence::Rival(_))
+        !matches!(self, Fence::Rival(_) | Fence::ContestedId(_))
     }
 
     /// Returns whether the fence means that the server's id is no longer a member.

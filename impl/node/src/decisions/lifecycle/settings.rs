@@ -75,6 +75,10 @@ pub enum Guard {
     NewContacts,
     /// A server checks who has answered or dialled, and believes nothing from another deployment.
     Identity,
+    /// An empty or restored initial member believes its own seeds about its id, whatever addresses they advertise.
+    OwnSeeds,
+    /// Members remember and name the addresses that initial members advertise behind NAT or gateways.
+    Aliases,
 }
 
 impl Settings {

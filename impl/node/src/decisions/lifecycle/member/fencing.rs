@@ -3,7 +3,7 @@
 use super::{Member, NodeView, Phase};
 use crate::decisions::lifecycle::identity::Origin;
 use crate::decisions::lifecycle::record::Fence;
-use crate::decisions::lifecycle::round::{Answers, is_wiped, rival};
+use crate::decisions::lifecycle::round::{Answers, is_wiped, reports, rival};
 use crate::decisions::lifecycle::settings::Guard;
 use crate::messages::inquiry::{Profile, Report, Status};
 
@@ -14,6 +14,7 @@ impl Member {
         let is_gone = |at| rival.is_none() && answers.get(at).is_some_and(is_wiped);
         match &self.record.fence {
             Some(Fence::Rival(at)) if is_gone(at) => None,
+            Some(Fence::ContestedId(_)) if self.was_stale_name(own, answers) => None,
             None if self.phase == Phase::Claiming && self.settings.has(Guard::RivalCheck) => {
                 rival.cloned().map(Fence::Rival)
             }
@@ -57,7 +58,41 @@ impl Member {
             .then(|| Fence::Removed(address.to_owned()))
     }
 
-    /// Returns whether an answer shows that this empty initial member is not the first server with its id.
+    /// Returns the fence for an initial member that has nothing of its own to lose, if a seed that advertises another address
+    /// says that its id is taken.
+    ///
+    /// That seed may be a stranger's. But behind NAT, nothing else tells this server that its cluster exists, or whether
+    /// that cluster has a quorum. So the new cluster waits, and the existing one is never put at risk.
+    pub(super) fn contested_id(
+        &self,
+        node: &NodeView,
+        address: &str,
+        report: &Report,
+    ) -> Option<Fence> {
+        let is_unused_restore = node.backup == Some(node.last.index) && self.is_fixed_founder();
+        let is_contested = (self.may_reuse_id(node) || is_unused_restore)
+            && self.other_seeds().any(|seed| seed == address)
+            && report.profile.address != address
+            && self.has_reused_id(&self.profile(node), report)
+            && self.settings.has(Guard::OwnSeeds);
+        is_contested.then(|| Fence::ContestedId(address.to_owned()))
+    }
+
+    /// Returns whether no seed can be the server that has contested this one's id: each answers at the address that it
+    /// advertises, and has no objection. Silence proves nothing, and neither does a wiped server behind the same gateway.
+    fn was_stale_name(&self, own: &Profile, answers: &Answers) -> bool {
+        self.other_seeds().all(|seed| {
+            reports(answers).any(|(at, it)| {
+                at == seed && it.profile.address == *seed && !self.has_reused_id(own, it)
+            })
+        })
+    }
+
+    fn other_seeds(&self) -> impl Iterator<Item = &String> {
+        self.settings.seeds.iter().filter(|it| **it != self.settings.address)
+    }
+
+    /// Returns whether an answer shows that this initial member is not the first server with its id.
     fn has_reused_id(&self, own: &Profile, report: &Report) -> bool {
         let other = &report.profile;
         // A cluster that never had this member must not stop a bootstrap.
