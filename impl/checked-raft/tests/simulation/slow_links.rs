@@ -1,8 +1,8 @@
 //! Large commands and answers on links with a bandwidth.
 
-use checked_raft::CallError;
 use checked_raft::node::MAX_CALL;
 use checked_raft::node::storage::log_store::Sizes;
+use checked_raft::{Alarm, CallError, NodeId};
 use raft_testbed::cluster::{Options, Span};
 use raft_testing::{at_night, size};
 use rand::RngExt;
@@ -93,4 +93,41 @@ fn flow_control_leaves_a_distant_follower_more_than_a_megabyte_for_each_round_tr
     let calls: Vec<_> = (0..20).map(|_| run.begin(follower, &command(0, MEGABYTE, 0))).collect();
     assert!(calls.into_iter().all(|call| run.result(call).is_ok()));
     assert!(run.cluster.now() < began + 20 * 40 * MS, "{began:?} to {:?}", run.cluster.now());
+}
+
+fn stall_alarms(run: &Run) -> usize {
+    let alarms = run.cluster.ids().into_iter().flat_map(|it| run.cluster.alarms(it));
+    alarms.filter(|(_, it)| matches!(it, Alarm::CommitStalled(_))).count()
+}
+
+/// Returns a cluster that tolerates a link of 500 kbit/s, and its leader.
+fn patient_cluster() -> (Run, NodeId) {
+    let mut options = Options { log_sizes: Sizes::default(), ..Options::new(3, 1) };
+    (options.timing.election_min, options.timing.election_max) = (3 * SECOND, 4 * SECOND);
+    let mut run = Run::new(options);
+    let [leader, ..] = run.servers::<3>();
+    run.cluster.network.bandwidth = 62_500.try_into().ok();
+    (run, leader)
+}
+
+#[test]
+fn a_leader_has_an_alarm_from_ten_seconds_without_a_commit_until_the_next_commit() {
+    let (mut run, leader) = patient_cluster();
+    run.begin(leader, &command(1, MEGABYTE, 0));
+    let alarms_after = |seconds| {
+        run.pass(seconds * SECOND);
+        stall_alarms(&run)
+    };
+    assert_eq!([9, 3, 60].map(alarms_after), [0, 1, 0]);
+    assert_eq!(run.cluster.get(leader, &()).unwrap(), [1], "the alarm only reports");
+}
+
+#[test]
+fn a_leader_whose_commits_are_slow_but_steady_has_no_alarm() {
+    let (mut run, leader) = patient_cluster();
+    for number in 0..20 {
+        run.begin(leader, &command(number, MEGABYTE / 10, 0));
+        run.pass(1500 * MS);
+        assert_eq!(stall_alarms(&run), 0);
+    }
 }

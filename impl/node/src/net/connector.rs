@@ -5,24 +5,19 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::warn;
 
 use super::address::host;
 use super::incoming::{Credentials, Incoming, Places, greeting};
+use super::progress::Arrivals;
 use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name};
 use super::transport::Transport;
-use super::{Connection, GREETING, NetError, Security};
+use super::{Connection, GREETING, NetError, Security, within};
 use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
 use crate::messages::wire::{Frame, WireError};
-
-/// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
-/// Without this limit, a connection that a partition has cut would be restored only after the
-/// kernel's own long timeouts.
-#[cfg(target_os = "linux")]
-const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug)]
 pub(crate) enum Connector {
@@ -51,19 +46,21 @@ impl Connector {
         address: &str,
         to: Option<NodeId>,
         on_error: OnLookupError,
-    ) -> io::Result<Box<dyn Stream>> {
+    ) -> Result<Box<dyn Stream>, NetError> {
         let (security, naming) = match self {
-            Connector::Program(transport) => return transport.dial(address).await,
+            Connector::Program(transport) => {
+                return within(GREETING, transport.dial(address)).await;
+            }
             Connector::Tcp(security, naming) => (security, naming),
         };
-        let stream = resolver::connect(address, on_error).await?;
-        prepare(&stream)?;
+        let stream = within(GREETING, resolver::connect(address, on_error)).await?;
+        stream.set_nodelay(true)?;
         let Some(security) = security else { return Ok(Box::new(stream)) };
         let name = match (naming, to) {
             (Naming::Id, Some(id)) => certificate_name(id),
             _ => host(address).to_owned(),
         };
-        security.dial_tls(stream, name).await
+        within(GREETING, security.dial_tls(stream, name)).await
     }
 
     /// Asks the server at an address whether it belongs to a cluster.
@@ -85,20 +82,19 @@ impl Connector {
         inquiry: &Inquiry,
         on_error: OnLookupError,
     ) -> Result<(Connection, Answer), NetError> {
+        let mut connection = Connection::new(self.connect(address, expected, on_error).await?);
         let asking = async {
-            let stream = self.connect(address, expected, on_error);
-            let mut connection = Connection::new(stream.await?);
-            connection.send_other(|out| inquiry.encode(address, out)).await?;
+            connection.writer.send_other(|out| inquiry.encode(address, out)).await?;
             match connection.receive(MAX_ANSWER).await {
                 Err(error @ NetError::Wire(WireError::Body)) => {
-                    let answer = Answer::decode(&connection.buffer, address).ok_or(error)?;
+                    let answer = Answer::decode(&connection.reader.body, address).ok_or(error)?;
                     Ok((connection, answer))
                 }
                 Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
                 other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
             }
         };
-        tokio::time::timeout(GREETING, asking).await.unwrap_or(Err(NetError::Slow))
+        within(GREETING, asking).await
     }
 
     /// Begins to listen. Also returns the address, with the port that the system has chosen.
@@ -160,7 +156,7 @@ impl Port {
             }
             Port::Program(mut streams) => Box::pin(async move {
                 while let Some(incoming) = streams.recv().await {
-                    tokio::spawn(greeting(answer(incoming)));
+                    tokio::spawn(greeting(within(GREETING, answer(incoming))));
                 }
             }),
         };
@@ -187,8 +183,10 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
         };
         let Some(place) = places.take() else { continue };
         let (security, answer) = (security.clone(), answer.clone());
-        tokio::spawn(greeting(async move {
-            prepare(&stream)?;
+        let opening = async move {
+            stream.set_nodelay(true)?;
+            let arrivals = Arrivals::default();
+            let stream = arrivals.watch(stream);
             let (stream, credentials): (Box<dyn Stream>, _) = match security {
                 None => (Box::new(stream), Credentials::Named(Peer::Trusted)),
                 Some(security) => {
@@ -196,17 +194,12 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
                     (stream, Credentials::Tls(certificate, naming))
                 }
             };
-            let incoming =
-                Incoming::read(stream, credentials, Some(from.ip().to_canonical()), place).await?;
-            answer(incoming).await
+            Incoming::read(stream, arrivals, credentials, Some(from.ip().to_canonical()), place)
+                .await
+        };
+        tokio::spawn(greeting(async move {
+            let incoming = within(GREETING, opening).await?;
+            within(GREETING, answer(incoming)).await
         }));
     }
-}
-
-/// Configures a connection to send small messages immediately and to detect a broken connection.
-fn prepare(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    #[cfg(target_os = "linux")]
-    socket2::SockRef::from(stream).set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
-    Ok(())
 }

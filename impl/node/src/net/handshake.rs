@@ -12,10 +12,11 @@
 
 use std::time::Instant;
 
+use super::listen::GreetingError;
 use super::refusals::Origin;
 use super::resolver::OnLookupError;
 use super::{
-    By, Connection, Connector, GREETING, MAX_GREETING, NetError, Refusals, SharedLifecycle,
+    By, Connection, Connector, GREETING, MAX_GREETING, NetError, Refusals, SharedLifecycle, within,
 };
 use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::messages::inquiry::{Answer, Inquiry, Report, Sender};
@@ -48,6 +49,7 @@ impl Handshake<'_> {
             Ok(()) if report.takes_handshake() => {
                 greet(&mut connection, self.hello).await?;
                 connection.answers_pings = true;
+                connection.knows_progress_bytes = report.profile.knows_progress_bytes();
                 return self.compare_initial_states(&report).map(|()| connection);
             }
             Ok(()) => {
@@ -88,7 +90,13 @@ impl Handshake<'_> {
                 }
             }
         }
-        Ok(connection)
+        // A rolling upgrade from such a release needs this. A server that this one has never met has to say who it is.
+        let has_met = self.lifecycle.known_peers.disk(self.hello.to).is_some();
+        if has_met {
+            Ok(connection)
+        } else {
+            Err(GreetingError::Unidentified(self.hello.to).into())
+        }
     }
 
     async fn introduce(&self) -> Result<(Connection, Report), NetError> {
@@ -133,9 +141,8 @@ pub(crate) async fn greet_unidentified(
     connector: &Connector,
 ) -> Result<Connection, NetError> {
     connector.first_lookup(address).await?;
-    let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown);
-    let stream = tokio::time::timeout(GREETING, stream).await.map_err(|_| NetError::Slow)?;
-    let mut connection = Connection::new(stream?);
+    let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown).await?;
+    let mut connection = Connection::new(stream);
     greet(&mut connection, hello).await.map(|()| connection)
 }
 
@@ -148,5 +155,5 @@ async fn greet(connection: &mut Connection, hello: &Hello) -> Result<(), NetErro
             _ => Err(NetError::OutOfTurn),
         }
     };
-    tokio::time::timeout(GREETING, greeting).await.unwrap_or(Err(NetError::Slow))
+    within(GREETING, greeting).await
 }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::{debug, warn};
 
+use super::progress::Arrivals;
 use super::stream::{Naming, Peer, Stream};
 use super::tls::Certificate;
-use super::{Connection, GREETING, MAX_GREETING, NetError};
+use super::{Connection, MAX_GREETING, NetError};
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::messages::wire::{Frame, Hello, WireError};
 use crate::metrics::rejected_frame;
@@ -41,6 +42,7 @@ impl Opening {
 pub(crate) struct Incoming {
     pub(crate) opening: Opening,
     pub(super) connection: Connection,
+    pub(super) arrivals: Arrivals,
     pub(super) credentials: Credentials,
     pub(super) ip: Option<IpAddr>,
     _place: OwnedSemaphorePermit,
@@ -49,6 +51,7 @@ pub(crate) struct Incoming {
 impl Incoming {
     pub(super) async fn read(
         stream: Box<dyn Stream>,
+        arrivals: Arrivals,
         credentials: Credentials,
         ip: Option<IpAddr>,
         place: OwnedSemaphorePermit,
@@ -58,7 +61,7 @@ impl Incoming {
             Ok(Frame::Hello(hello)) => Opening::Hello(hello),
             Ok(_) => return Err(NetError::OutOfTurn),
             Err(error @ NetError::Wire(WireError::Body)) => {
-                Opening::Inquiry(Inquiry::decode(&connection.buffer).ok_or(error)?)
+                Opening::Inquiry(Inquiry::decode(&connection.reader.body).ok_or(error)?)
             }
             Err(error @ NetError::Wire(WireError::Version(_))) => {
                 // A server of this version reads the reason. A server of another version sees in the
@@ -70,7 +73,7 @@ impl Incoming {
             }
             Err(error) => return Err(error),
         };
-        Ok(Incoming { opening, connection, credentials, ip, _place: place })
+        Ok(Incoming { opening, connection, arrivals, credentials, ip, _place: place })
     }
 
     /// Returns who has sent an inquiry to `cluster`. With TLS, only the holder of a certificate is believed.
@@ -89,7 +92,7 @@ impl Incoming {
 
     /// Answers the inquiry of a peer, and returns the hello that follows, unless the peer hangs up.
     pub(super) async fn await_hello(&mut self, answer: &Answer) -> Result<Option<Hello>, NetError> {
-        self.connection.send_other(|out| answer.encode(out)).await?;
+        self.connection.writer.send_other(|out| answer.encode(out)).await?;
         match self.connection.receive(MAX_GREETING).await {
             Ok(Frame::Hello(hello)) => Ok(Some(hello)),
             Err(error) if error.is_closed() => Ok(None),
@@ -100,7 +103,7 @@ impl Incoming {
     /// Answers an inquiry, as a server of `cluster`.
     pub(crate) async fn answer(mut self, cluster: &str, answer: &Answer) -> Result<(), NetError> {
         if self.opening.cluster() == cluster {
-            self.connection.send_other(|out| answer.encode(out)).await?;
+            self.connection.writer.send_other(|out| answer.encode(out)).await?;
         } else {
             self.connection
                 .refuse(format!("cluster name mismatch: this is {cluster:?}"), false)
@@ -125,9 +128,9 @@ impl Places {
     }
 }
 
-/// Runs a part of a greeting within its time limit, and counts a failure.
+/// Runs a part of a greeting, and counts a failure.
 pub(super) async fn greeting(part: impl Future<Output = Result<(), NetError>>) {
-    if let Err(error) = tokio::time::timeout(GREETING, part).await.unwrap_or(Err(NetError::Slow)) {
+    if let Err(error) = part.await {
         rejected_frame(error.label()).increment(1);
         debug!(%error, "rejected an incoming connection");
     }

@@ -9,6 +9,7 @@ mod address;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub mod certificates;
+mod connection;
 mod connector;
 mod dial;
 mod fallback_addresses;
@@ -17,6 +18,7 @@ mod incoming;
 mod inquirer;
 mod known_peers;
 mod listen;
+mod progress;
 mod refusals;
 mod resolver;
 mod shared_lifecycle;
@@ -34,9 +36,8 @@ mod transport_check;
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-
 pub use address::{AddressError, HostPort, host};
+use connection::Connection;
 pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
 pub(crate) use handshake::greet_unidentified;
@@ -50,19 +51,16 @@ pub(crate) use shared_monitor::SharedMonitor;
 use snapshot::Reception;
 pub(crate) use snapshot::SnapshotLink;
 pub(crate) use stream::Naming;
-use stream::Stream;
 pub use stream::{Peer, certificate_name};
 pub use tls::Security;
 pub use transport::Transport;
 
 use crate::decisions::lifecycle::handshake::Mismatch;
-use crate::messages::flow_control::Reassembly;
-use crate::messages::tag;
-use crate::messages::wire::{self, Frame, HEADER, Header, WireError};
+use crate::messages::wire::WireError;
 use crate::metrics::ServiceScope;
-use crate::types::Scratch;
 
-/// The time limit for the whole greeting, with connecting. The first lookup of a host name has its own.
+/// The time limit for each step of a greeting: connecting, TLS, the inquiry and the hello. None takes more than two round
+/// trips. The first lookup of a host name has its own limit.
 const GREETING: Duration = Duration::from_secs(3);
 
 /// The maximum length of the body of a frame in a greeting, in bytes.
@@ -71,9 +69,6 @@ const MAX_GREETING: usize = 4096;
 /// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
 const LARGE: usize = 256 << 10;
 
-/// The answer to a [ping](crate::messages::flow_control::PING).
-const PONG: u8 = 0;
-
 /// The reason why a connection ended.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NetError {
@@ -81,8 +76,8 @@ pub(crate) enum NetError {
     Io(#[from] io::Error),
     #[error("{0}")]
     Wire(#[from] WireError),
-    #[error("the peer did not respond within {} s", GREETING.as_secs())]
-    Slow,
+    #[error("the peer did not respond within {} s", .0.as_secs())]
+    Slow(Duration),
     #[error("{0}")]
     Greeting(#[from] listen::GreetingError),
     #[error("rejected by the peer: {0}")]
@@ -107,7 +102,7 @@ impl NetError {
         match self {
             NetError::Io(_) => "broken",
             NetError::Wire(error) => error.label(),
-            NetError::Slow => "slow",
+            NetError::Slow(_) => "slow",
             NetError::Greeting(objection) => objection.label(),
             NetError::Mismatch(mismatch) => mismatch.label(),
             NetError::Refused(_) | NetError::Stranger(_) => "refused",
@@ -122,122 +117,13 @@ impl NetError {
     }
 }
 
-/// A connection that carries frames.
-pub(crate) struct Connection {
-    /// Header and body of a short frame are read with one system call.
-    stream: BufReader<Box<dyn Stream>>,
-    buffer: Vec<u8>,
-    /// The bytes that were sent since the last keepalive.
-    unprobed: usize,
-    /// Whether the other end is known to answer keepalives.
-    answers_pings: bool,
-}
-
-impl Connection {
-    fn new(stream: Box<dyn Stream>) -> Connection {
-        let stream = BufReader::new(stream);
-        Connection { stream, buffer: Vec::new(), unprobed: 0, answers_pings: false }
-    }
-
-    /// Refuses a greeting.
-    async fn refuse(&mut self, why: String, is_removed: bool) -> Result<(), NetError> {
-        self.buffer.clear();
-        wire::encode(&Frame::Refused(why), &mut self.buffer);
-        if is_removed {
-            wire::encode_body(&tag::REMOVED, &mut self.buffer);
-        }
-        self.send_buffer().await
-    }
-
-    /// Waits for a pong, which is all that the receiver of messages says.
-    async fn receive_pong(&mut self) -> Result<(), NetError> {
-        if self.stream.read_u8().await? == PONG { Ok(()) } else { Err(NetError::OutOfTurn) }
-    }
-
-    async fn send_pong(&mut self) -> Result<(), NetError> {
-        self.send_other(|out| out.push(PONG)).await
-    }
-
-    async fn send_keepalive(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> Result<(), NetError> {
-        self.unprobed = 0;
-        self.send_other(encode).await
-    }
-
-    /// Sends one frame.
-    async fn send(&mut self, frame: &Frame) -> Result<(), NetError> {
-        self.send_other(|out| wire::encode(frame, out)).await
-    }
-
-    /// Sends the bytes that `encode` writes.
-    async fn send_other(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> Result<(), NetError> {
-        self.buffer.clear();
-        encode(&mut self.buffer);
-        self.send_buffer().await
-    }
-
-    async fn send_buffer(&mut self) -> Result<(), NetError> {
-        self.stream.write_all(&self.buffer).await?;
-        self.stream.flush().await?;
-        self.unprobed = self.unprobed.saturating_add(self.buffer.len());
-        // The memory for a large batch must not be kept forever.
-        self.buffer.clear();
-        self.buffer.shrink_to(2 * LARGE);
-        Ok(())
-    }
-
-    /// Ends the sending direction, and waits until the other side closes the connection or has sent as
-    /// much as a greeting takes. If this side closed it with bytes unread, the other side could lose the
-    /// last frame.
-    async fn finish(&mut self) {
-        // A connection that is broken already is finished as well.
-        let _ = self.stream.shutdown().await;
-        let mut rest = (&mut self.stream).take(MAX_GREETING as u64);
-        let _ = tokio::io::copy(&mut rest, &mut tokio::io::sink()).await;
-    }
-
-    /// Receives one frame, whose body is at most `limit` bytes long.
-    async fn receive(&mut self, limit: usize) -> Result<Frame, NetError> {
-        let mut header = [0; HEADER];
-        self.stream.read_exact(&mut header).await?;
-        let header = Header::decode(header)?;
-        if header.length > limit {
-            let announced = u32::try_from(header.length).unwrap_or(u32::MAX);
-            return Err(WireError::TooLong(announced).into());
-        }
-        self.buffer.resize(header.length, 0);
-        self.stream.read_exact(&mut self.buffer).await?;
-        let frame = header.decode_body(&self.buffer)?;
-        self.buffer.shrink_to(LARGE);
-        if header.length >= LARGE {
-            tokio::task::yield_now().await;
-        }
-        Ok(frame)
-    }
-
-    /// Receives one frame, whole or in fragments. A body that is no [`Frame`] is left in the buffer.
-    async fn receive_whole(
-        &mut self,
-        fragments: &mut Reassembly,
-    ) -> Result<Option<Frame>, NetError> {
-        loop {
-            let mut received = self.receive(wire::MAX_BODY).await;
-            if matches!(received, Err(NetError::Wire(WireError::Body)))
-                && Reassembly::is_fragment(&self.buffer)
-            {
-                let Some((header, frame)) = fragments.add(&self.buffer)? else { continue };
-                let frame = Scratch::from(frame);
-                received = header.decode_body(&frame[HEADER..]).map_err(NetError::Wire);
-                if received.is_err() {
-                    frame[HEADER..].clone_into(&mut self.buffer);
-                }
-                tokio::task::yield_now().await;
-            }
-            return match received {
-                Err(NetError::Wire(WireError::Body)) => Ok(None),
-                received => received.map(Some),
-            };
-        }
-    }
+/// Fails if `waiting` takes longer than `limit`.
+async fn within<T, E: Into<NetError>>(
+    limit: Duration,
+    waiting: impl Future<Output = Result<T, E>>,
+) -> Result<T, NetError> {
+    let result = tokio::time::timeout(limit, waiting).await;
+    result.map_err(|_| NetError::Slow(limit))?.map_err(Into::into)
 }
 
 /// Runs file operations on a thread where they do not delay other tasks.

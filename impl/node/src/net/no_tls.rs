@@ -21,7 +21,7 @@ impl Security {
 
     pub(super) async fn accept_tls(
         &self,
-        _: TcpStream,
+        _: impl Stream + 'static,
     ) -> io::Result<(Box<dyn Stream>, Option<Certificate>)> {
         match self.0 {}
     }

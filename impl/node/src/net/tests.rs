@@ -2,6 +2,7 @@
 
 mod earlier_releases;
 mod silence;
+mod slow_links;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,11 +15,13 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair}
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 use super::SharedMonitor;
+use super::connection::Signal;
+use super::progress::{Arrivals, LONG_SILENCE, Responder};
 use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
     Refusals, Security, SharedLifecycle, Transport, certificate_name,
@@ -235,12 +238,14 @@ async fn a_stream_of_the_program_is_refused_unless_its_peer_is_the_server_that_g
         (at("host:4"), hello(FOUR, 4), true),
         (Peer::Trusted, hello(THREE, 99), false),
     ] {
-        let (near, far) = tokio::io::duplex(MAX_GREETING);
-        accepting.accept(far, peer.clone());
-        let mut near = Connection::new(Box::new(near));
-        near.send(&Frame::Hello(hello)).await.unwrap();
-        let answer = near.receive(MAX_GREETING).await.unwrap();
-        assert_eq!(answer == Frame::Welcome, is_accepted, "{peer:?}: {answer:?}");
+        let (accepting, named) = (accepting.clone(), peer.clone());
+        let dialling = Transport::new(move |_| {
+            let (near, far) = tokio::io::duplex(MAX_GREETING);
+            accepting.accept(far, named.clone());
+            std::future::ready(Ok(near))
+        });
+        let answer = dialler("host:1", hello, Connector::Program(dialling)).greets().await;
+        assert_eq!(answer.is_ok(), is_accepted, "{peer:?}: {answer:?}");
     }
     assert_eq!(one.known_peers.disk(THREE), Some(3));
 }
@@ -481,7 +486,7 @@ async fn a_leader_that_is_deposed_ends_its_transfer() {
     let mut connection = Connection::new(Box::new(receiver.accept().await.unwrap().0));
     connection.receive(MAX_GREETING).await.unwrap_err();
     let answer = one.lifecycle.member.borrow().answer(&one.lifecycle.node(), None);
-    connection.send_other(|out| answer.encode(out)).await.unwrap();
+    connection.writer.send_other(|out| answer.encode(out)).await.unwrap();
     connection.receive(MAX_GREETING).await.unwrap();
     link.end_unless(Some(Term(2)));
     connection.send(&Frame::Welcome).await.unwrap();
@@ -499,8 +504,10 @@ async fn a_receiver_that_is_still_reading_its_part_says_so_before_the_sender_giv
     let (near, far) = tokio::io::duplex(MAX_GREETING);
     let mut sender = Connection::new(Box::new(near));
     sender.send(&Frame::SnapshotOffer(offer(2))).await.unwrap();
-    let received = reception.receive(Connection::new(Box::new(far)), TWO, &store, &inbox);
-    super::snapshot::silent(received).await.unwrap();
+    let Connection { reader, writer, .. } = Connection::new(Box::new(far));
+    let responder = Responder::new(writer, Arrivals::default(), false);
+    let received = reception.receive(reader, responder, TWO, &store, &inbox);
+    super::within(LONG_SILENCE, received).await.unwrap();
     assert!(matches!(sender.receive(MAX_GREETING).await, Ok(Frame::Refused(_))));
 }
 
@@ -525,9 +532,10 @@ async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_
     for frame in [WANTS_REPORTS, PING] {
         connection.send(&frame).await.unwrap();
     }
-    connection.stream.shutdown().await.unwrap();
-    connection.receive_pong().await.unwrap();
-    assert!(connection.receive_pong().await.is_err());
+    let (mut stream, mut answers) = (connection.into_stream(), Vec::new());
+    stream.shutdown().await.unwrap();
+    stream.read_to_end(&mut answers).await.unwrap();
+    assert_eq!(answers, [Signal::Pong as u8]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -40,7 +40,7 @@ impl Security {
 
     pub(super) async fn accept_tls(
         &self,
-        stream: TcpStream,
+        stream: impl Stream + 'static,
     ) -> io::Result<(Box<dyn Stream>, Option<Certificate>)> {
         let mut config = rustls::ServerConfig::clone(&self.accept);
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});

@@ -12,7 +12,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::incoming::{Credentials, GREETINGS, Incoming, Opening, Places, greeting};
+use super::progress::Arrivals;
 use super::stream::{Peer, Stream};
+use super::{GREETING, NetError, within};
 use crate::threads::lock::Locked as _;
 
 type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
@@ -72,9 +74,11 @@ impl Transport {
 
     fn route(&self, stream: Box<dyn Stream>, peer: Peer) {
         let (Some(place), shared) = (self.0.places.take(), self.0.clone()) else { return };
-        self.0.runtime.spawn(greeting(async move {
+        let routing = async move {
+            let arrivals = Arrivals::default();
+            let stream = Box::new(arrivals.watch(stream));
             let mut incoming =
-                Incoming::read(stream, Credentials::Named(peer), None, place).await?;
+                Incoming::read(stream, arrivals, Credentials::Named(peer), None, place).await?;
             let listener = shared.listeners.locked().get(incoming.opening.cluster()).cloned();
             match (listener.filter(|it| !it.is_closed()), &incoming.opening) {
                 // The queue has room for all places, so this fails only if the service has just stopped.
@@ -91,8 +95,9 @@ impl Transport {
                 // For a member, this server is down. A refusal would end its `join`.
                 (None, Opening::Hello(_)) => {}
             }
-            Ok(())
-        }));
+            Ok::<(), NetError>(())
+        };
+        self.0.runtime.spawn(greeting(within(GREETING, routing)));
     }
 
     /// Dials on the program's runtime: its code must not hold up the node, and the tasks of its connection pool must not

@@ -85,11 +85,12 @@ struct Loopback<'l> {
 impl Loopback<'_> {
     async fn open(&mut self) -> io::Result<Ends> {
         let mut near = Connection::new(self.transport.dial(self.address).await?);
-        near.send_other(|out| self.inquiry.encode(self.address, out))
+        near.writer
+            .send_other(|out| self.inquiry.encode(self.address, out))
             .await
             .map_err(io::Error::other)?;
         let far = self.accepted.recv().await.ok_or(io::ErrorKind::BrokenPipe)?.connection;
-        Ok((Box::new(near.stream), Box::new(far.stream)))
+        Ok((near.into_stream(), far.into_stream()))
     }
 
     async fn carries_bytes(&mut self) -> io::Result<()> {

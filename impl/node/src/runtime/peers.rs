@@ -118,6 +118,7 @@ impl Peers {
                 announced: known.address(id),
                 fails: peer.is_some_and(|it| it.link.fails()),
                 receives_snapshot: peer.is_some_and(|it| it.snapshot.is_receiving()),
+                is_draining: peer.is_some_and(|it| it.link.is_draining()),
                 refuses: refusals.at_address_of(id, now),
                 refused: refused.zip(refusals.origin(id)).map(|(reason, origin)| Refused {
                     reason,

@@ -5,8 +5,8 @@ use std::time::Duration;
 use raft_core::{
     AppendEntries, Index, LeaderStability, LogPosition, Message, PreVote, ReadRound, Term,
 };
-use raft_node::Bounds;
 use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::{Bounds, ServerHealth};
 
 use super::{SECOND, Server, THREE, TWO};
 
@@ -115,4 +115,27 @@ fn a_leader_that_is_busy_with_a_snapshot_keeps_its_contact() {
     assert!(!gives_a_pre_vote(&mut server, 389 * MS));
     server.advance(390 * MS);
     assert!(gives_a_pre_vote(&mut server, 390 * MS));
+}
+
+/// Returns whether a leader stays for two seconds without an answer, while its host says this of server 2.
+fn stays_without_answers(is_receiving: bool, reports_health: bool) -> bool {
+    let mut server = leads();
+    for period in 0..10 {
+        let now = SECOND + period * 200 * MS;
+        if is_receiving {
+            server.replica.note_receiving(now, TWO);
+        }
+        if reports_health {
+            server.replica.note_health(now, TWO, ServerHealth::default());
+        }
+        wakes_until(&mut server, period * 200 + 10, period * 200 + 200);
+    }
+    server.replica.leads()
+}
+
+#[test]
+fn a_leader_waits_for_a_follower_behind_a_slow_link_only_if_both_directions_work() {
+    assert!(stays_without_answers(true, true));
+    assert!(!stays_without_answers(true, false));
+    assert!(!stays_without_answers(false, true));
 }

@@ -170,6 +170,13 @@ fn resource_alarm(id: NodeId, alarm: Alarm) -> Option<(AlarmKind, String)> {
                 "{id} is too slow for the load, and needs a snapshot. Check its link, disk and CPU."
             ),
         ),
+        Alarm::CommitStalled(index) => (
+            AlarmKind::Slow,
+            format!(
+                "Writes are stalled: the leader {id} has committed nothing after index {index}. \
+                 Check the links to its followers and their disks, and start servers that are down."
+            ),
+        ),
         Alarm::SnapshotFailed(why) => (
             AlarmKind::SnapshotFailed,
             format!(

@@ -23,12 +23,25 @@ use crate::decisions::replica::Replica;
 use crate::decisions::replica::consensus::Consensus as _;
 use crate::decisions::replica::restrictions::Verdict;
 use crate::messages::digest::Digest;
-use crate::messages::health_report::HealthReport;
+use crate::messages::health_report::{HealthReport, REPORT_INTERVAL};
 use crate::messages::server_health::ServerHealth;
 use crate::types::{Alarm, NodeStatus, Replication, StoredAlarms};
 
 const DAMAGE_ALARM: Duration = Duration::from_mins(10);
 const WENT_BACK_ALARM: Duration = Duration::from_hours(7 * 24);
+
+/// The time without a commit after which a leader with waiting entries raises an alarm, unless two request timeouts are longer.
+const COMMIT_STALL: Duration = Duration::from_secs(10);
+
+/// For how long entries have waited at one commit index.
+#[derive(Debug, Default)]
+struct Stall {
+    commit_index: Index,
+    /// Only time as leader counts, in however many terms.
+    waited: Duration,
+    /// The time of the latest look, if this server led then and entries waited.
+    seen: Option<Duration>,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Alarms {
@@ -42,6 +55,7 @@ pub(crate) struct Alarms {
     disk_damage: Option<(Duration, String)>,
     /// Whether a state that differs only raises an alarm.
     tolerates_divergence: bool,
+    stall: Stall,
 }
 
 impl Alarms {
@@ -72,6 +86,28 @@ impl Alarms {
 
     pub(super) fn note_copy_of(&mut self, original: NodeId) {
         self.stored.copied_from = Some(original);
+    }
+
+    /// Measures for how long this leader has committed nothing. Call it with each health report.
+    pub(super) fn follow_commits(&mut self, replica: &Replica) {
+        let (node, had_alarm) = (replica.stepper().node(), self.stall_alarm(replica).is_some());
+        if self.stall.commit_index != node.commit_index {
+            self.stall = Stall { commit_index: node.commit_index, ..Stall::default() };
+        }
+        let waits = node.is_leader() && node.commit_index < node.log.last_index();
+        if let Some(seen) = std::mem::replace(&mut self.stall.seen, waits.then_some(self.now)) {
+            // A process that was paused has not waited.
+            self.stall.waited += self.now.saturating_sub(seen).min(2 * REPORT_INTERVAL);
+        }
+        if let (false, Some(alarm)) = (had_alarm, self.stall_alarm(replica)) {
+            tracing::warn!("{alarm}");
+        }
+    }
+
+    fn stall_alarm(&self, replica: &Replica) -> Option<Alarm> {
+        let limit = COMMIT_STALL.max(replica.bounds().request_timeout.saturating_mul(2));
+        let Stall { commit_index, waited, seen } = self.stall;
+        (seen.is_some() && waited >= limit).then_some(Alarm::CommitStalled(commit_index))
     }
 
     /// Returns the active alarms, except those about the lifecycle and certificates.
@@ -111,6 +147,7 @@ impl Alarms {
         raise(
             own,
             &[
+                self.stall_alarm(replica),
                 failure.cloned().map(Alarm::SnapshotFailed),
                 damage.map(|(_, what)| Alarm::SnapshotDamaged(what.clone())),
                 self.disk_damage

@@ -24,6 +24,8 @@ pub struct Link {
     pub fails: bool,
     /// Whether it is being sent a snapshot.
     pub receives_snapshot: bool,
+    /// Whether messages wait behind a backlog that it is still reading.
+    pub is_draining: bool,
     /// Why it has recently rejected this server's handshake.
     pub refuses: Option<String>,
     /// The handshake with its id that this server has recently rejected.
@@ -46,6 +48,14 @@ pub struct Refused {
 impl Links {
     pub(super) fn dialled(&self) -> impl Iterator<Item = NodeId> {
         self.peers.iter().filter(|(_, link)| link.address.is_some()).map(|(id, _)| *id)
+    }
+
+    /// Returns the servers that a slow link or a snapshot keeps busy.
+    pub(super) fn receiving(&self) -> impl Iterator<Item = NodeId> {
+        self.peers
+            .iter()
+            .filter(|(_, it)| it.receives_snapshot || it.is_draining)
+            .map(|(id, _)| *id)
     }
 
     /// Returns the servers that were found at another address than their usual one.

@@ -183,6 +183,8 @@ impl Monitor {
         {
             self.alarms.follow_comparison(own, membership, &self.peers, it);
         }
+        links.receiving().for_each(|it| replica.note_receiving(now, it));
+        self.alarms.follow_commits(replica);
         replica.set_verdict(self.alarms.verdict(id));
         replica.take_went_back().into_iter().for_each(|it| self.alarms.note_went_back(it));
         self.announcements.retain(|id, _| !members.have_removed(*id));

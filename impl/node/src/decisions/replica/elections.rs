@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use raft_core::{Input, NodeId, Term};
+use raft_core::{Input, NodeId, Role, Term};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
@@ -132,7 +132,9 @@ impl Elections {
                     u32::from(self.skipped.is_some_and(SkippedElection::is_limited));
                 self.skipped.is_none()
             }
-            Timer::CheckQuorum => !is_late && !self.awaits_term_sync(now, cx),
+            Timer::CheckQuorum => {
+                !is_late && !self.awaits_term_sync(now, cx) && !awaits_link(now, cx)
+            }
             Timer::Transfer | Timer::Heartbeat | Timer::Contact => !is_late,
         };
         fires.then(|| timer.input())
@@ -204,6 +206,16 @@ impl Elections {
         assert!(self.left_to_others <= PASSED_OVER);
         assert!(self.last_led_term <= cx.node().current_term);
     }
+}
+
+/// Returns whether a leader postpones a quorum check that would fail only because of a slow link. A snapshot or a backlog
+/// delays the heartbeats to its receiver, and every later leader would have to begin the same transfer again.
+fn awaits_link(now: Duration, cx: &Context) -> bool {
+    let node = cx.node();
+    let Role::Leader(leadership) = &node.role else { return false };
+    let has_answered = |id| id == node.id() || leadership.answered.contains(&id);
+    !node.membership.has_majority(has_answered)
+        && node.membership.has_majority(|id| has_answered(id) || cx.peers.is_receiving(now, id))
 }
 
 #[cfg(test)]

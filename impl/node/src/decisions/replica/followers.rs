@@ -36,9 +36,10 @@ impl CatchUp {
         CatchUp { log: (Index::ZERO, now), state: ((Index::ZERO, 0), now), advances: true }
     }
 
-    fn update(&mut self, now: Duration, matched: Index, health: &ServerHealth) {
+    fn update(&mut self, now: Duration, matched: Index, is_receiving: bool, health: &ServerHealth) {
         let state = (health.applied, health.pace.restored_bytes);
-        if matched != self.log.0 {
+        // On a slow link, one batch can take longer than the timeout.
+        if matched != self.log.0 || is_receiving {
             self.log = (matched, now);
         }
         if state != self.state.0 {
@@ -120,7 +121,7 @@ impl Followers {
             if sending && matched < cx.base() {
                 *catch_up = CatchUp::new(now);
             }
-            catch_up.update(now, matched, health);
+            catch_up.update(now, matched, cx.peers.is_receiving(now, *id), health);
             health.applied < due
         });
     }

@@ -112,6 +112,12 @@ impl Replica {
         }
     }
 
+    /// Notes that another server is reading a snapshot, or a backlog that delays later messages. Repeat it with each report.
+    #[doc(hidden)]
+    pub fn note_receiving(&mut self, now: Duration, server: NodeId) {
+        self.cx.peers.note_receiving(now, server);
+    }
+
     pub(crate) fn health_of(&self, now: Duration, server: NodeId) -> Option<ServerHealth> {
         if server == self.cx.node().id() {
             Some(self.health(now))

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, DuplexStream, duplex, split};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, duplex, split};
 
 use super::*;
 use crate::messages::peer_message::PeerMessage;
