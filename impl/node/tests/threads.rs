@@ -272,6 +272,8 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
     let address = ([127, 0, 0, 1], 0).into();
     let options = Options::new("test", one, founders, address, place.path().to_owned());
     RunningNode::create_data(&options).unwrap();
+    // Such a server is accepted only if it was met before.
+    std::fs::write(place.path().join("peers"), "2 0000000000000002\n").unwrap();
     let node = RunningNode::start(options, Box::new(Echo::default())).unwrap();
 
     let hello = Hello {

@@ -3,6 +3,7 @@
 use checked_raft::node::MAX_CALL;
 use checked_raft::node::storage::log_store::Sizes;
 use checked_raft::{Alarm, CallError, NodeId};
+use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};
 use raft_testing::{at_night, size};
 use rand::RngExt;
@@ -105,6 +106,7 @@ fn patient_cluster() -> (Run, NodeId) {
     let mut options = Options { log_sizes: Sizes::default(), ..Options::new(3, 1) };
     (options.timing.election_min, options.timing.election_max) = (3 * SECOND, 4 * SECOND);
     let mut run = Run::new(options);
+    run.pass(10 * SECOND);
     let [leader, ..] = run.servers::<3>();
     run.cluster.network.bandwidth = 62_500.try_into().ok();
     (run, leader)
@@ -130,4 +132,21 @@ fn a_leader_whose_commits_are_slow_but_steady_has_no_alarm() {
         run.pass(1500 * MS);
         assert_eq!(stall_alarms(&run), 0);
     }
+}
+
+#[test]
+fn a_follower_behind_a_slow_link_is_sent_what_it_has_missed_once() {
+    let (mut run, leader) = patient_cluster();
+    let follower = run.cluster.ids().into_iter().find(|it| *it != leader).unwrap();
+    run.cluster.crash(follower, Survives::Anything).unwrap();
+    for number in 0..100 {
+        let call = run.begin(leader, &command(number, 5000, 0));
+        run.result(call).unwrap();
+    }
+    let before = run.cluster.counters.bytes;
+    run.cluster.start(follower).unwrap();
+    run.pass(30 * SECOND);
+    assert_eq!(run.node(follower).commit_index, run.node(leader).commit_index);
+    let sent = run.cluster.counters.bytes - before;
+    assert!((500_000..750_000).contains(&sent), "{sent}");
 }

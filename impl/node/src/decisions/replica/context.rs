@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core::{Index, Node, NodeId, Role};
+use raft_core::{Index, Node, NodeId, Pace, Role};
 
 use super::log_size::LogSize;
 use super::peer_health::PeerHealth;
@@ -56,6 +56,12 @@ impl Context {
     pub(super) fn matched(&self, follower: NodeId) -> Option<Index> {
         let Role::Leader(leadership) = &self.node().role else { return None };
         Some(leadership.followers.get(&follower)?.match_index)
+    }
+
+    /// Returns whether this server leads a follower, and does not know yet where their logs agree.
+    pub(super) fn probes(&self, follower: NodeId) -> bool {
+        let Role::Leader(leadership) = &self.node().role else { return false };
+        leadership.followers.get(&follower).is_some_and(|it| it.pace == Pace::Probe)
     }
 
     /// Returns the followers of a leader, each with the last index that it is known to have.

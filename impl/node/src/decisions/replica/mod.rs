@@ -66,6 +66,9 @@ use restrictions::{Restrictions, Verdict};
 use scrub::Scrub;
 use timers::{Timer, Timing};
 
+/// The bytes of commands from which on a probe leaves without its entries.
+const MAX_PROBE_BYTES: usize = 16 << 10;
+
 /// The interval at which sizes are measured and metrics are published.
 pub const HOUSEKEEPING: Duration = Duration::from_millis(100);
 
@@ -440,7 +443,9 @@ impl Replica {
         let is_refused = health.is_some_and(|it| it.refuses_entries);
         let is_too_much = |it: &Message| disk_space::is_too_much(now, &self.cx, elected, to, it);
         let send = |message| ReplicaEffect::Send { to, message: PeerMessage::Message(message) };
-        match message {
+        // Any answer ends a probe, and the leader then sends the same entries again. On a slow link that doubles a catch-up.
+        let empty_probe = || wire::heartbeat_before(&message, MAX_PROBE_BYTES);
+        match self.cx.probes(to).then(empty_probe).flatten().unwrap_or(message) {
             Message::InstallSnapshot(offer) => {
                 // The file is sent on another connection. Meanwhile this message shows that a leader is alive.
                 let message = PeerMessage::LeaderAlive(offer.term);
