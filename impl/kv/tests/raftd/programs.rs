@@ -146,13 +146,14 @@ fn the_keys_of_certificates_are_for_their_owner() {
 }
 
 #[test]
-fn generated_keys_are_on_the_curve_p_256() {
+fn generated_keys_have_the_default_type_of_rcgen() {
+    let default = rcgen::KeyPair::generate().unwrap().algorithm();
     let directory = tempfile::tempdir().unwrap();
     assert_exit(&raftctl(&["cert", "--out"]).arg(directory.path()).output().unwrap(), 0);
     for name in ["ca.key", "node-1.key", "client.key"] {
         let pem = std::fs::read_to_string(directory.path().join(name)).unwrap();
         let key = rcgen::KeyPair::from_pem(&pem).unwrap();
-        assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256, "{name}");
+        assert_eq!(key.algorithm(), default, "{name}");
     }
 }
 

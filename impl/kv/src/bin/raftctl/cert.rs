@@ -85,15 +85,12 @@ impl Pair {
     }
 }
 
-/// rcgen's default changes between its patch releases. P-384 keys would make handshakes slower.
-static KEY_ALGORITHM: &rcgen::SignatureAlgorithm = &rcgen::PKCS_ECDSA_P256_SHA256;
-
 fn authority() -> Result<CertifiedIssuer<'static, KeyPair>, Failure> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "raft test authority");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    Ok(CertifiedIssuer::self_signed(params, KeyPair::generate_for(KEY_ALGORITHM)?)?)
+    Ok(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?)
 }
 
 /// Creates a key and a certificate that the authority signs. Servers are also clients of each
@@ -111,7 +108,7 @@ fn issue(
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
     }
     params.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate_for(KEY_ALGORITHM)?;
+    let key = KeyPair::generate()?;
     let certificate = params.signed_by(&key, authority)?;
     Ok(Pair::new(name, certificate.pem(), &key))
 }
