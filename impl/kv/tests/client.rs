@@ -1,29 +1,16 @@
 //! The reaction of the client to servers that redirect, refuse, disappear or report an unknown
 //! outcome. The servers follow a script.
 
-use std::collections::VecDeque;
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raft_kv::api::Outcome;
 use raft_kv::client::{Address, Client, Error, Expected, Options, Swapped};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
-/// The action of a server at its next request.
-#[derive(Clone, Debug)]
-enum Act {
-    /// Answers with a status, further headers and a body.
-    Answer(&'static str, String, &'static str),
-    /// Reads the request and closes the connection.
-    Drop,
-    /// Reads the request and never answers.
-    Hang,
-}
+use crate::support::scripted::{
+    Act, Server, WRITTEN, header, nobody, redirect, simulate_time, written,
+};
 
-const WRITTEN: &str = r#"{"version":7,"length":3}"#;
 const NO_LEADER: &str =
     r#"{"error":"no_leader","message":"there is no leader","outcome":"not_done"}"#;
 const LOST: &str = r#"{"error":"lost","message":"no longer the leader","outcome":"unknown"}"#;
@@ -35,10 +22,6 @@ const NOT_FOUND: &str =
     r#"{"error":"not_found","message":"there is no such key","outcome":"not_done"}"#;
 const CONFLICT: &str = r#"{"error":"conflict","message":"another version","outcome":"not_done"}"#;
 
-fn written() -> Act {
-    Act::Answer("200 OK", String::new(), WRITTEN)
-}
-
 fn found() -> Act {
     Act::Answer("200 OK", "etag: \"7\"\r\n".to_owned(), "abc")
 }
@@ -47,120 +30,8 @@ fn busy(seconds: u32, body: &'static str) -> Act {
     Act::Answer("503 Service Unavailable", format!("retry-after: {seconds}\r\n"), body)
 }
 
-fn redirect(to: &Server) -> Act {
-    let location = format!("location: {}/v1/kv/k\r\n", to.address);
-    Act::Answer("307 Temporary Redirect", location, "")
-}
-
 fn session() -> Act {
     Act::Answer("201 Created", String::new(), r#"{"client":42}"#)
-}
-
-/// A server that follows a script. When the script ends, it answers 400, which no test expects.
-struct Server {
-    address: Address,
-    script: Arc<Mutex<VecDeque<Act>>>,
-    /// All requests so far, with their heads and bodies.
-    requests: Arc<Mutex<Vec<String>>>,
-    connections: Arc<Mutex<usize>>,
-}
-
-impl Server {
-    async fn start(script: impl IntoIterator<Item = Act>) -> Server {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let server = Server {
-            address: address(listener.local_addr().expect("its address")),
-            script: Arc::new(Mutex::new(script.into_iter().collect())),
-            requests: Arc::default(),
-            connections: Arc::default(),
-        };
-        let (script, requests) = (Arc::clone(&server.script), Arc::clone(&server.requests));
-        let connections = Arc::clone(&server.connections);
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                *connections.lock().expect("a lock") += 1;
-                tokio::spawn(serve(stream, Arc::clone(&script), Arc::clone(&requests)));
-            }
-        });
-        server
-    }
-
-    fn then(&self, acts: impl IntoIterator<Item = Act>) {
-        self.script.lock().expect("a lock").extend(acts);
-    }
-
-    fn requests(&self) -> Vec<String> {
-        self.requests.lock().expect("a lock").clone()
-    }
-
-    fn count(&self) -> usize {
-        self.requests().len()
-    }
-
-    fn connections(&self) -> usize {
-        *self.connections.lock().expect("a lock")
-    }
-}
-
-async fn serve(
-    mut stream: TcpStream,
-    script: Arc<Mutex<VecDeque<Act>>>,
-    requests: Arc<Mutex<Vec<String>>>,
-) {
-    while let Some(request) = read(&mut stream).await {
-        requests.lock().expect("a lock").push(request);
-        let act = script.lock().expect("a lock").pop_front();
-        let bad = Act::Answer("400 Bad Request", String::new(), "the script is over");
-        match act.unwrap_or(bad) {
-            Act::Answer(status, headers, body) => {
-                let length = body.len();
-                let answer =
-                    format!("HTTP/1.1 {status}\r\n{headers}content-length: {length}\r\n\r\n{body}");
-                stream.write_all(answer.as_bytes()).await.expect("an answer");
-            }
-            Act::Drop => return,
-            Act::Hang => std::future::pending().await,
-        }
-    }
-}
-
-/// Reads a whole request. Returns `None` at the end of the connection.
-async fn read(stream: &mut TcpStream) -> Option<String> {
-    let mut text = String::new();
-    loop {
-        let mut buffer = [0; 4096];
-        let length = stream.read(&mut buffer).await.ok().filter(|length| *length > 0)?;
-        text.push_str(std::str::from_utf8(&buffer[..length]).expect("text"));
-        let Some((head, body)) = text.split_once("\r\n\r\n") else { continue };
-        let stated = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        if body.len() >= stated.map_or(0, |length| length.parse().expect("a length")) {
-            return Some(text);
-        }
-    }
-}
-
-fn address(socket: SocketAddr) -> Address {
-    format!("http://{socket}").parse().expect("an address")
-}
-
-/// Returns an address where no server listens.
-async fn nobody() -> Address {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    address(listener.local_addr().expect("its address"))
-}
-
-/// Replaces the clock with one that advances a small step per turn of the runtime. The client and the servers share
-/// the test's thread, so a stall of that thread cannot cause a timeout.
-///
-/// Pausing alone would not do: an idle runtime jumps to its next timer while a reply is still in a socket.
-fn simulate_time() {
-    const STEP: Duration = Duration::from_micros(50);
-    tokio::time::pause();
-    tokio::spawn(async {
-        loop {
-            tokio::time::advance(STEP).await;
-        }
-    });
 }
 
 fn options() -> Options {
@@ -181,16 +52,11 @@ fn impatient(server: &Server) -> Client {
 
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// Returns the value of a header, if the request has this header.
-fn header<'a>(request: &'a str, name: &str) -> Option<&'a str> {
-    request.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-}
-
 #[tokio::test]
 async fn follows_a_redirection_and_stays_with_the_leader() {
     simulate_time();
-    let leader = Server::start([written(), found()]).await;
-    let follower = Server::start([redirect(&leader)]).await;
+    let leader = Server::start([written(), found()]);
+    let follower = Server::start([redirect(&leader)]);
     let mut client = client(&[&follower, &leader]);
     assert_eq!(client.put(b"k", "abc").await.expect("a put").version, 7);
     let found = client.get(b"k").await.expect("a get").expect("a value");
@@ -204,7 +70,7 @@ async fn follows_a_redirection_and_stays_with_the_leader() {
 #[tokio::test]
 async fn goes_on_when_nobody_listens() {
     simulate_time();
-    let server = Server::start([written()]).await;
+    let server = Server::start([written()]);
     let servers = vec![nobody().await, nobody().await, server.address.clone()];
     let mut client = Client::new(servers, options()).expect("a client");
     client.put(b"k", "abc").await.expect("a put");
@@ -213,7 +79,7 @@ async fn goes_on_when_nobody_listens() {
 #[tokio::test]
 async fn waits_as_long_as_it_is_told() {
     simulate_time();
-    let server = Server::start([busy(1, NO_LEADER), busy(0, NO_LEADER), written()]).await;
+    let server = Server::start([busy(1, NO_LEADER), busy(0, NO_LEADER), written()]);
     let started = Instant::now();
     client(&[&server]).put(b"k", "abc").await.expect("a put");
     assert!(started.elapsed() >= Duration::from_secs(1));
@@ -223,7 +89,7 @@ async fn waits_as_long_as_it_is_told() {
 #[tokio::test]
 async fn gives_up_and_says_that_nothing_was_done() {
     simulate_time();
-    let server = Server::start([busy(60, NO_LEADER), busy(60, NO_LEADER)]).await;
+    let server = Server::start([busy(60, NO_LEADER), busy(60, NO_LEADER)]);
     let started = Instant::now();
     let error = impatient(&server).put(b"k", "abc").await.expect_err("no leader");
     // The client gives up at its deadline and not earlier, although the server has asked for a
@@ -239,7 +105,7 @@ async fn gives_up_and_says_that_nothing_was_done() {
 async fn a_write_without_a_session_is_not_repeated_in_doubt() {
     simulate_time();
     for act in [Act::Drop, Act::Hang, busy(0, LOST), busy(0, "a proxy is down")] {
-        let server = Server::start([act.clone(), written()]).await;
+        let server = Server::start([act.clone(), written()]);
         let error = client(&[&server]).put(b"k", "abc").await.expect_err("doubt");
         assert!(matches!(error, Error::Unknown { .. }), "{act:?}: {error}");
         assert_eq!(error.outcome(), Outcome::Unknown);
@@ -251,7 +117,7 @@ async fn a_write_without_a_session_is_not_repeated_in_doubt() {
 async fn after_a_write_in_doubt_the_next_one_goes_to_another_server() {
     simulate_time();
     for failure in [Act::Drop, busy(0, LOST)] {
-        let (broken, works) = (Server::start([failure]).await, Server::start([written()]).await);
+        let (broken, works) = (Server::start([failure]), Server::start([written()]));
         let mut client = client(&[&broken, &works]);
         let first = client.put(b"k", "abc").await;
         assert!(matches!(first, Err(Error::Unknown { .. })), "{first:?}");
@@ -263,7 +129,7 @@ async fn after_a_write_in_doubt_the_next_one_goes_to_another_server() {
 #[tokio::test]
 async fn every_kind_of_write_is_a_write() {
     simulate_time();
-    let server = Server::start([Act::Drop, Act::Drop, Act::Drop]).await;
+    let server = Server::start([Act::Drop, Act::Drop, Act::Drop]);
     let mut client = client(&[&server]);
     let append = client.append(b"k", "x").await.expect_err("doubt");
     let delete = client.delete(b"k").await.expect_err("doubt");
@@ -282,7 +148,7 @@ async fn every_kind_of_write_is_a_write() {
 async fn a_write_in_a_session_is_repeated_with_the_same_number() {
     simulate_time();
     let script = [session(), Act::Drop, busy(0, LOST), Act::Hang, written(), written()];
-    let server = Server::start(script).await;
+    let server = Server::start(script);
     let mut client = client(&[&server]);
     assert_eq!(client.open_session().await.expect("a session"), 42);
     client.put(b"k", "abc").await.expect("a put");
@@ -298,14 +164,14 @@ async fn a_write_in_a_session_is_repeated_with_the_same_number() {
 async fn a_write_in_a_session_stays_unknown_when_later_attempts_fail() {
     simulate_time();
     let busy = [busy(60, NO_LEADER), busy(60, NO_LEADER)];
-    let server = Server::start([session(), Act::Drop].into_iter().chain(busy)).await;
+    let server = Server::start([session(), Act::Drop].into_iter().chain(busy));
     let mut in_time = impatient(&server);
     in_time.open_session().await.expect("a session");
     let error = in_time.put(b"k", "abc").await.expect_err("doubt");
     assert!(matches!(error, Error::Unknown { .. }), "{error}");
 
     let refusal = Act::Answer("410 Gone", String::new(), TOO_LARGE);
-    let server = Server::start([session(), Act::Drop, refusal]).await;
+    let server = Server::start([session(), Act::Drop, refusal]);
     let mut refused = client(&[&server]);
     refused.open_session().await.expect("a session");
     let error = refused.put(b"k", "abc").await.expect_err("doubt");
@@ -317,7 +183,7 @@ async fn a_write_in_a_session_stays_unknown_when_later_attempts_fail() {
 async fn a_change_of_a_member_in_doubt_stays_unknown_whatever_later_servers_say() {
     simulate_time();
     for first in [Act::Drop, Act::Hang, busy(0, LOST)] {
-        let server = Server::start([first.clone()]).await;
+        let server = Server::start([first.clone()]);
         server.then([busy(60, NO_LEADER), busy(60, NO_LEADER)]);
         let options = Options { deadline: 2 * PATIENCE, ..options() };
         let servers = vec![server.address.clone(), nobody().await];
@@ -326,7 +192,7 @@ async fn a_change_of_a_member_in_doubt_stays_unknown_whatever_later_servers_say(
         assert_eq!(error.outcome(), Outcome::Unknown, "{first:?}: {error}");
     }
     let refusal = Act::Answer("409 Conflict", String::new(), NOT_CAUGHT_UP);
-    let server = Server::start([Act::Drop, refusal.clone(), refusal]).await;
+    let server = Server::start([Act::Drop, refusal.clone(), refusal]);
     let mut client = client(&[&server]);
     for outcome in [Outcome::Unknown, Outcome::NotDone] {
         let error = client.promote_member(4, None).await.expect_err("a refusal");
@@ -341,7 +207,7 @@ async fn a_change_of_a_member_in_doubt_is_repeated_until_it_succeeds() {
     simulate_time();
     let members = r#"{"voters":[1,2],"learners":[]}"#;
     let done = Act::Answer("200 OK", String::new(), members);
-    let server = Server::start([busy(0, LOST), busy(0, NO_LEADER), done]).await;
+    let server = Server::start([busy(0, LOST), busy(0, NO_LEADER), done]);
     let members = client(&[&server]).remove_member(3).await.expect("it is done");
     assert_eq!((members.voters, server.count()), (vec![1, 2], 3));
 }
@@ -350,7 +216,7 @@ async fn a_change_of_a_member_in_doubt_is_repeated_until_it_succeeds() {
 async fn a_read_is_repeated_whatever_happens() {
     simulate_time();
     let script = [Act::Drop, Act::Hang, busy(0, LOST), busy(0, NO_LEADER), found()];
-    let server = Server::start(script).await;
+    let server = Server::start(script);
     let found = client(&[&server]).get(b"k").await.expect("a get").expect("a value");
     assert_eq!(&found.value[..], b"abc");
     assert_eq!(server.count(), 5);
@@ -360,7 +226,7 @@ async fn a_read_is_repeated_whatever_happens() {
 async fn a_refusal_is_final() {
     simulate_time();
     let refusal = Act::Answer("413 Content Too Large", String::new(), TOO_LARGE);
-    let server = Server::start([refusal]).await;
+    let server = Server::start([refusal]);
     let error = client(&[&server]).put(b"k", "abc").await.expect_err("a refusal");
     assert_eq!(error.outcome(), Outcome::NotDone);
     assert!(matches!(&error, Error::Refused { status: 413, .. }), "{error}");
@@ -375,8 +241,7 @@ async fn not_found_and_conflict_are_answers() {
         Act::Answer("412 Precondition Failed", "etag: \"9\"\r\n".to_owned(), CONFLICT),
         Act::Answer("412 Precondition Failed", String::new(), CONFLICT),
         Act::Answer("200 OK", String::new(), r#"{"existed":true}"#),
-    ])
-    .await;
+    ]);
     let mut client = client(&[&server]);
     assert_eq!(client.get(b"k").await.expect("a get"), None);
     let there = client.compare_and_set(b"k", Expected::Absent, "x").await.expect("an answer");
@@ -391,8 +256,7 @@ async fn not_found_and_conflict_are_answers() {
 async fn another_kind_of_server_is_told_apart() {
     simulate_time();
     let server =
-        Server::start([Act::Answer("404 Not Found", String::new(), "<h1>404</h1>"), written()])
-            .await;
+        Server::start([Act::Answer("404 Not Found", String::new(), "<h1>404</h1>"), written()]);
     let mut client = client(&[&server]);
     let error = client.get(b"k").await.expect_err("a web server");
     assert!(matches!(error, Error::Protocol { .. }), "{error}");
@@ -404,7 +268,7 @@ async fn another_kind_of_server_is_told_apart() {
 #[tokio::test]
 async fn servers_that_point_at_each_other_do_not_keep_it_busy() {
     simulate_time();
-    let (a, b) = (Server::start([]).await, Server::start([]).await);
+    let (a, b) = (Server::start([]), Server::start([]));
     a.then((0..100).map(|_| redirect(&b)));
     b.then((0..100).map(|_| redirect(&a)));
     let options = Options { deadline: Duration::from_millis(300), ..options() };
@@ -417,7 +281,7 @@ async fn servers_that_point_at_each_other_do_not_keep_it_busy() {
 #[tokio::test]
 async fn a_connection_that_was_closed_meanwhile_is_no_failure() {
     simulate_time();
-    let (a, b) = (Server::start([written()]).await, Server::start([]).await);
+    let (a, b) = (Server::start([written()]), Server::start([]));
     // The server announces that it closes the connection, so the client must not use it again.
     b.then([Act::Answer("200 OK", "connection: close\r\n".to_owned(), WRITTEN), written()]);
     let mut to_b = client(&[&b, &a]);
@@ -447,8 +311,8 @@ fn tls_needs_an_authority() {
 #[tokio::test]
 async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
     simulate_time();
-    let server = Server::start([busy(60, NO_LEADER), Act::Hang]).await;
-    let down = Server::start([Act::Drop, Act::Hang]).await;
+    let server = Server::start([busy(60, NO_LEADER), Act::Hang]);
+    let down = Server::start([Act::Drop, Act::Hang]);
     let options = Options { deadline: PATIENCE, ..options() };
     let mut client = Client::new(vec![server.address, down.address], options).expect("a client");
     let error = client.get(b"k").await.expect_err("no leader");
@@ -458,7 +322,7 @@ async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
 #[tokio::test]
 async fn a_server_that_hangs_may_have_begun_its_snapshot() {
     simulate_time();
-    let server = Server::start([Act::Hang, Act::Hang, Act::Hang]).await;
+    let server = Server::start([Act::Hang, Act::Hang, Act::Hang]);
     let error = impatient(&server).snapshot().await.expect_err("no answer");
     assert_eq!(error.outcome(), Outcome::Unknown);
 }
@@ -466,8 +330,8 @@ async fn a_server_that_hangs_may_have_begun_its_snapshot() {
 #[tokio::test]
 async fn the_deadline_covers_all_attempts_and_pauses() {
     simulate_time();
-    let silent = Server::start(vec![Act::Hang; 4]).await.address;
-    let leaderless = Server::start(vec![busy(60, NO_LEADER); 4]).await.address;
+    let silent = Server::start(vec![Act::Hang; 4]).address;
+    let leaderless = Server::start(vec![busy(60, NO_LEADER); 4]).address;
     let all = vec![nobody().await, leaderless.clone(), silent.clone()];
     for servers in [vec![silent], vec![leaderless], all] {
         let options = Options { deadline: PATIENCE, ..options() };
@@ -477,4 +341,57 @@ async fn the_deadline_covers_all_attempts_and_pauses() {
         let took = started.elapsed();
         assert!((PATIENCE..PATIENCE + PATIENCE / 10).contains(&took), "{took:?}: {error}");
     }
+}
+
+#[tokio::test]
+async fn an_answer_that_keeps_arriving_outlasts_the_timeout_and_the_deadline() {
+    simulate_time();
+    let answer = "HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\npart";
+    let server = Server::start([Act::Trickle(answer, options().request_timeout / 8)]);
+    let started = Instant::now();
+    let part = impatient(&server).part_of_snapshot("name", 0).await.expect("a part");
+    assert_eq!((&part[..], server.count()), (&b"part"[..], 1));
+    assert!(started.elapsed() > 2 * PATIENCE);
+}
+
+#[tokio::test]
+async fn an_answer_that_stops_arriving_is_given_up() {
+    simulate_time();
+    let half = "HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\npa";
+    let server = Server::start([Act::Trickle(half, Duration::from_millis(1)), found()]);
+    let found = client(&[&server]).get(b"k").await.expect("a get").expect("a value");
+    assert_eq!((&found.value[..], server.connections()), (&b"abc"[..], 2));
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_slow_upload_outlasts_the_timeout_and_the_deadline_also_after_a_redirect() {
+    simulate_time();
+    let (timeout, pause) = (Duration::from_secs(1), Duration::from_millis(10));
+    let leader = Server::with_read_pause(pause, [written()]);
+    let follower = Server::with_read_pause(pause, [redirect(&leader)]);
+    let options = Options { request_timeout: timeout, deadline: timeout, tls: None };
+    let mut client = Client::new(vec![follower.address.clone()], options).expect("a client");
+    let started = Instant::now();
+    client.put(b"k", vec![b'x'; 1 << 20]).await.expect("a put");
+    assert!(started.elapsed() > 4 * timeout);
+}
+
+#[test]
+fn no_error_after_an_attempt_in_doubt_says_that_nothing_was_done() {
+    let server: Address = "https://127.0.0.1:1".parse().expect("an address");
+    let unavailable = Error::Unavailable { waited: PATIENCE, reason: String::new() };
+    for error in [Error::NotTls(server), unavailable, Error::Unknown { reason: String::new() }] {
+        assert_eq!(error.in_doubt().outcome(), Outcome::Unknown);
+    }
+}
+
+#[tokio::test]
+async fn a_request_is_not_in_doubt_if_only_the_question_who_answers_was_lost() {
+    simulate_time();
+    let server = Server::start([Act::Drop, Act::Hang, Act::Hang]);
+    let mut client = impatient(&server);
+    client.pin("test", 1);
+    assert_eq!(client.drain(true).await.expect_err("no answer").outcome(), Outcome::NotDone);
+    assert!(server.requests().iter().all(|it| it.starts_with("GET /v1/status")));
 }

@@ -1,7 +1,9 @@
 //! A connection to one server.
 
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -11,13 +13,19 @@ use hyper::{HeaderMap, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::client::TlsStream;
 
 use super::{Address, Tls};
 
 /// The maximum length of the body of an answer, in bytes.
 const LONGEST_BODY: usize = 64 << 20;
+
+/// The number of unsent bytes at which the kernel takes no more. By default it may take a whole request at once, and the
+/// upload would look like silence.
+#[cfg(target_os = "linux")]
+const MAX_UNSENT: u32 = 16 << 10;
 
 /// A byte stream to and from a server, with or without TLS.
 #[derive(Debug)]
@@ -37,6 +45,9 @@ pub enum Stream {
 pub async fn connect(server: &Address, tls: Option<&Tls>) -> io::Result<Stream> {
     let stream = TcpStream::connect((server.host(), server.port())).await?;
     stream.set_nodelay(true)?;
+    // A failure here only makes a slow upload time out sooner.
+    #[cfg(target_os = "linux")]
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT);
     if !server.is_secure() {
         return Ok(Stream::Plain(stream));
     }
@@ -109,6 +120,8 @@ pub(crate) enum NoReply {
 pub(crate) struct Connection {
     pub(crate) server: Address,
     sender: SendRequest<Full<Bytes>>,
+    /// Notified whenever bytes arrive or leave.
+    progress: Arc<Notify>,
 }
 
 impl Connection {
@@ -128,11 +141,18 @@ impl Connection {
             handshake(TokioIo::new(stream)).await.map_err(|error| not_sent(cause(&error)))
         };
         let opened = timeout_at(end, opening).await;
-        let (sender, connection) =
+        let (sender, mut connection) =
             opened.map_err(|_| not_sent("connection timed out".to_owned()))??;
-        // The request that waits for the answer gets the error of this task.
-        tokio::spawn(async move { drop(connection.await) });
-        Ok(Connection { server: server.clone(), sender })
+        let progress = Arc::new(Notify::new());
+        let notifier = progress.clone();
+        // The task has no timer, so only the socket and the request wake it. Counting its wake-ups also sees the bytes of a TLS
+        // record that is not complete yet.
+        tokio::spawn(poll_fn(move |cx| {
+            notifier.notify_one();
+            // The request that waits for the answer gets the error of this task.
+            Pin::new(&mut connection).poll(cx).map(drop)
+        }));
+        Ok(Connection { server: server.clone(), sender, progress })
     }
 
     /// Returns whether the connection can still be used, as far as the client knows.
@@ -140,18 +160,24 @@ impl Connection {
         self.sender.is_ready() && !self.sender.is_closed()
     }
 
-    /// Sends a request and waits for the whole answer, at the latest until `end`.
+    /// Sends a request and waits for the whole answer. If the connection is silent, that ends at `end`. The same time begins
+    /// again whenever bytes arrive or leave, so that a slow link can carry a large body.
     pub(crate) async fn exchange(
         &mut self,
         request: Request<Full<Bytes>>,
         end: Instant,
     ) -> Result<Reply, NoReply> {
-        let began = Instant::now();
-        let answered = timeout_at(end, self.try_exchange(request)).await;
-        let in_time = answered.unwrap_or_else(|_| {
-            let waited = began.elapsed().as_secs_f64();
-            Err(NoReply::Sent(format!("no response within {waited:.1} s")))
-        });
+        let (max_silence, progress) =
+            (end.saturating_duration_since(Instant::now()), self.progress.clone());
+        let silence = async {
+            while timeout(max_silence, progress.notified()).await.is_ok() {}
+            NoReply::Sent(format!("no response within {:.1} s", max_silence.as_secs_f64()))
+        };
+        let in_time = tokio::select! {
+            biased;
+            answered = self.try_exchange(request) => answered,
+            lost = silence => Err(lost),
+        };
         in_time.map_err(|lost| match lost {
             NoReply::NotSent(reason) => NoReply::NotSent(format!("{}: {reason}", self.server)),
             NoReply::Sent(reason) => NoReply::Sent(format!("{}: {reason}", self.server)),

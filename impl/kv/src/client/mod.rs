@@ -47,10 +47,11 @@ use connection::Connection;
 /// The time limits and the TLS settings of a client.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The maximum time for one attempt, including connecting.
+    /// The maximum time for one attempt, including connecting. It begins again whenever bytes of the request leave or bytes
+    /// of the answer arrive, so a slow link causes no timeout.
     pub request_timeout: Duration,
     /// The maximum time for a request with all its attempts. If it is zero, there is only one
-    /// attempt.
+    /// attempt. An attempt whose bytes are still moving may outlast it, and uploads that end with a redirect do not count.
     pub deadline: Duration,
     /// The TLS settings for servers at `https://`.
     pub tls: Option<Tls>,

@@ -265,7 +265,7 @@ impl Server {
         // The node logs the outcome.
         handle.drain(true).await;
         let _ = handle.transfer(None).await;
-        ports.clients.close(bodies::TIMEOUT.saturating_add(config.request_timeout)).await;
+        ports.clients.close(bodies::SILENCE_TIMEOUT.saturating_add(config.request_timeout)).await;
         handle.shutdown().await;
         let ended = spawn_blocking(|| node.join()).await.map_err(lost)?;
         // After damage, the node knows only that the storage engine refuses to work.

@@ -62,7 +62,7 @@ pub(crate) struct ClusterArgs {
     #[arg(long, global = true, value_name = "FILE", requires = "client_cert")]
     pub(crate) client_key: Option<PathBuf>,
 
-    /// Timeout for reading or writing a key, including retries [default: 10s]
+    /// Timeout for reading or writing a key, including retries. A slow transfer may take longer [default: 10s]
     #[arg(long, global = true, value_name = "TIME", value_parser = positive_duration)]
     pub(crate) timeout: Option<Duration>,
 }

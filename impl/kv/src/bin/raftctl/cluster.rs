@@ -32,7 +32,8 @@ impl Cluster {
         let identity = args.client_cert.as_deref().zip(args.client_key.as_deref());
         let tls = args.ca.as_deref().map(|ca| Tls::read(ca, identity)).transpose()?;
         let deadline = args.timeout.unwrap_or(Duration::from_secs(10));
-        let request_timeout = deadline.min(Duration::from_secs(5));
+        // A long timeout has to reach each attempt too, or a server with a slow disk could never answer in time.
+        let request_timeout = deadline.min(Duration::from_secs(5)).max(deadline / 4);
         let options = Options { request_timeout, deadline, tls };
         Client::new(servers.clone(), options.clone())?;
         Ok(Cluster { servers, options })
@@ -76,10 +77,11 @@ impl Cluster {
         Ok(client)
     }
 
-    /// Asks all servers, including those that only other servers list. Each of up to three looks takes at most
-    /// `patience`, and half of the timeout.
+    /// Asks all servers, including those that only other servers list. Each of up to three looks waits for
+    /// `patience`, but at least for a tenth of the timeout and at most for half of it.
     pub(crate) async fn survey(&self, patience: Duration) -> Vec<ServerReply> {
-        let mut poller = StatusPoller::new(self, patience.min(self.options.deadline / 2));
+        let timeout = self.options.deadline;
+        let mut poller = StatusPoller::new(self, patience.clamp(timeout / 10, timeout / 2));
         let mut seen = poller.look().await;
         // Behind a load balancer, the second look can miss the server that has answered the first.
         for _ in 0..2 {
@@ -432,9 +434,7 @@ pub(crate) fn leader(seen: &[ServerReply]) -> Option<&ServerReply> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_timeout_option_is_the_deadline_of_the_client() {
-        let timeout = Duration::from_secs(3);
+    fn options_for(timeout: Duration) -> Options {
         let args = ClusterArgs {
             servers: Some(vec![DEV[0].parse().expect("an address")]),
             ca: None,
@@ -442,6 +442,18 @@ mod tests {
             client_key: None,
             timeout: Some(timeout),
         };
-        assert_eq!(Cluster::new(args).expect("valid options").options.deadline, timeout);
+        Cluster::new(args).expect("valid options").options
+    }
+
+    #[test]
+    fn the_timeout_option_is_the_deadline_of_the_client() {
+        let timeout = Duration::from_secs(3);
+        assert_eq!(options_for(timeout).deadline, timeout);
+    }
+
+    #[test]
+    fn a_long_timeout_lengthens_each_attempt() {
+        let attempt = |seconds| options_for(Duration::from_secs(seconds)).request_timeout.as_secs();
+        assert_eq!([3, 10, 20, 120].map(attempt), [3, 5, 5, 30]);
     }
 }
