@@ -4,6 +4,7 @@ mod client;
 mod command;
 mod command_line;
 mod config;
+mod forwarding;
 mod production;
 mod raftd;
 mod routes;

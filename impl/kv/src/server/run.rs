@@ -236,10 +236,8 @@ impl Server {
         }
         let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
         service.bodies.limit_to(self.settings.serving.limit(Bounds::default()).client_bytes());
-        ports.clients.serve(
-            service
-                .router_with(ports.certificates.as_ref().map(|it| Tls::with(it.for_peers().dial))),
-        );
+        let tls = ports.certificates.as_ref().map(|it| Tls::with(it.for_peers().dial));
+        ports.clients.serve(service.router_with(tls, self.settings.serving.keep_alive));
         if let Some(port) = &ports.health {
             port.serve(service.health_router());
         }
