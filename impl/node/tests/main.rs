@@ -1,6 +1,7 @@
 //! The tests of raft-node, as one program. They need no other process.
 
 mod embedded;
+mod histories;
 mod layout;
 mod log_store;
 #[cfg(feature = "metrics")]

@@ -21,3 +21,4 @@ mod slow_servers;
 mod split_brain;
 mod sqlite;
 mod streams;
+mod two_recoveries;
