@@ -191,6 +191,18 @@ fn a_broken_transfer_goes_on_where_it_was() {
 }
 
 #[test]
+fn a_part_that_is_longer_than_its_snapshot_is_received_anew() {
+    let ((_from, source), (directory, target)) = (store(), store());
+    let name = source.store(&View(data(1000)), Term(1)).unwrap();
+    std::fs::write(directory.path().join(format!("incoming-{name}")), data(1001)).unwrap();
+    let mut incoming = target.receive(name).unwrap();
+    assert_eq!(incoming.length(), 0);
+    incoming.add(0, &data(1000)).unwrap();
+    incoming.finish().unwrap();
+    target.verify(name).unwrap();
+}
+
+#[test]
 fn what_arrives_damaged_is_thrown_away() {
     let (_from, source) = store();
     let (directory, target) = store();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use raft_core::{
@@ -11,6 +12,7 @@ use raft_core::{
 use raft_node::applier::ApplyError;
 use raft_node::node_stepper::Task;
 use raft_node::startup::{self, Started, Startup};
+use raft_node::storage::SNAPSHOT_DIRECTORY;
 use raft_node::storage::directory::{Directory, OsDirectory};
 use raft_node::storage::log_store::{Identity, Sizes};
 use raft_node::{NodeError, Options, RunningNode};
@@ -19,15 +21,18 @@ use tempfile::TempDir;
 use crate::embedded::bank::{Accounts, Bank};
 use crate::support::{ONE, TWO, single_server};
 
-/// Starts server 1 without its threads. Its state machine has this on its disk.
-fn start(home: &TempDir, disk: Accounts) -> (Started, Bank) {
+fn settings(home: &TempDir) -> (Arc<dyn Directory>, Startup) {
     let directory: Arc<dyn Directory> = OsDirectory::at(home.path()).unwrap();
     let founders = BTreeSet::from([ONE]);
     let config = Config::new(ONE, founders.clone(), Limits::default(), LeaderStability::off());
     let identity = Identity { cluster: "test".into(), node: ONE, founders, backup: None, disk: 1 };
     let log_sizes = Sizes::default();
-    let startup = Startup { identity, config, snapshot_rate: u64::MAX, log_sizes, seed: 1 };
-    let bank = Bank::default();
+    (directory, Startup { identity, config, snapshot_rate: u64::MAX, log_sizes, seed: 1 })
+}
+
+/// Starts server 1 without its threads. Its state machine has this on its disk.
+fn start(home: &TempDir, disk: Accounts) -> (Started, Bank) {
+    let ((directory, startup), bank) = (settings(home), Bank::default());
     bank.lock().disk = disk;
     (startup::start(&directory, &startup, bank.reopened()).unwrap(), bank)
 }
@@ -89,6 +94,45 @@ fn a_start_loads_the_snapshot_that_the_log_names_unless_the_state_has_more() {
         assert_eq!(bank.lock().memory, after(expected), "it had kept {kept} entries");
         assert_eq!(started.node.last_applied, after(expected).applied);
     }
+}
+
+/// Leaves a log that builds on a damaged snapshot at index 2. Returns the file of an intact snapshot at index 1.
+fn damage_the_base(home: &TempDir) -> PathBuf {
+    let (Started { mut log, snapshots, mut applier, .. }, _) = start(home, after(0));
+    let [older, base] = [1, 2].map(|index| {
+        applier.run(Task::Apply { first: Index(index), entries: commands(1) }).unwrap();
+        snapshots.store(applier.view().unwrap().as_ref(), Term(1)).unwrap()
+    });
+    let (last_included_index, last_included_term, handle) = (Index(2), Term(1), base.handle());
+    let snapshot = Snapshot { last_included_index, last_included_term, handle, membership: None };
+    let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+    log.commit(vec![Write { vote, log: Some(LogWrite::Install(snapshot)) }]).unwrap();
+    let [older, base] =
+        [older, base].map(|it| home.path().join(SNAPSHOT_DIRECTORY).join(it.to_string()));
+    let mut bytes = std::fs::read(&base).unwrap();
+    bytes[0] ^= 1;
+    std::fs::write(base, bytes).unwrap();
+    older
+}
+
+#[test]
+fn a_start_deletes_no_snapshot_in_favour_of_a_damaged_one() {
+    let home = tempfile::tempdir().unwrap();
+    let older = damage_the_base(&home);
+    let (directory, settings) = settings(&home);
+    let error = startup::start(&directory, &settings, Bank::default().reopened()).err();
+    assert!(matches!(error, Some(NodeError::OpenSnapshot(_))), "{error:?}");
+    assert!(older.exists());
+}
+
+#[test]
+fn unreadable_sessions_in_a_damaged_snapshot_are_blamed_on_the_file() {
+    let home = tempfile::tempdir().unwrap();
+    damage_the_base(&home);
+    let ((directory, settings), bank) = (settings(&home), Bank::default());
+    bank.lock().disk = after(2);
+    let error = startup::start_with_sessions(&directory, &settings, bank.reopened(), 10).err();
+    assert!(matches!(error, Some(NodeError::OpenSnapshot(_))), "{error:?}");
 }
 
 #[test]

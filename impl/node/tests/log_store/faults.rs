@@ -4,13 +4,14 @@
 //! `raftgate model log` explores short runs exhaustively. These are long, and have other file sizes and full disks.
 
 use raft_core::PersistentState;
+use raft_node::storage::directory::OsDirectory;
 use raft_node::storage::log_store::{LogStore, Sizes};
 use raft_testing::size;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::disk::Disk;
-use super::disks::{Disks, some_write};
+use super::disks::{Disks, append, some_write};
 
 /// The expected contents of a log: the state that was reported durable or read at a start, and the
 /// state that a failed transaction may have led to.
@@ -131,4 +132,32 @@ fn failing_disks_kills_and_power_losses_take_nothing_that_anybody_relies_on() {
             .unwrap_or_else(|error| panic!("seed {seed}: it refuses to start: {error}"));
         run.expected.found(found, &format!("seed {seed}, at the end"));
     }
+}
+
+#[test]
+fn after_a_failed_fsync_of_the_acknowledged_file_no_later_one_succeeds() {
+    let disks = Disks::default();
+    let (mut store, mut state) = disks.open().unwrap();
+    store.commit(vec![append(&mut state, 10)]).unwrap();
+    disks.faults.fail_once(0);
+    let file = store.acknowledged_file();
+    assert!(file.sync().is_err());
+    // The disk has dropped the write, and would now report success.
+    assert!(file.sync().is_err());
+}
+
+#[test]
+fn a_scrub_after_a_failed_write_rewrites_nothing_and_does_not_revive_the_log() {
+    let (disks, home) = (Disks::default(), tempfile::tempdir().unwrap());
+    let (mut store, mut state) = disks.open().unwrap();
+    disks.faults.fail_once(0);
+    assert!(store.commit(vec![append(&mut state, 10)]).is_err());
+    let operations = disks.faults.operations();
+    let scrubbed = store.repair(&*OsDirectory::at(home.path()).unwrap(), &store.extents()).unwrap();
+    assert!(scrubbed.files.is_empty(), "{scrubbed:?}");
+    assert!(store.commit(vec![append(&mut state, 10)]).is_err());
+    assert_eq!(
+        (disks.faults.operations(), home.path().read_dir().unwrap().count()),
+        (operations, 0)
+    );
 }

@@ -268,6 +268,8 @@ fn shorten_batch(
 
 #[cfg(test)]
 mod tests {
+    use raft_core::{Payload, Term};
+
     use super::*;
     use crate::messages::server_health::SpeedHealth;
 
@@ -329,5 +331,21 @@ mod tests {
         let committed = Index(1).plus(10 * applying.batch.size());
         let cx = Context::of_follower_with(|node| node.commit_index = committed);
         assert_eq!(applying.backlog_time(&cx), Duration::from_secs(10));
+    }
+
+    #[test]
+    fn a_batch_above_the_byte_limit_is_cut_without_losing_or_reordering_an_entry() {
+        let mut cx = Context::of_follower();
+        cx.bounds.set_memory_budget(0);
+        let command = Payload::Command(vec![0; cx.bounds.client_bytes() / 4].into());
+        let entry = |term| Entry { term: Term(term), payload: command.clone() };
+        let all: Vec<_> = (1..=5).map(entry).collect();
+        let mut batch = all.clone();
+        shorten_batch(&mut cx, Index(11), &mut batch, all.len(), log_bytes(&all));
+        let Some(Task::Apply { first, entries: rest }) = cx.stepper.take_task() else {
+            panic!("the rest is lost");
+        };
+        assert_eq!((batch.len(), first), (3, Index(14)));
+        assert!([batch, rest].concat() == all);
     }
 }

@@ -229,3 +229,81 @@ impl NodeHandle {
         self.answer(replied).await.unwrap_or(Err(at_the_end))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::interface::handle::Request;
+    use crate::types::{MAX_COMMAND, Members};
+
+    /// A leader with sessions, whose calls the test answers.
+    struct Leader {
+        handle: NodeHandle,
+        calls: mpsc::Receiver<PendingCall>,
+        _running: (mpsc::Receiver<Request>, watch::Sender<Overview>),
+    }
+
+    impl Leader {
+        fn new() -> Leader {
+            let ((requests, inbox), (sender, calls)) = (mpsc::channel(1), mpsc::channel(1));
+            let (overview, watch) =
+                watch::channel(Overview { role: Role::Leader, ..Overview::default() });
+            let mut handle = NodeHandle::new(requests, watch::channel(Members::default()).1);
+            handle.routing = Routing {
+                calls: sender,
+                watch: Watch(watch),
+                has_sessions: true,
+                ..Routing::default()
+            };
+            Leader { handle, calls, _running: (inbox, overview) }
+        }
+    }
+
+    async fn reply(calls: &mut mpsc::Receiver<PendingCall>, reply: Result<Reply, CallError>) {
+        calls.recv().await.unwrap().1.send(reply).unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_proposal_that_may_have_taken_effect_is_unknown_and_no_other() {
+        let mut leader = Leader::new();
+        for (reason, expected) in [
+            (CallError::Unknown, ProposeError::Unknown),
+            (CallError::AnswerLost, ProposeError::Unknown),
+            (CallError::Overtaken, ProposeError::Unknown),
+            (CallError::TooLarge, ProposeError::TooLarge),
+            (CallError::Stopped, ProposeError::Stopped),
+            (CallError::Overloaded, ProposeError::Overloaded),
+            (CallError::LogFull, ProposeError::Overloaded),
+        ] {
+            let replied = reply(&mut leader.calls, Err(reason.clone()));
+            let (result, ()) = tokio::join!(leader.handle.propose("x".into()), replied);
+            assert_eq!(result, Err(expected), "{reason:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_command_that_was_applied_without_telling_its_index_has_lost_its_answer() {
+        let mut leader = Leader::new();
+        let replied = reply(&mut leader.calls, Ok(Reply::Answer("done".into())));
+        let (result, ()) = tokio::join!(leader.handle.submit_indexed(None, "x".into()), replied);
+        assert_eq!(result, Err(CallError::AnswerLost));
+    }
+
+    #[tokio::test]
+    async fn a_command_that_finds_the_queue_full_is_refused() {
+        let leader = Leader::new();
+        leader.handle.routing.calls.try_send((Call::Read, oneshot::channel().0)).unwrap();
+        assert_eq!(leader.handle.submit(None, "x".into()).await, Err(CallError::Overloaded));
+    }
+
+    #[tokio::test]
+    async fn a_command_that_the_node_cannot_take_never_reaches_it() {
+        let mut leader = Leader::new();
+        // With a closed queue, a command that was passed on would fail as `Stopped`.
+        leader.calls.close();
+        let too_large = leader.handle.propose(vec![0; MAX_COMMAND + 1].into()).await;
+        assert_eq!(too_large, Err(ProposeError::TooLarge));
+        leader.handle.routing.has_sessions = false;
+        assert_eq!(leader.handle.submit(None, "x".into()).await, Err(CallError::NoSessions));
+    }
+}

@@ -293,3 +293,31 @@ impl SnapshotView for FirstNumber {
         Ok(self.number.get().map_or(Ok(()), |number| out.write_all(number))?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_core::Term;
+
+    use super::*;
+
+    fn proposal(number: u8) -> Entry {
+        Entry { term: Term(1), payload: Payload::Command(vec![number; 8].into()) }
+    }
+
+    #[test]
+    fn a_founder_that_catches_up_by_a_snapshot_agrees_on_the_first_number() {
+        let noop = Entry { term: Term(1), payload: Payload::Noop };
+        let log = [noop, proposal(7), proposal(8), proposal(9)];
+        for covered in 1..log.len() {
+            let (mut leader, mut late, mut bytes) =
+                (FirstNumber::default(), FirstNumber::default(), Vec::new());
+            leader.apply(Index(1), &log[..covered]).unwrap();
+            let view = leader.snapshot().unwrap();
+            leader.apply(leader.applied().next(), &log[covered..]).unwrap();
+            view.write_to(&mut bytes).unwrap();
+            late.restore(view.index(), &mut bytes.as_slice()).unwrap();
+            late.apply(late.applied().next(), &log[covered..]).unwrap();
+            assert_eq!((late.applied(), late.number.get()), (Index(4), Some(&[7; 8])));
+        }
+    }
+}
