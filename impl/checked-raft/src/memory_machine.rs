@@ -150,3 +150,64 @@ impl<S: Value> StateMachine for Machine<S> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::Cursor;
+
+    use raft_node::storage::directory::OsDirectory;
+
+    use super::*;
+
+    /// Returns a machine whose state is `mib` texts of 1 MiB, followed by the text `end`.
+    fn machine(
+        home: &tempfile::TempDir,
+        mib: usize,
+        end: &str,
+    ) -> (Box<dyn StateMachine>, Arc<RwLock<Vec<Arc<str>>>>) {
+        let rules = Rules {
+            version: 0,
+            apply: Box::new(|_, _, _| Ok(Bytes::empty())),
+            frozen_view: |_| None,
+            restored: Box::new(|_| {}),
+        };
+        let mut state = vec![Arc::from("x".repeat(1 << 20)); mib];
+        state.push(end.into());
+        rules.begin_with(state, OsDirectory::at(home.path()).unwrap())
+    }
+
+    fn digest(machine: &dyn StateMachine) -> Vec<u8> {
+        let mut digest = Vec::new();
+        machine.view_for_digest().unwrap().write_canonical(&mut digest).unwrap();
+        digest
+    }
+
+    #[test]
+    fn the_digest_of_a_large_state_depends_on_its_last_byte_and_not_on_earlier_checks() {
+        let home = tempfile::tempdir().unwrap();
+        // The first state goes to a temporary file, and the second is only hashed.
+        for mib in [ORDERED >> 20, 128] {
+            let [one, other] = ["a", "b"].map(|end| machine(&home, mib, end).0);
+            let first = digest(&*one);
+            assert_eq!(digest(&*one), first, "{mib} MiB");
+            assert_ne!(digest(&*other), first, "{mib} MiB");
+        }
+    }
+
+    #[test]
+    fn a_prepared_snapshot_of_a_large_state_restores_the_state_at_its_view() {
+        let home = tempfile::tempdir().unwrap();
+        let (large, state) = machine(&home, ORDERED >> 20, "before");
+        // Only an encoding shows that the state is large.
+        drop(large.snapshot().unwrap());
+        large.prepare_snapshot().expect("a large state needs preparation")();
+        state.write().unwrap().push("after".into());
+        let (view, mut file) = (large.snapshot().unwrap(), Vec::new());
+        view.write_unverified(&mut file).unwrap();
+        let open: Reopen<'_> = &|| Ok(Box::new(Cursor::new(file.clone())));
+        view.verify_stored(open).unwrap();
+        let (mut empty, restored) = machine(&home, 0, "");
+        empty.restore_stored(view.index(), open).unwrap();
+        assert!(*restored.read().unwrap() == *state.read().unwrap());
+    }
+}

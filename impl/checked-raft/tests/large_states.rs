@@ -1,11 +1,12 @@
-//! Frozen views, and the progress of a server that catches up.
+//! Large states and answers, frozen views, and the progress of a server that catches up.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
+use checked_raft::node::Bounds;
 use checked_raft::proptest::prelude::*;
-use checked_raft::{Cause, Check, Service, State, block_on};
+use checked_raft::{CallError, Cause, Check, Service, State, block_on};
 use raft_testing::{PATIENCE, wait_for};
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -142,4 +143,55 @@ fn a_watch_shows_how_far_a_snapshot_is_received_and_restored() {
     });
     assert!(seen.iter().any(|it| (1..it.total_bytes).contains(&it.received_bytes)), "{seen:?}");
     assert!(seen.iter().any(|it| (1..it.total_bytes).contains(&it.restored_bytes)), "{seen:?}");
+}
+
+/// A command adds a text of the given length, and the answer is the start of that text.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Padding(Vec<String>);
+
+impl State for Padding {
+    type Command = usize;
+    type Answer = String;
+    type Query = ();
+    type Reply = Vec<usize>;
+
+    fn apply(&mut self, length: usize) -> String {
+        self.0.push("x".repeat(length));
+        "x".repeat(length.min(1 << 20))
+    }
+
+    fn query(&self, (): ()) -> Vec<usize> {
+        self.0.iter().map(String::len).collect()
+    }
+}
+
+#[test]
+fn a_state_that_is_large_enough_to_prepare_its_snapshots_survives_a_restart() {
+    let (site, lengths) = (Site::of(1), vec![17 << 20, 1]);
+    let config = site.config(1).tune(|it| it.bounds.snapshot_rate = 1 << 30);
+    let server = Service::<Padding>::start(config).unwrap();
+    // The first snapshot shows that the state is large, so the second one is prepared.
+    for &length in &lengths {
+        block_on(server.submit(length)).unwrap();
+        let index = block_on(server.snapshot()).unwrap();
+        wait_for("the compaction", || {
+            block_on(server.node().status()).filter(|it| it.snapshot_index == index)
+        });
+    }
+    drop(server);
+    assert_eq!(block_on(site.start::<Padding>(1).query(())), Ok(lengths));
+}
+
+#[test]
+fn a_command_whose_answer_was_displaced_by_later_ones_is_still_not_applied_again() {
+    let site = Site::of(1);
+    let config = site.config(1).memory_budget(Bounds::LEAST_MEMORY_BUDGET);
+    let server = Service::<Padding>::start(config).unwrap();
+    let submit =
+        |name: usize| block_on(server.submit_as(name.to_string(), 1 << 20)).map(|it| it.len());
+    for name in 0..9 {
+        assert_eq!(submit(name), Ok(1 << 20));
+    }
+    assert_eq!([0, 8].map(submit), [Err(CallError::AnswerLost), Ok(1 << 20)]);
+    assert_eq!(block_on(server.query(())).unwrap().len(), 9);
 }

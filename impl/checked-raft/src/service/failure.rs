@@ -58,3 +58,34 @@ fn of_snapshot(error: &SnapshotError) -> SnapshotError {
 fn of_io(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::mem::discriminant;
+
+    use raft_core::Index;
+
+    use super::*;
+
+    #[test]
+    fn a_copy_has_the_variant_and_the_text_of_the_error() {
+        let full = || io::Error::from(io::ErrorKind::StorageFull);
+        let damaged = || SnapshotError::Damaged { path: "file".into(), reason: "why".into() };
+        for error in [
+            NodeError::UnknownMembers,
+            NodeError::Config("why".into()),
+            NodeError::File { path: "file".into(), error: full() },
+            NodeError::Listen { address: ([127, 0, 0, 1], 1).into(), error: full() },
+            NodeError::Disk(LogStoreError::Io(full())),
+            NodeError::Snapshot(damaged()),
+            NodeError::Snapshot(SnapshotError::BadName("name".into())),
+            NodeError::Snapshot(SnapshotError::StateMachine("why".into())),
+            NodeError::Snapshot(SnapshotError::Io { path: "file".into(), error: full() }),
+            NodeError::Apply(ApplyError::Snapshot(damaged())),
+            NodeError::Apply(ApplyError::Contract { answers: 1, entries: 2, applied: Index(3) }),
+        ] {
+            let describe = |it: &NodeError| (discriminant(it), it.to_string());
+            assert_eq!(describe(&copy(&error)), describe(&error));
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Damaged and full disks: repair from memory, self-healing, salvage, and space admission.
 
 use std::fs;
+use std::io::Cursor;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -193,6 +194,43 @@ async fn an_emptied_log_is_refused_and_its_snapshot_can_be_salvaged() {
     refusal(site.config(1)).await;
     Service::<Sum>::salvage(site.config(1)).await.unwrap();
     assert_eq!(joined(site.config(1)).await.query_stale(()), Ok(1));
+}
+
+#[tokio::test]
+async fn a_salvage_that_finds_nothing_intact_fails_and_leaves_the_log_alone() {
+    let site = with_snapshot_and_log().await;
+    let data = site.home.path().join("1/raft");
+    flip(&fs::read_dir(data.join("snapshots")).unwrap().next().unwrap().unwrap().path(), 0);
+    let logs = ["log-a", "log-b"].map(|it| data.join(it));
+    for log in &logs {
+        fs::write(log, "damaged").unwrap();
+    }
+    let error = Service::<Sum>::salvage(site.config(1)).await.unwrap_err();
+    assert!(error.to_string().contains("nothing can be salvaged"), "{error}");
+    assert_eq!(logs.map(|it| fs::read(it).unwrap()), [b"damaged"; 2]);
+}
+
+#[tokio::test]
+async fn a_salvage_skips_a_later_snapshot_that_is_damaged() {
+    let site = with_snapshot_and_log().await;
+    let data = site.home.path().join("1/raft");
+    fs::write(data.join("snapshots/snapshot-100-1-7-00000000"), "damaged").unwrap();
+    flip(&data.join("log-a"), last_record(&data.join("log-a")) - SECTOR + 10);
+    Service::<Sum>::salvage(site.config(1)).await.unwrap();
+    assert_eq!(joined(site.config(1)).await.query_stale(()), Ok(11));
+}
+
+#[tokio::test]
+async fn a_restore_is_refused_where_the_state_of_another_server_is_left() {
+    let pipes = Pipes::new();
+    let (_, backup) = pipes.start("a", &["a"]).await.backup(Vec::new()).await.unwrap();
+    fs::create_dir_all(pipes.folder("b/state")).unwrap();
+    fs::write(pipes.folder("b/state/part"), "left").unwrap();
+    let restored = Service::<Sum>::restore(pipes.config("b", &["b"]), Cursor::new(backup)).await;
+    assert!(
+        matches!(restored, Err(ServiceError::Node(NodeError::DataExists { .. }))),
+        "{restored:?}"
+    );
 }
 
 #[tokio::test]

@@ -192,3 +192,12 @@ fn bytes_and_lists_of_numbers_read_each_other_unless_some_are_left_over() {
     assert_eq!(decode(list.as_slice()), Ok(c"abc".to_owned()));
     assert!(decode::<[u8; 2]>(binary.as_slice()).is_err() && decode::<u8>(&[1, 2]).is_err());
 }
+
+#[test]
+fn a_number_keeps_its_value_when_its_type_is_widened_to_128_bits() {
+    let (lowest, highest) = (encode(&i64::MIN).unwrap(), encode(&u64::MAX).unwrap());
+    assert_eq!(decode::<i128>(lowest.as_slice()).unwrap(), i64::MIN.into());
+    assert_eq!(decode::<i128>(highest.as_slice()).unwrap(), u64::MAX.into());
+    assert_eq!(decode::<u128>(highest.as_slice()).unwrap(), u64::MAX.into());
+    assert!(decode::<u128>(lowest.as_slice()).is_err());
+}
