@@ -1,4 +1,4 @@
-//! The routes of a server whose node or disk never answers.
+//! The routes of a server whose node the test plays, or whose disk never answers.
 
 use std::path::Path;
 
@@ -9,11 +9,12 @@ use hyper::header::HOST;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use metrics_exporter_prometheus::PrometheusBuilder;
-use raft_core::Index;
+use raft_core::{Bytes, Index};
 use raft_kv::api::{Failure, Outcome};
+use raft_kv::command::Answer;
 use raft_kv::server::Service;
 use raft_kv::store::KvStore;
-use raft_node::{Members, NodeHandle};
+use raft_node::{Members, NodeHandle, ProposeError, TransferError};
 use serde_json::json;
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
@@ -95,5 +96,69 @@ async fn a_parameter_that_means_something_to_etcd_or_consul_is_refused_and_other
         let answer = service.call(request.header(HOST, SERVER).body(Body::empty()).unwrap());
         assert_eq!(answer.await.unwrap().status() == 400, is_refused, "{method} {path}");
         assert_eq!(inbox.try_recv().is_err(), is_refused, "{method} {path}");
+    }
+}
+
+/// Returns the status and the outcome of a request that fails.
+async fn failure(
+    service: &TowerToHyperService<Router>,
+    request: hyper::http::request::Builder,
+) -> (u16, Outcome) {
+    let answer =
+        service.call(request.header(HOST, SERVER).body(Body::empty()).unwrap()).await.unwrap();
+    let status = answer.status().as_u16();
+    let body = to_bytes(answer.into_body(), 1 << 10).await.unwrap();
+    (status, serde_json::from_slice::<Failure>(&body).unwrap().outcome)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_write_is_not_done_only_if_the_node_or_the_store_says_so() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    for (result, expected) in [
+        (Ok(Bytes::from(vec![0xff; 3])), (504, Outcome::Unknown)),
+        (Ok(Answer::UnknownSession.encode()), (410, Outcome::Unknown)),
+        (Ok(Answer::StaleSerial.encode()), (409, Outcome::Unknown)),
+        (Ok(Answer::TooLarge.encode()), (413, Outcome::NotDone)),
+        (Ok(Answer::BadCommand.encode()), (400, Outcome::NotDone)),
+        (Err(ProposeError::Unknown), (504, Outcome::Unknown)),
+        (Err(ProposeError::TooLarge), (413, Outcome::NotDone)),
+    ] {
+        let node = async {
+            let Some(raft_node::Request::Propose(_, answer)) = inbox.recv().await else {
+                panic!("no proposal")
+            };
+            answer.send(result.clone()).unwrap();
+        };
+        let (found, ()) = tokio::join!(failure(&service, Request::put("/v1/kv/key")), node);
+        assert_eq!(found, expected, "{result:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drain_whose_transfer_fails_is_undone() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    let node = async {
+        assert!(matches!(inbox.recv().await, Some(raft_node::Request::Drain(true))));
+        let Some(raft_node::Request::Transfer(_, answer)) = inbox.recv().await else {
+            panic!("no transfer")
+        };
+        answer.send(Err(TransferError::NobodyAnswers)).unwrap();
+    };
+    let (found, ()) = tokio::join!(failure(&service, Request::post("/v1/drain")), node);
+    assert_eq!(found, (409, Outcome::NotDone));
+    assert!(matches!(inbox.try_recv(), Ok(raft_node::Request::Drain(false))));
+}
+
+#[tokio::test]
+async fn a_write_with_a_header_that_the_server_cannot_obey_is_not_proposed() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    for (name, value) in [("transfer-encoding", &b"gzip, chunked"[..]), ("content-range", b"\xff")]
+    {
+        let request = Request::put("/v1/kv/key").header(name, value);
+        assert_eq!(failure(&service, request).await, (400, Outcome::NotDone), "{name}");
+        assert!(inbox.try_recv().is_err(), "{name}");
     }
 }

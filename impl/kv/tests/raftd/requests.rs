@@ -1,5 +1,6 @@
 //! A request does what it says, or fails: streamed and partial writes, load balancers, and files.
 
+use std::net::Shutdown;
 use std::os::unix::fs::PermissionsExt as _;
 
 use tokio::io::copy_bidirectional;
@@ -53,6 +54,47 @@ fn a_write_of_a_part_is_refused() {
         assert_eq!(with(part, "new"), 400, "{part}");
     }
     assert!(get(port, "/v1/kv/k").1.ends_with("old"));
+}
+
+#[test]
+fn a_body_that_ends_early_is_not_stored() {
+    let (_cluster, port) = Cluster::single("").ready();
+    for cut in ["Content-Length: 5\r\n\r\nval", "Transfer-Encoding: chunked\r\n\r\n3\r\nval\r\n"] {
+        let stream =
+            say(port, format!("PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n{cut}").as_bytes());
+        stream.shutdown(Shutdown::Write).unwrap();
+        assert_eq!(&rest(stream)[9..12], "400", "{cut}");
+        assert_eq!(get(port, "/v1/kv/k").0, 404, "{cut}");
+    }
+}
+
+#[test]
+fn a_part_of_a_snapshot_that_is_gone_is_an_error_and_not_the_end_of_the_file() {
+    let (_cluster, port) = Cluster::single("").ready();
+    let (status, answer) = get(port, "/v1/snapshot/snapshot-1-1-100-00000000/0");
+    assert!(status == 404 && answer.contains("no_snapshot"), "{answer}");
+}
+
+#[test]
+fn the_exit_code_of_raftctl_says_whether_a_command_on_a_key_took_effect() {
+    let (cluster, _) = Cluster::single("").ready();
+    let run = |command: &[&str], code| {
+        let output = cluster.raftctl(&[&["--timeout", "70s"], command].concat());
+        assert_exit(&output, code);
+        stdout(&output)
+    };
+    run(&["get", "k"], 1);
+    run(&["cas", "k", "no", "--expect", "1"], 1);
+    run(&["cas", "k", "a", "--absent"], 0);
+    let outdated = run(&["get", "k", "--version"], 0);
+    run(&["append", "k", "b"], 0);
+    run(&["cas", "k", "no", "--absent"], 1);
+    run(&["cas", "k", "no", "--expect", outdated.trim()], 1);
+    assert_eq!(run(&["get", "k"], 0), "ab");
+    run(&["cas", "k", "c", "--expect", run(&["get", "k", "--version"], 0).trim()], 0);
+    assert_eq!(run(&["get", "k"], 0), "c");
+    run(&["delete", "k"], 0);
+    run(&["delete", "k"], 1);
 }
 
 #[test]

@@ -218,3 +218,18 @@ fn of_owners_with_equally_many_sessions_the_one_loses_that_used_its_own_least_re
     }
     assert_eq!(snapshot(&restored), snapshot(&store));
 }
+
+#[test]
+#[ignore = "sweep: fills the table of sessions"]
+fn an_owner_that_has_lost_its_only_session_is_forgotten() {
+    let dir = directory();
+    let mut store = open(dir.path());
+    let of = |owner| command(None, Operation::OpenSessionFor { owner: Owner(owner) });
+    // The first owner returns after its session was displaced, and then has the most recent one.
+    let all: Vec<_> = (1..=MAX_SESSIONS + 1).chain([1, MAX_SESSIONS + 2]).map(of).collect();
+    store.apply(Index(1), &all).expect("applied");
+    let is_there = |client| {
+        ask(&mut store, Some((ClientId(client), 1)), put("k", "v")) != Answer::UnknownSession
+    };
+    assert_eq!([1, 2, 3, 4, MAX_SESSIONS + 2].map(is_there), [false, false, false, true, true]);
+}
