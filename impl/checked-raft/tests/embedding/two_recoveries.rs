@@ -18,7 +18,12 @@ async fn a_recovered_server_keeps_its_state_when_the_leader_of_another_recovery_
     joined(config(1, "a", "a")).await.shutdown().await.unwrap();
     copy_directory(&pipes.folder("a"), &pipes.folder("x"));
 
-    // Staging comes first, so that its recovery finds no rival.
+    Service::<Sum>::recover(config(1, "a", "a")).await.unwrap();
+    let production = joined(config(1, "a", "a")).await;
+    assert_eq!(production.submit(1).await, Ok(1));
+
+    // Staging cannot reach production, so its recovery finds no rival. Being later, it has the higher indexes.
+    let to_production = pipes.names.lock().unwrap().remove("a").unwrap();
     Service::<Sum>::recover(config(1, "x", "x")).await.unwrap();
     let first = joined(config(1, "x", "x")).await;
     let staging = [joined(config(2, "y", "x")).await, joined(config(3, "z", "x")).await];
@@ -28,12 +33,8 @@ async fn a_recovered_server_keeps_its_state_when_the_leader_of_another_recovery_
         server.snapshot().await.unwrap();
     }
 
-    // The recovered server has a lower term and a shorter log. It then gets the IP address of its twin.
-    Service::<Sum>::recover(config(1, "a", "a")).await.unwrap();
-    let production = joined(config(1, "a", "a")).await;
-    assert_eq!(production.submit(1).await, Ok(1));
-    pipes.lead("x", &pipes.transport("a"));
-    // That is time for several dials.
+    // Production gets the IP address of its twin. The ticks leave time for several dials.
+    pipes.lead("x", &to_production);
     for _ in 0..12 {
         soon(production.node().next_tick()).await.unwrap();
     }
