@@ -159,12 +159,14 @@ mod tests {
 
     use super::*;
 
+    type Texts = Vec<Arc<str>>;
+
     /// Returns a machine whose state is `mib` texts of 1 MiB, followed by the text `end`.
     fn machine(
         home: &tempfile::TempDir,
         mib: usize,
         end: &str,
-    ) -> (Box<dyn StateMachine>, Arc<RwLock<Vec<Arc<str>>>>) {
+    ) -> (Box<dyn StateMachine>, Arc<RwLock<Texts>>) {
         let rules = Rules {
             version: 0,
             apply: Box::new(|_, _, _| Ok(Bytes::empty())),

@@ -119,7 +119,7 @@ async fn serve(
                     sleep(pause).await;
                     stream.write_u8(byte).await.expect("an answer");
                 }
-                std::future::pending().await
+                std::future::pending::<()>().await;
             }
             Act::Hang => std::future::pending().await,
         }
