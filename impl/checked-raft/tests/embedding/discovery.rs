@@ -140,3 +140,12 @@ async fn seeds_that_cannot_be_right_are_refused_at_once() {
         assert!(why.starts_with("invalid configuration"), "{why}");
     }
 }
+
+#[tokio::test]
+async fn empty_servers_that_disagree_about_the_seeds_bootstrap_no_cluster() {
+    let pipes = Pipes::new();
+    tokio::select! {
+        opened = Service::<Sum>::open(pipes.config("b", &ABC)) => panic!("{opened:?}"),
+        () = await_obstacle(pipes.config("a", &["a", "b"]), "has different seeds") => {}
+    }
+}

@@ -221,6 +221,14 @@ async fn a_salvage_skips_a_later_snapshot_that_is_damaged() {
 }
 
 #[tokio::test]
+async fn what_an_interrupted_restore_has_left_is_not_salvaged() {
+    let site = with_snapshot_and_log().await;
+    fs::write(site.home.path().join("1/raft/unfinished"), "").unwrap();
+    let error = Service::<Sum>::salvage(site.config(1)).await.unwrap_err();
+    assert!(matches!(error, ServiceError::Node(NodeError::UnfinishedData { .. })), "{error}");
+}
+
+#[tokio::test]
 async fn a_restore_is_refused_where_the_state_of_another_server_is_left() {
     let pipes = Pipes::new();
     let (_, backup) = pipes.start("a", &["a"]).await.backup(Vec::new()).await.unwrap();

@@ -4,6 +4,7 @@
 //! `raftgate model log` explores short runs exhaustively. These are long, and have other file sizes and full disks.
 
 use raft_core::PersistentState;
+use raft_node::startup;
 use raft_node::storage::directory::OsDirectory;
 use raft_node::storage::log_store::{LogStore, Sizes};
 use raft_testing::size;
@@ -160,4 +161,55 @@ fn a_scrub_after_a_failed_write_rewrites_nothing_and_does_not_revive_the_log() {
         (disks.faults.operations(), home.path().read_dir().unwrap().count()),
         (operations, 0)
     );
+}
+
+#[test]
+fn a_repair_that_meets_a_full_disk_at_any_point_loses_nothing() {
+    let home = tempfile::tempdir().unwrap();
+    let directory = OsDirectory::at(home.path()).unwrap();
+    // A repair keeps the simulated files, because those of their names are locked.
+    let _locked = startup::open_files(&*directory).unwrap();
+    let mut obstacles = 0;
+    for fails_at in 0.. {
+        let disks =
+            Disks::new(Default::default(), Sizes { growth: (2048, 4096), ..Sizes::default() });
+        let (mut store, mut state) = disks.open().unwrap();
+        store.commit(vec![append(&mut state, 10)]).unwrap();
+        let failure = disks.faults.operations() + fails_at;
+        disks.faults.for_lack_of_room();
+        disks.faults.fail_once(fails_at);
+        let repaired = store.repair(&*directory, &store.extents());
+        if disks.faults.operations() <= failure {
+            break;
+        }
+        if let Ok(scrubbed) = &repaired {
+            assert!(scrubbed.obstacle.is_some(), "operation {fails_at}");
+            obstacles += 1;
+            store.commit(vec![append(&mut state, 10)]).unwrap();
+        }
+        for kept in [false, true] {
+            match disks.after_power_loss(|| kept).open() {
+                Ok((_, found)) => assert_eq!(found, state, "operation {fails_at}"),
+                // After a repair that has failed halfway, the log still counts as damaged.
+                Err(error) => assert!(repaired.is_err(), "operation {fails_at}: {error}"),
+            }
+        }
+    }
+    assert!(obstacles > 0);
+}
+
+#[test]
+fn an_intact_record_that_this_release_cannot_decode_is_not_skipped() {
+    let disks = Disks::default();
+    let (mut store, mut state) = disks.open().unwrap();
+    store.commit(vec![append(&mut state, 10)]).unwrap();
+    let mut files = disks.files.each_ref().map(Disk::contents);
+    let record = files[0].chunks_mut(512).rfind(|it| it.starts_with(b"RLOG")).unwrap();
+    // The body follows a header of 28 bytes, and begins with its variant.
+    let end = 28 + usize::from(record[4]);
+    record[28] = 0x7f;
+    let checksum = crc32fast::hash(&[&record[4..24], &record[28..end]].concat());
+    record[24..28].copy_from_slice(&checksum.to_le_bytes());
+    let error = Disks::new(files.map(Disk::with), disks.sizes).open().map(drop).unwrap_err();
+    assert!(error.to_string().contains("this release cannot read it"), "{error}");
 }

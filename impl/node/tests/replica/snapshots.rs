@@ -6,14 +6,17 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot,
     LeaderStability, LogPosition, Message, Payload, ReadRound, Snapshot, Term,
 };
+use raft_node::applier::Done;
 use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::protocol::wire::Frame;
 use raft_node::replica::HOUSEKEEPING;
 use raft_node::replica::effect::ReplicaEffect;
 use raft_node::replica::timers::Timer;
 use raft_node::storage::snapshot_store::SnapshotName;
-use raft_node::{Bounds, PASSED_OVER};
+use raft_node::{Bounds, PASSED_OVER, StateMachine as _};
 
 use super::{IDLE, SECOND, Server, THREE};
+use crate::embedded::bank::Bank;
 
 /// Returns a leader that has applied two entries and stored a snapshot after the first.
 fn leader_with_a_snapshot() -> Server {
@@ -80,9 +83,8 @@ fn the_former_snapshot_is_deleted_only_when_the_compaction_is_durable() {
     assert!(server.replica.effects(now, IDLE).iter().any(removes));
 }
 
-/// Returns a follower that has installed a snapshot of 100,000 entries, which its state machine still restores.
-fn restoring() -> Server {
-    let mut server = Server::starts(LeaderStability::off(), Bounds::default());
+/// Returns the offer of a snapshot of 100,000 entries, by the leader of a term.
+fn offer(term: Term) -> Message {
     let last_included = LogPosition { term: Term(1), index: Index(100_000) };
     let name = SnapshotName { last_included, length: 3, checksum: 4 };
     let snapshot = Snapshot {
@@ -91,8 +93,39 @@ fn restoring() -> Server {
         handle: name.handle(),
         membership: None,
     };
-    let offer = InstallSnapshot { term: Term(1), snapshot, read_round: ReadRound(0) };
-    server.receive(SECOND, Message::InstallSnapshot(offer));
+    Message::InstallSnapshot(InstallSnapshot { term, snapshot, read_round: ReadRound(0) })
+}
+
+#[test]
+fn an_offer_of_a_snapshot_counts_only_on_the_connection_that_brings_its_file() {
+    assert!(PeerMessage::of(Frame::Raft(offer(Term(1)))).is_none());
+}
+
+#[test]
+fn a_view_that_an_installed_snapshot_has_overtaken_is_dropped_and_blocks_no_later_one() {
+    let (mut server, bank) = (Server::leads(), Bank::default());
+    bank.lock().memory.applied = Index(1);
+    assert!(takes_one(&mut server, SECOND));
+    server.receive(SECOND, offer(Term(2)));
+    assert!(server.replica.view(bank.snapshot().unwrap()).is_none());
+    server.work(SECOND);
+    server.replica.applied(SECOND, Done { index: Index(100_000), answers: Vec::new() });
+    let request = AppendEntries {
+        term: Term(2),
+        prev_log: LogPosition { term: Term(1), index: Index(100_000) },
+        entries: vec![Entry { term: Term(2), payload: Payload::Noop }],
+        leader_commit: Index(100_001),
+        read_round: ReadRound(0),
+    };
+    server.receive(SECOND, Message::AppendEntries(request));
+    server.advance(SECOND + HOUSEKEEPING);
+    assert!(takes_one(&mut server, SECOND + HOUSEKEEPING));
+}
+
+/// Returns a follower that has installed a snapshot of 100,000 entries, which its state machine still restores.
+fn restoring() -> Server {
+    let mut server = Server::starts(LeaderStability::off(), Bounds::default());
+    server.receive(SECOND, offer(Term(1)));
     assert_eq!(server.replica.stepper().node().last_applied, Index(0));
     server
 }
