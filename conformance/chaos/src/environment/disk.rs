@@ -1,14 +1,17 @@
 //! A server's disk: the registers of `preload.c`, its unsynced changes, and a small file system that can fill up.
 
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use raft_support::process::output;
 
 use super::power_loss::PageCache;
+use super::process::output_within;
 use crate::protocol::VOLUME;
 
 /// The file of the registers, in a server's directory.
@@ -27,9 +30,12 @@ pub(crate) enum Register {
     FailedFsyncs,
     Crashes,
     FailedOpens,
+    /// The number of processes that have loaded the library.
+    Loads,
 }
 
 pub(crate) struct Disk {
+    directory: PathBuf,
     registers: File,
     pub(crate) cache: PageCache,
     pub(crate) may_lose_power: bool,
@@ -43,17 +49,40 @@ impl Disk {
         let volume = directory.join(VOLUME);
         fs::create_dir_all(&volume)?;
         let registers = File::create_new(directory.join(REGISTERS))?;
-        registers.set_len(4 * (Register::FailedOpens as u64 + 1))?;
+        registers.set_len(4 * (Register::Loads as u64 + 1))?;
         if can_fill {
             mount(&volume, &format!("size={CAPACITY}"))?;
         }
         let cache = PageCache::create(&volume, &directory.join("undo"))?;
-        Ok(Disk { registers, cache, may_lose_power: true, tmpfs: can_fill.then_some(volume) })
+        let (directory, tmpfs) = (directory.to_owned(), can_fill.then_some(volume));
+        Ok(Disk { directory, registers, cache, may_lose_power: true, tmpfs })
     }
 
-    /// Tells the preloaded library of a process about this disk. The process has to start in the server's directory.
-    pub(crate) fn attach(&self, command: &mut Command) {
-        self.cache.attach(command.env("CHAOS_DISK", REGISTERS));
+    /// Preloads the library into a process, and tells it about this disk.
+    pub(crate) fn attach(&self, command: &mut Command, library: &Path) {
+        command.env("LD_PRELOAD", library).env("CHAOS_DISK", self.directory.join(REGISTERS));
+        self.cache.attach(command);
+    }
+
+    /// Fails unless the library was loaded since [`Register::Loads`] had the value `before`. The loader only warns if it
+    /// cannot load a library, and a process without it would meet no fault.
+    pub(crate) fn check_loaded(&self, before: u32, program: impl Display) -> io::Result<()> {
+        if self.get(Register::Loads)? > before {
+            return Ok(());
+        }
+        let reason = format!("{program} has not loaded the library that injects faults");
+        Err(io::Error::new(ErrorKind::Unsupported, reason))
+    }
+
+    /// Runs an [attached](Disk::attach) command to its end, as [`output_within`] does.
+    pub(crate) fn run(
+        &self,
+        command: &mut Command,
+        limit: Duration,
+    ) -> io::Result<Result<String, String>> {
+        let loads = self.get(Register::Loads)?;
+        let output = output_within(command, limit)?;
+        self.check_loaded(loads, command.get_program().display()).map(|()| output)
     }
 
     pub(crate) fn set(&self, register: Register, value: u32) -> io::Result<()> {
@@ -105,5 +134,19 @@ impl Drop for Disk {
             // Otherwise the mount ends with the namespace.
             let _ = output(Command::new("umount").args(["-n", "-l"]).arg(volume));
         }
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_that_succeeds_without_the_library_is_an_error() {
+        let home = tempfile::tempdir().unwrap();
+        let (disk, mut command) = (Disk::create(home.path(), false).unwrap(), Command::new("true"));
+        disk.attach(&mut command, &home.path().join("missing.so"));
+        let error = disk.run(&mut command, Duration::from_mins(1)).unwrap_err();
+        assert_eq!(error.to_string(), "true has not loaded the library that injects faults");
     }
 }

@@ -19,17 +19,26 @@ int cache_open(const char *path, int flags, int mode);
 // Shared with the test through a file. `Register` in disk.rs has the same order.
 static struct {
     _Atomic int latency_ms, extra_latency_ms, is_failing, fsyncs_until_crash;
-    _Atomic int delayed_fsyncs, failed_fsyncs, crashes, failed_opens;
+    _Atomic int delayed_fsyncs, failed_fsyncs, crashes, failed_opens, loads;
 } *disk;
-static in_port_t peer_port, proxy_port;
+
+// Connections to port `from` go to port `to` of the same host. $CHAOS_REDIRECTS lists them as "FROM:TO FROM:TO".
+#define MAX_REDIRECTS 4
+static struct { in_port_t from, to; } redirects[MAX_REDIRECTS];
+static int redirect_count;
 
 __attribute__((constructor)) static void attach(void) {
     int file = syscall(SYS_openat, AT_FDCWD, getenv("CHAOS_DISK"), O_RDWR);
     disk = mmap(NULL, sizeof *disk, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (disk == MAP_FAILED) abort();
     close(file);
-    peer_port = htons(atoi(getenv("CHAOS_PEER_PORT")));
-    proxy_port = htons(atoi(getenv("CHAOS_PROXY_PORT")));
+    char *rest = getenv("CHAOS_REDIRECTS");
+    for (; rest && *rest; redirect_count++) {
+        if (redirect_count == MAX_REDIRECTS) abort();
+        redirects[redirect_count].from = htons(strtol(rest, &rest, 10));
+        redirects[redirect_count].to = htons(strtol(rest + 1, &rest, 10));
+    }
+    disk->loads++;
 }
 
 int fsync(int file) {
@@ -65,6 +74,8 @@ int open64(const char *path, int flags, ...) {
 int connect(int socket, const struct sockaddr *address, socklen_t length) {
     if (address->sa_family != AF_INET) return syscall(SYS_connect, socket, address, length);
     struct sockaddr_in to = *(const struct sockaddr_in *)address;
-    if (to.sin_port == peer_port) to.sin_port = proxy_port;
+    for (int it = 0; it < redirect_count; it++) {
+        if (to.sin_port == redirects[it].from) to.sin_port = redirects[it].to;
+    }
     return syscall(SYS_connect, socket, &to, sizeof to);
 }

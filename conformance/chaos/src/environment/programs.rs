@@ -2,10 +2,13 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 use std::{fs, io};
 
 use raft_support::process::output;
 use tempfile::TempDir;
+
+use super::disk::Disk;
 
 /// The subcommand with which the running program has to call [`service_main`](crate::service_main).
 pub const SERVICE_COMMAND: &str = "chaos-service";
@@ -26,7 +29,8 @@ impl Programs {
     ///
     /// # Errors
     ///
-    /// Fails without a C compiler or a temporary directory.
+    /// Fails without a C compiler or a temporary directory. The kind is [`io::ErrorKind::Unsupported`] if the library cannot
+    /// be loaded from that directory.
     pub fn prepare(directory: &Path) -> io::Result<Programs> {
         rlimit::increase_nofile_limit(1 << 16)?;
         let (directory, build) = (std::path::absolute(directory)?, tempfile::tempdir()?);
@@ -37,7 +41,11 @@ impl Programs {
         let mut cc = Command::new("cc");
         output(cc.args(["-shared", "-fPIC", "-pthread", "-o"]).args([&preload, &main, &cache]))
             .map_err(|why| io::Error::other(format!("cc: {why}")))?;
+        let (service, disk) = (std::env::current_exe()?, Disk::create(build.path(), false)?);
+        let mut probe = Command::new(&service);
+        disk.attach(probe.arg("--help"), &preload);
+        let _ = disk.run(&mut probe, Duration::from_mins(1))?;
         let [raftd, raftctl] = ["raftd", "raftctl"].map(|it| directory.join(it));
-        Ok(Programs { service: std::env::current_exe()?, raftd, raftctl, preload, _build: build })
+        Ok(Programs { service, raftd, raftctl, preload, _build: build })
     }
 }

@@ -1,5 +1,6 @@
 //! What the runs need from the machine: current servers, and the right to mount small file systems.
 
+use std::io::ErrorKind;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -38,11 +39,15 @@ pub(super) fn prepare(plans: &[Plan], programs: Option<&Path>) -> Result<Program
         }
         directory
     };
-    Programs::prepare(&directory).map_err(|error| {
-        Failure::input(
+    Programs::prepare(&directory).map_err(|error| match error.kind() {
+        ErrorKind::Unsupported => Failure::input(
+            format!("{error}, from {}", std::env::temp_dir().display()),
+            "set TMPDIR to a directory that has no space or colon in its path, and is not mounted with noexec",
+        ),
+        _ => Failure::input(
             format!("cannot build the library that injects faults: {error}"),
             "install a C compiler as `cc`",
-        )
+        ),
     })
 }
 

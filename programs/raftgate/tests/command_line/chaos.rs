@@ -83,3 +83,14 @@ fn a_selection_that_cannot_run_is_refused_with_advice() {
         assert!(stderr(&output).contains(advice), "{}", stderr(&output));
     }
 }
+
+#[test]
+fn no_run_begins_if_the_loader_ignores_the_library_that_injects_faults() {
+    let temporary = tempfile::TempDir::with_prefix("with space").unwrap();
+    let mut command = chaos("--runs 1 --target memory-fixed --only kill");
+    let output = command.env("TMPDIR", temporary.path()).output().unwrap();
+    assert_exit(&output, 2);
+    for text in ["has not loaded the library that injects faults", "set TMPDIR"] {
+        assert!(stderr(&output).contains(text), "{}", stderr(&output));
+    }
+}

@@ -48,8 +48,7 @@ fn assert_leaves(change: fn(), allowed: &[&str]) {
         let disk = Disk::create(home.path(), false).unwrap();
         let mut this_test = Command::new(&programs.service);
         this_test.args(["--exact", std::thread::current().name().unwrap()]);
-        this_test.env("CHAOS_PEER_PORT", "0").env("CHAOS_PROXY_PORT", "0");
-        disk.attach(this_test.env("LD_PRELOAD", &programs.preload).current_dir(&home));
+        disk.attach(this_test.current_dir(&home), &programs.preload);
         output(&mut this_test).unwrap();
         disk.cache.lose_power(&mut SmallRng::seed_from_u64(seed)).unwrap();
         describe(&home.path().join(VOLUME))
