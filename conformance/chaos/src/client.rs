@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use crate::environment::programs::Programs;
 use crate::feature::Target;
 use crate::protocol::{CLIENT_TIMEOUT, Error, Host, Request, Response};
 use crate::raftd;
@@ -13,7 +15,7 @@ use crate::raftd;
 #[derive(Clone)]
 pub(crate) struct Access {
     pub(crate) target: Target,
-    pub(crate) raftctl: PathBuf,
+    pub(crate) programs: Arc<Programs>,
     /// The file of trusted CAs, with TLS.
     pub(crate) authorities: Option<PathBuf>,
 }
@@ -54,10 +56,10 @@ impl Client {
     }
 
     fn connect(&self, host: Host) -> io::Result<Connection> {
-        let Access { target, raftctl, authorities } = self.access.clone();
+        let Access { target, programs, authorities } = self.access.clone();
         if target == Target::Raftd {
             return Ok(Connection::Raftd(
-                raftd::Connection::new(host, raftctl, authorities)?.into(),
+                raftd::Connection::new(host, programs, authorities)?.into(),
             ));
         }
         let stream = TcpStream::connect_timeout(&host.for_clients().into(), CLIENT_TIMEOUT)?;

@@ -222,6 +222,10 @@ pub(crate) enum Error {
     AnswerLost,
     /// The answer names another command or index.
     WrongAnswer(String),
+    /// A power loss has damaged a backup that was reported as written.
+    NotDurable(String),
+    /// The test itself has failed.
+    Incomplete(String),
 }
 
 pub(crate) type Response = Result<Reply, Error>;

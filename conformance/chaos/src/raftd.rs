@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -10,16 +11,23 @@ use itertools::Itertools as _;
 use raft_kv::api::{Outcome, StatusReport, Vote, Written};
 use raft_kv::client::{self, Address, Client, Expected, Options, Swapped, Tls};
 use raft_linearizability::{Answer, Operation};
+use rand::SeedableRng as _;
+use rand::rngs::SmallRng;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::environment::disk::Disk;
 use crate::environment::process::output_within;
+use crate::environment::programs::Programs;
 use crate::feature::Feature;
 use crate::protocol::{
     Backup, CANARY_KEY, CLIENT_TIMEOUT, DATA, DIVERGED_VALUE, ELECTION_TIMEOUT, Error, HEARTBEAT,
     Host, Member, PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task,
+    VOLUME,
 };
 
 const CONFIG_FILE: &str = "raftd.toml";
+
+const RAFTCTL_TIMEOUT: Duration = CLIENT_TIMEOUT.saturating_mul(2);
 
 /// Writes the configuration into a server's directory, and returns the arguments for a task.
 pub(crate) fn prepare(
@@ -97,14 +105,14 @@ pub(crate) struct Connection {
     /// Stays at the server.
     local: Client,
     runtime: Runtime,
-    raftctl: PathBuf,
+    programs: Arc<Programs>,
     authorities: Option<PathBuf>,
 }
 
 impl Connection {
     pub(crate) fn new(
         host: Host,
-        raftctl: PathBuf,
+        programs: Arc<Programs>,
         authorities: Option<PathBuf>,
     ) -> io::Result<Connection> {
         let tls = authorities.as_ref().map(|it| Tls::read(it, None)).transpose();
@@ -115,13 +123,15 @@ impl Connection {
         let options = Options { request_timeout: CLIENT_TIMEOUT, deadline: Duration::ZERO, tls };
         let client = || Client::new(vec![url.clone()], options.clone()).map_err(io::Error::other);
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        Ok(Connection { calls: client()?, local: client()?, runtime, raftctl, authorities })
+        Ok(Connection { calls: client()?, local: client()?, runtime, programs, authorities })
     }
 
     pub(crate) fn ask(&mut self, request: &Request) -> Response {
         let at = |it: &Host| format!("--peer {} --client {}", it.for_peers(), it.for_clients());
         let words = match request {
-            Request::Backup { directory } => return self.backup(directory),
+            Request::Backup { directory } => {
+                return self.backup(directory).map_err(|it| Error::Incomplete(it.to_string()))?;
+            }
             Request::Transfer { to } => format!("transfer {to}"),
             Request::Drain { id } => format!("drain {id}"),
             Request::AddLearner { id, host } => format!("member add {id} {}", at(host)),
@@ -144,26 +154,44 @@ impl Connection {
                 });
             }
         };
-        self.raftctl(&words.split(' ').collect_vec()).map(|_| Reply::Done)
+        let output = output_within(self.raftctl().args(words.split(' ')), RAFTCTL_TIMEOUT);
+        output.unwrap_or_else(|it| Err(it.to_string())).map(|_| Reply::Done).map_err(Error::Unknown)
     }
 
-    fn backup(&self, directory: &Path) -> Response {
-        let path = PathBuf::from(self.raftctl(&["backup", &directory.to_string_lossy()])?.trim());
-        let name = path.file_name().and_then(|it| it.to_str()?.parse::<SnapshotName>().ok());
-        let name =
-            name.ok_or_else(|| Error::WrongAnswer(format!("{} is no backup", path.display())))?;
-        Ok(Reply::Backup(Backup { index: name.last_included.index.0, path }))
+    /// Takes a backup on a machine that loses power as soon as `raftctl` has succeeded. Then moves it into `directory`.
+    fn backup(&self, directory: &Path) -> io::Result<Response> {
+        let machine = tempfile::tempdir_in(directory)?;
+        let (disk, mut command) = (Disk::create(machine.path(), false)?, self.raftctl());
+        // raftctl has to create this directory, durably too.
+        command.arg("backup").arg(machine.path().join(VOLUME).join("backups"));
+        disk.attach(&mut command, &self.programs.preload);
+        let written = match disk.run(&mut command, RAFTCTL_TIMEOUT)? {
+            Ok(output) => PathBuf::from(output.trim()),
+            Err(why) => return Ok(Err(Error::Unknown(why))),
+        };
+        let name = written.file_name().unwrap_or_default();
+        let Ok(snapshot) = name.to_string_lossy().parse::<SnapshotName>() else {
+            return Ok(Err(Error::WrongAnswer(format!("{} is no backup", written.display()))));
+        };
+        let (index, path) = (snapshot.last_included.index.0, directory.join(name));
+        let lost = disk.cache.lose_power(&mut SmallRng::seed_from_u64(index))?;
+        if lost.iter().any(|it| written.starts_with(machine.path().join(VOLUME).join(it))) {
+            return Ok(Err(Error::NotDurable(format!(
+                "raftctl has reported a backup, but a power loss takes back unsynced changes of {lost:?}"
+            ))));
+        }
+        fs::rename(&written, &path)?;
+        Ok(Ok(Reply::Backup(Backup { index, path })))
     }
 
-    fn raftctl(&self, words: &[&str]) -> Result<String, Error> {
-        let mut command = Command::new(&self.raftctl);
-        command.args(["--servers", &self.local.target().to_string()]).args(words);
+    fn raftctl(&self) -> Command {
+        let mut command = Command::new(&self.programs.raftctl);
+        command.args(["--servers", &self.local.target().to_string()]);
         command.arg(format!("--timeout={}ms", REQUEST_TIMEOUT.as_millis()));
         if let Some(authorities) = &self.authorities {
             command.arg("--ca").arg(authorities);
         }
-        let output = output_within(&mut command, 2 * CLIENT_TIMEOUT);
-        output.unwrap_or_else(|error| Err(error.to_string())).map_err(Error::Unknown)
+        command
     }
 }
 

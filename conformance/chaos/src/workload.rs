@@ -56,8 +56,13 @@ impl Shared {
         let (due, directory) =
             (self.ledger.locked().acknowledged(), self.directory.join(directory));
         fs::create_dir_all(&directory)?;
-        let Ok(Reply::Backup(backup)) = ask(&Request::Backup { directory }) else {
-            return Ok(None);
+        let backup = match ask(&Request::Backup { directory }) {
+            Ok(Reply::Backup(backup)) => backup,
+            Err(Error::NotDurable(details)) => {
+                return Err(Property::CompleteBackups.violated(details));
+            }
+            Err(Error::Incomplete(reason)) => return Err(Stop::Incomplete(reason)),
+            _ => return Ok(None),
         };
         let index = backup.index;
         require!(

@@ -68,7 +68,6 @@ pub(crate) struct Cluster<'r> {
     servers_created: u64,
     fsync_ms: u32,
     limits: Limits,
-    programs: Arc<Programs>,
     is_cancelled: &'r dyn Fn() -> bool,
 }
 
@@ -85,7 +84,7 @@ impl<'r> Cluster<'r> {
         let shared = Shared {
             features: plan.features.clone(),
             directory: directory.to_owned(),
-            access: Access { target: plan.target, raftctl: programs.raftctl.clone(), authorities },
+            access: Access { target: plan.target, programs, authorities },
             journal: Journal::create(directory)?,
             ledger: Mutex::default(),
             hosts: Mutex::default(),
@@ -115,7 +114,6 @@ impl<'r> Cluster<'r> {
             first_index: 0,
             latest_leader: (0, 0),
             servers_created: 0,
-            programs,
             is_cancelled,
         };
         if plan.target.is_service() {
@@ -159,7 +157,7 @@ impl<'r> Cluster<'r> {
         };
         let name = format!("server-{}", self.servers_created);
         let (random, shared) = (SmallRng::from_rng(&mut self.random), self.shared.clone());
-        let server = Server::create(name, settings, role, random, shared, self.programs.clone())?;
+        let server = Server::create(name, settings, role, random, shared)?;
         server.disk.set(Register::LatencyMs, self.fsync_ms)?;
         self.certify(&server).map(|()| server)
     }

@@ -1,5 +1,5 @@
-// Preloaded into each server. It gives the server a disk whose fsyncs are slow, fail or kill the process, and sends its
-// connections to peers through proxies. No fsync reaches the real disk: page_cache.c simulates what is durable.
+// Preloaded into each server, and into `raftctl backup`. It gives the process a disk whose fsyncs are slow, fail or kill
+// it, and sends its connections through proxies. No fsync reaches the real disk: page_cache.c simulates what is durable.
 
 #define _GNU_SOURCE
 #include <errno.h>

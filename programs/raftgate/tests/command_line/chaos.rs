@@ -29,6 +29,13 @@ fn a_run_that_passes_counts_its_effects_and_leaves_no_files() {
 }
 
 #[test]
+fn a_backup_that_raftctl_has_reported_survives_a_power_loss() {
+    let mut command = chaos("--seed 1 --runs 1 --target raftd --only backups --shrink 0s");
+    let output = command.arg("--programs").arg(raftd().parent().unwrap()).output().unwrap();
+    assert_exit(&output, 0);
+}
+
+#[test]
 fn a_server_that_cannot_restart_is_reported_with_its_files_and_the_one_feature_that_shows_it() {
     let home = tempfile::tempdir().unwrap();
     let [wrapper, results] = ["raftd", "results.json"].map(|it| home.path().join(it));
