@@ -90,6 +90,7 @@ features! {
     Setting {
         IdempotencyKeys: "a repeated command got its first answer",
         Reads: "a read was answered",
+        StreamedWrites: "a follower lost the leader's reply to a write that it had forwarded",
         Subscriptions: "a resumed subscription delivered commands",
         Backups: "a backup was written under load",
         Snapshots: "a server compacted its log",
@@ -155,6 +156,7 @@ impl Feature {
             | F::FullLog
             | F::Poison
             | F::Import => target.is_service(),
+            F::StreamedWrites => !target.is_service(),
             F::ManualBootstrap | F::SelfHealing => target.uses_discovery(),
             F::OwnDatabase => target.is_service() && !target.is_in_memory(),
             F::ReuseId | F::ReinitFounders => !target.uses_discovery(),

@@ -51,6 +51,11 @@ impl Host {
         SocketAddrV4::new(self.0, 11_300)
     }
 
+    /// Returns the proxy for the requests that other servers forward to this host.
+    pub(crate) fn for_forwarding(self) -> SocketAddrV4 {
+        SocketAddrV4::new(self.0, 11_301)
+    }
+
     pub(crate) fn for_peers(self) -> SocketAddrV4 {
         SocketAddrV4::new(self.0, 11_400)
     }
@@ -120,6 +125,16 @@ impl Settings {
     pub(crate) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
     }
+
+    /// Returns the ports that this server dials, each with the port of the proxy that `preload.c` puts in its place.
+    pub(crate) fn redirects(&self) -> Vec<(u16, u16)> {
+        let host = self.host;
+        let mut ports = vec![(host.for_peers().port(), host.proxy_port())];
+        if self.has(Feature::StreamedWrites) {
+            ports.push((host.for_clients().port(), host.for_forwarding().port()));
+        }
+        ports
+    }
 }
 
 /// What a process does. All but `Serve` are offline procedures.
@@ -150,6 +165,12 @@ pub(crate) enum Request {
     Call {
         key: String,
         operation: Operation,
+        idempotency_key: Option<IdempotencyKey>,
+    },
+    /// An append with a chunked body. A follower of raftd forwards it, instead of redirecting the client.
+    StreamedAppend {
+        key: String,
+        token: String,
         idempotency_key: Option<IdempotencyKey>,
     },
     /// A read that reflects at least this index.

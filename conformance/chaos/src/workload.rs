@@ -256,7 +256,15 @@ impl Worker {
         idempotency_key: Option<IdempotencyKey>,
     ) -> Response {
         let ticket = self.record.history.invoke(self.number, key.into(), operation.clone());
-        let request = Request::Call { key: key.to_owned(), operation, idempotency_key };
+        let (key, may_stream) =
+            (key.to_owned(), self.shared.features.contains(&Feature::StreamedWrites));
+        let request = match operation {
+            Operation::Append { suffix } if may_stream && self.random.random_ratio(1, 8) => {
+                let token = String::from_utf8_lossy(&suffix).into_owned();
+                Request::StreamedAppend { key, token, idempotency_key }
+            }
+            operation => Request::Call { key, operation, idempotency_key },
+        };
         let mut response = self.send(&request);
         while matches!(response, Err(Error::Unknown(_)))
             && idempotency_key.is_some()

@@ -50,6 +50,7 @@ impl Cluster<'_> {
         if self.servers.iter().any(|it| it.role == Role::Learner) {
             self.count(Feature::Learner);
         }
+        self.network.effects().for_each(|it| self.count(it));
         Ok(())
     }
 

@@ -99,7 +99,7 @@ impl<'r> Cluster<'r> {
             random,
             servers: Vec::new(),
             outsiders: Vec::new(),
-            network: Network::reserve()?,
+            network: Network::reserve(&plan.features)?,
             founders: BTreeMap::new(),
             authorities: Vec::new(),
             poison_fixed_through: 0,

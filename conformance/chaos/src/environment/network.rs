@@ -12,25 +12,30 @@ use itertools::iproduct;
 use tokio::runtime::{Builder, Runtime};
 
 use super::proxy::Link;
+use crate::feature::{Feature, Features};
 use crate::protocol::Host;
 
 pub(crate) struct Network {
     latest: Host,
     links: BTreeMap<(Host, Host), Link>,
+    /// For each host, the link by which the followers of raftd forward requests to it.
+    forwarding: BTreeMap<Host, Link>,
+    features: Features,
     runtime: Runtime,
     /// Keeps other runs out of the subnet.
     _reservation: TcpListener,
 }
 
 impl Network {
-    pub(crate) fn reserve() -> io::Result<Network> {
+    pub(crate) fn reserve(features: &Features) -> io::Result<Network> {
         let reserve = || {
             let host = Host(Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), 0));
             TcpListener::bind(host.for_peers()).map(|it| (host, it))
         };
         let (latest, reservation) = reserve().or_else(|_| reserve()).or_else(|_| reserve())?;
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_io().build()?;
-        Ok(Network { latest, links: BTreeMap::new(), runtime, _reservation: reservation })
+        let ((links, forwarding), features) = (Default::default(), features.clone());
+        Ok(Network { latest, links, forwarding, features, runtime, _reservation: reservation })
     }
 
     /// Returns a host that has not been used. A run needs fewer than the 254 that there are.
@@ -48,7 +53,19 @@ impl Network {
                 entry.insert(Link::new(self.runtime.handle(), proxy, to.for_peers().into())?);
             }
         }
+        for to in hosts.iter().filter(|_| self.features.contains(&Feature::StreamedWrites)) {
+            if let Entry::Vacant(entry) = self.forwarding.entry(*to) {
+                let (proxy, target) = (to.for_forwarding().into(), to.for_clients().into());
+                entry.insert(Link::new(self.runtime.handle(), proxy, target)?).lose_replies();
+            }
+        }
         Ok(())
+    }
+
+    /// Returns the settings of the network that have had their effect.
+    pub(crate) fn effects(&self) -> impl Iterator<Item = Feature> {
+        let has_lost_reply = self.forwarding.values().any(|it| it.resets() > 0);
+        has_lost_reply.then_some(Feature::StreamedWrites).into_iter()
     }
 
     /// Returns the link between two [connected](Network::connect) hosts.

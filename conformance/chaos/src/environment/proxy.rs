@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -43,6 +43,7 @@ struct Counters {
     /// The connections with a lower number go silent, each after that many further bytes.
     silent_below: AtomicU64,
     silent_after: AtomicU64,
+    loses_replies: AtomicBool,
 }
 
 impl Link {
@@ -76,6 +77,11 @@ impl Link {
     pub(crate) fn silence(&self, further: u64, bytes: u64) {
         self.counters.silent_after.store(bytes, Relaxed);
         self.counters.silent_below.store(self.connections() + further, Relaxed);
+    }
+
+    /// Makes the link reset a connection now and then, in place of passing on the target's reply.
+    pub(crate) fn lose_replies(&self) {
+        self.counters.loses_replies.store(true, Relaxed);
     }
 
     /// Returns whether a connection is held up at this moment.
@@ -143,8 +149,8 @@ async fn relay(
         let (mut near_in, mut near_out) = near.split();
         let (mut far_in, mut far_out) = far.split();
         tokio::select! {
-            ended = pump(&mut near_in, &mut far_out, modes.clone(), true, passes) => ended,
-            ended = pump(&mut far_in, &mut near_out, modes.clone(), false, passes) => ended,
+            ended = pump(&mut near_in, &mut far_out, modes.clone(), &counters, true, passes) => ended,
+            ended = pump(&mut far_in, &mut near_out, modes.clone(), &counters, false, passes) => ended,
             _ = modes.wait_for(|mode| *mode == Mode::Reset) => Ended::Reset,
             _ = targets.changed() => Ended::Reset,
         }
@@ -178,6 +184,7 @@ async fn pump(
     from: &mut (impl AsyncRead + Unpin),
     to: &mut (impl AsyncWrite + Unpin),
     mut modes: watch::Receiver<Mode>,
+    counters: &Counters,
     dialled: bool,
     passes: impl Fn(usize) -> usize,
 ) -> Ended {
@@ -189,6 +196,9 @@ async fn pump(
         let mode = passable(&mut modes).await;
         carried += read as u64;
         if dialled && matches!(mode, Some(Mode::ResetAfter(limit)) if carried > limit) {
+            return Ended::Reset;
+        }
+        if !dialled && counters.loses_replies.load(Relaxed) && rand::random_ratio(1, 6) {
             return Ended::Reset;
         }
         let passing = passes(read);

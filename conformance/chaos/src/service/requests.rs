@@ -136,6 +136,7 @@ async fn respond<V: Version, S: Store<V>>(
         }
         Request::Remove { id } => service.remove_server(id).await?,
         Request::Diverge => context.diverges.store(true, Ordering::Relaxed),
+        Request::StreamedAppend { .. } => unreachable!("only raftd speaks HTTP"),
     }
     Ok(Reply::Done)
 }

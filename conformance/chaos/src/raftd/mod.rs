@@ -1,5 +1,7 @@
 //! Drives raftd as its users do: by a configuration file, its command line, the client library and `raftctl`.
 
+mod streaming;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -104,6 +106,7 @@ pub(crate) struct Connection {
     calls: Client,
     /// Stays at the server.
     local: Client,
+    tls: Option<Tls>,
     runtime: Runtime,
     programs: Arc<Programs>,
     authorities: Option<PathBuf>,
@@ -123,7 +126,14 @@ impl Connection {
         let options = Options { request_timeout: CLIENT_TIMEOUT, deadline: Duration::ZERO, tls };
         let client = || Client::new(vec![url.clone()], options.clone()).map_err(io::Error::other);
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        Ok(Connection { calls: client()?, local: client()?, runtime, programs, authorities })
+        Ok(Connection {
+            calls: client()?,
+            local: client()?,
+            tls: options.tls,
+            runtime,
+            programs,
+            authorities,
+        })
     }
 
     pub(crate) fn ask(&mut self, request: &Request) -> Response {
@@ -131,6 +141,11 @@ impl Connection {
         let words = match request {
             Request::Backup { directory } => {
                 return self.backup(directory).map_err(|it| Error::Incomplete(it.to_string()))?;
+            }
+            Request::StreamedAppend { key, token, idempotency_key } => {
+                let (server, tls) = (self.local.target(), self.tls.as_ref());
+                let append = streaming::append(server, tls, key, token, *idempotency_key);
+                return self.runtime.block_on(append);
             }
             Request::Transfer { to } => format!("transfer {to}"),
             Request::Drain { id } => format!("drain {id}"),
