@@ -99,6 +99,8 @@ features! {
         Learner: "a learner caught up",
         TwoVersions: "the version gate rejected a command",
         Tls: "the CA and all certificates were rotated",
+        Nat: "a cluster was healthy behind NAT or gateways",
+        Proxies: "a proxy without a backend accepted a connection, and closed it",
         StrictDurability: "a server started with strict durability",
         ManualBootstrap: "a cluster was created on request",
         RelativePaths: "a server changed its working directory",
@@ -142,6 +144,7 @@ features! {
         ReuseId: "a wiped server ran with its old id, without harm",
         SalvageBesideQuorum: "a salvage was refused while the cluster ran",
         ReinitFounders: "replaced initial members ran empty, and formed no cluster",
+        WipeMajority: "a wiped or restored majority was fenced, also behind NAT and gateways",
     }
 }
 
@@ -159,7 +162,7 @@ impl Feature {
             F::StreamedWrites => !target.is_service(),
             F::ManualBootstrap | F::SelfHealing => target.uses_discovery(),
             F::OwnDatabase => target.is_service() && !target.is_in_memory(),
-            F::ReuseId | F::ReinitFounders => !target.uses_discovery(),
+            F::Nat | F::ReuseId | F::ReinitFounders | F::WipeMajority => !target.uses_discovery(),
             _ => true,
         }
     }

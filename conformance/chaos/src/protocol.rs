@@ -60,6 +60,11 @@ impl Host {
         SocketAddrV4::new(self.0, 11_400)
     }
 
+    /// Returns the address at which other sites reach this host through NAT.
+    fn public(self) -> SocketAddrV4 {
+        SocketAddrV4::new(self.0, 11_399)
+    }
+
     /// Returns the port at which every other host has its proxy for connections from this host.
     pub(crate) fn proxy_port(self) -> u16 {
         self.for_peers().port() + u16::from(self.0.octets()[3])
@@ -68,6 +73,17 @@ impl Host {
     pub(crate) fn of(address: &str) -> Option<Host> {
         address.parse().ok().map(|it: SocketAddrV4| Host(*it.ip()))
     }
+}
+
+/// The addresses that a server's configuration has for the other initial members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Routing {
+    /// The addresses that they advertise.
+    Direct,
+    /// Even and odd ids are two sites. A server has the private addresses of its own site, and the public ones of the other.
+    Nat,
+    /// The addresses of gateways that no other server uses.
+    Gateways,
 }
 
 /// The configuration of one server.
@@ -79,6 +95,7 @@ pub(crate) struct Settings {
     pub(crate) id: u64,
     pub(crate) host: Host,
     pub(crate) founders: BTreeMap<u64, Host>,
+    pub(crate) routing: Routing,
     /// The servers that the operator runs: the seeds of discovery, or raftd's fallback addresses.
     pub(crate) seeds: Vec<(u64, Host)>,
     pub(crate) is_upgraded: bool,
@@ -126,10 +143,20 @@ impl Settings {
         self.features.contains(&feature)
     }
 
+    /// Returns the address by which this server knows an initial member.
+    pub(crate) fn address_of(&self, id: u64, host: Host) -> SocketAddrV4 {
+        match self.routing {
+            Routing::Nat if id % 2 != self.id % 2 => host.public(),
+            Routing::Gateways if id != self.id => SocketAddrV4::new(host.0, self.host.proxy_port()),
+            _ => host.for_peers(),
+        }
+    }
+
     /// Returns the ports that this server dials, each with the port of the proxy that `preload.c` puts in its place.
     pub(crate) fn redirects(&self) -> Vec<(u16, u16)> {
         let host = self.host;
-        let mut ports = vec![(host.for_peers().port(), host.proxy_port())];
+        let mut ports =
+            [host.for_peers(), host.public()].map(|it| (it.port(), host.proxy_port())).to_vec();
         if self.has(Feature::StreamedWrites) {
             ports.push((host.for_clients().port(), host.for_forwarding().port()));
         }

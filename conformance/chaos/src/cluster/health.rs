@@ -50,6 +50,9 @@ impl Cluster<'_> {
         if self.servers.iter().any(|it| it.role == Role::Learner) {
             self.count(Feature::Learner);
         }
+        if self.has(Feature::Nat) {
+            self.count(Feature::Nat);
+        }
         self.network.effects().for_each(|it| self.count(it));
         Ok(())
     }

@@ -30,7 +30,7 @@ use crate::faults::Fault;
 use crate::feature::{Feature, Features, Target};
 use crate::journal::Journal;
 use crate::plan::Plan;
-use crate::protocol::{Backup, Host, Limits, Reply, Request, Settings, Status, Task};
+use crate::protocol::{Backup, Host, Limits, Reply, Request, Routing, Settings, Status, Task};
 use crate::server::{HANG_TIMEOUT, Position, Role, Server};
 use crate::violation::{Checked, Property, Stop};
 use crate::workload::{Shared, Workload};
@@ -45,6 +45,7 @@ pub(crate) struct Cluster<'r> {
     pub(crate) outsiders: Vec<Server>,
     pub(crate) network: Network,
     pub(crate) founders: BTreeMap<u64, Host>,
+    pub(crate) routing: Routing,
     pub(crate) authorities: Vec<Authority>,
     /// The poison commands up to this index do no harm to the deployed program.
     pub(crate) poison_fixed_through: u64,
@@ -101,6 +102,7 @@ impl<'r> Cluster<'r> {
             outsiders: Vec::new(),
             network: Network::reserve(&plan.features)?,
             founders: BTreeMap::new(),
+            routing: Routing::Direct,
             authorities: Vec::new(),
             poison_fixed_through: 0,
             restored_from: None,
@@ -147,6 +149,7 @@ impl<'r> Cluster<'r> {
             id: self.servers_created,
             host: host.unwrap_or_else(|| self.network.new_host()),
             founders: self.founders.clone(),
+            routing: self.routing,
             seeds: Vec::new(),
             is_upgraded: self.has(Feature::TwoVersions) && self.random.random(),
             poison_fixed_through: self.poison_fixed_through,
@@ -169,11 +172,18 @@ impl<'r> Cluster<'r> {
             .map_or(Ok(()), |it| it.issue(&server.directory(), &server.settings, &it.pem()))
     }
 
+    /// Returns the number of initial members that are still members.
+    pub(crate) fn remaining_founders(&self) -> usize {
+        self.servers.iter().filter(|it| self.founders.contains_key(&it.settings.id)).count()
+    }
+
     /// Returns one of the ways in which the target adds a voter.
     pub(crate) fn voter_role(&mut self) -> Role {
         // A server with a fixed id asks the initial members, at the addresses that it was started with.
-        let has_founder = self.servers.iter().any(|it| self.founders.contains_key(&it.settings.id));
-        let may_join = self.target.is_service() && has_founder && self.random.random();
+        // If it shares no address with them, it trusts only a majority.
+        let needed = if self.routing == Routing::Direct { 1 } else { self.founders.len() / 2 + 1 };
+        let may_join =
+            self.target.is_service() && self.remaining_founders() >= needed && self.random.random();
         if may_join || self.target.uses_discovery() { Role::Joining } else { Role::Added }
     }
 
@@ -201,7 +211,8 @@ impl<'r> Cluster<'r> {
         let seeds = self.servers.iter().map(|it| (it.settings.id, it.settings.host)).collect_vec();
         for Server { settings, .. } in &mut self.servers {
             (settings.seeds, settings.founders) = (seeds.clone(), self.founders.clone());
-            settings.poison_fixed_through = self.poison_fixed_through;
+            (settings.routing, settings.poison_fixed_through) =
+                (self.routing, self.poison_fixed_through);
         }
         *self.shared.hosts.locked() = seeds.iter().map(|it| it.1).collect();
         self.network.connect(

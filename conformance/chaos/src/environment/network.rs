@@ -1,7 +1,8 @@
 //! The hosts of one cluster, and the links between them.
 //!
 //! Each cluster has a subnet of 127.0.0.0/8, so all servers use the same ports. `preload.c` redirects a connection to
-//! a peer to the proxy of that pair of hosts, so a server has one address for all, as discovery requires.
+//! a peer to the proxy of that pair of hosts, so a server can have one address for all, as discovery requires.
+//! Its public address leads to the same proxy, and the proxy's own address serves as a gateway.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -50,7 +51,11 @@ impl Network {
         for (from, to) in iproduct!(hosts, hosts) {
             if let Entry::Vacant(entry) = self.links.entry((*from, *to)) {
                 let proxy = (to.0, from.proxy_port()).into();
-                entry.insert(Link::new(self.runtime.handle(), proxy, to.for_peers().into())?);
+                let link = Link::new(self.runtime.handle(), proxy, to.for_peers().into())?;
+                if self.features.contains(&Feature::Proxies) {
+                    link.accept_without_backend();
+                }
+                entry.insert(link);
             }
         }
         for to in hosts.iter().filter(|_| self.features.contains(&Feature::StreamedWrites)) {
@@ -65,7 +70,9 @@ impl Network {
     /// Returns the settings of the network that have had their effect.
     pub(crate) fn effects(&self) -> impl Iterator<Item = Feature> {
         let has_lost_reply = self.forwarding.values().any(|it| it.resets() > 0);
-        has_lost_reply.then_some(Feature::StreamedWrites).into_iter()
+        let has_closed = self.links.values().any(|it| it.closed_without_backend() > 0);
+        let effects = [(Feature::StreamedWrites, has_lost_reply), (Feature::Proxies, has_closed)];
+        effects.into_iter().filter_map(|(feature, has_effect)| has_effect.then_some(feature))
     }
 
     /// Returns the link between two [connected](Network::connect) hosts.

@@ -10,6 +10,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
+const BUFFER: usize = 16 << 10;
+
 /// The way in which a link treats connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -44,6 +46,8 @@ struct Counters {
     silent_below: AtomicU64,
     silent_after: AtomicU64,
     loses_replies: AtomicBool,
+    accepts_without_backend: AtomicBool,
+    closed_without_backend: AtomicU64,
 }
 
 impl Link {
@@ -82,6 +86,17 @@ impl Link {
     /// Makes the link reset a connection now and then, in place of passing on the target's reply.
     pub(crate) fn lose_replies(&self) {
         self.counters.loses_replies.store(true, Relaxed);
+    }
+
+    /// Makes the link read from a connection and then close it while the target is down, as a sidecar or a load balancer
+    /// does. Otherwise it resets the connection at once.
+    pub(crate) fn accept_without_backend(&self) {
+        self.counters.accepts_without_backend.store(true, Relaxed);
+    }
+
+    /// Returns the number of connections that were closed in that way.
+    pub(crate) fn closed_without_backend(&self) -> u64 {
+        self.counters.closed_without_backend.load(Relaxed)
     }
 
     /// Returns whether a connection is held up at this moment.
@@ -129,11 +144,18 @@ async fn relay(
 ) {
     let mode = passable(&mut modes).await;
     let target = *targets.borrow_and_update();
-    let far = match mode {
-        Some(Mode::Reset) | None => Err(io::ErrorKind::ConnectionReset.into()),
-        Some(_) => TcpStream::connect(target).await,
+    if matches!(mode, Some(Mode::Reset) | None) {
+        return reset(&near);
+    }
+    let Ok(mut far) = TcpStream::connect(target).await else {
+        if !counters.accepts_without_backend.load(Relaxed) {
+            return reset(&near);
+        }
+        // Closing with unread bytes would reset the connection.
+        let _ = near.read(&mut vec![0; BUFFER]).await;
+        counters.closed_without_backend.fetch_add(1, Relaxed);
+        return;
     };
-    let Ok(mut far) = far else { return reset(&near) };
     // The same as on a connection without a proxy.
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
     let (number, doomed_bytes) = (counters.connections.fetch_add(1, Relaxed), AtomicU64::new(0));
@@ -188,7 +210,7 @@ async fn pump(
     dialled: bool,
     passes: impl Fn(usize) -> usize,
 ) -> Ended {
-    let mut buffer = vec![0; 16 << 10];
+    let mut buffer = vec![0; BUFFER];
     let mut carried = 0;
     loop {
         let Ok(read @ 1..) = from.read(&mut buffer).await else { return Ended::HungUp };

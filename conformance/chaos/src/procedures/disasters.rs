@@ -1,5 +1,6 @@
 //! The procedures that create a cluster: bootstrap, restore, import, recovery and salvage.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use checked_raft::node::Locked as _;
@@ -13,12 +14,12 @@ use crate::environment::disk::Register;
 use crate::environment::files::{Contents, Damage};
 use crate::feature::{Feature, Target};
 use crate::ledger::Outcome;
-use crate::protocol::{Host, IdempotencyKey, POISON_KEY, Request, Task};
+use crate::protocol::{Backup, Host, IdempotencyKey, POISON_KEY, Request, Routing, Task};
 use crate::server::{Position, Role, Server, number_after};
 use crate::violation::{Checked, Property, require};
 use crate::workload::{check_repetition, outcome};
 
-const VOTERS: usize = 3;
+pub(super) const VOTERS: usize = 3;
 
 /// The least number of indexes that a new cluster skips.
 const INDEX_GAP: u64 = 1_000_000_000_000;
@@ -48,7 +49,20 @@ pub(crate) fn bootstrap(cluster: &mut Cluster) -> Checked {
     Ok(())
 }
 
+/// Checks the state for the last time, and bootstraps an empty cluster on other hosts.
+pub(super) fn start_anew(cluster: &mut Cluster) -> Checked {
+    cluster.stop_clients()?;
+    cluster.read_state(0, u64::MAX, Property::NothingLost)?;
+    discard_servers(cluster)?;
+    cluster.shared.ledger.locked().keep_only(&BTreeMap::new());
+    bootstrap(cluster)
+}
+
 fn create_founders(cluster: &mut Cluster, count: usize, free_hosts: &mut Vec<Host>) -> Checked {
+    if cluster.has(Feature::Nat) {
+        cluster.routing = if cluster.random.random() { Routing::Nat } else { Routing::Gateways };
+        cluster.shared.journal.note(format_args!("routing: {:?}", cluster.routing));
+    }
     for _ in 0..count {
         let role = cluster.voter_role();
         let server = cluster.new_server(free_hosts.pop(), role)?;
@@ -145,13 +159,17 @@ fn retry_latest_commands(cluster: &mut Cluster) -> Checked {
     Ok(())
 }
 
+pub(super) fn back_up(cluster: &mut Cluster) -> Checked<Backup> {
+    cluster.wait_for("a backup", |it| {
+        let at = it.any_server();
+        it.shared.back_up("backups", |request| it.servers[at].ask(request))
+    })
+}
+
 pub(super) fn restore(cluster: &mut Cluster) -> Checked<bool> {
     let backup = match cluster.restored_from.take() {
         Some(same) if cluster.random.random() => same,
-        _ => cluster.wait_for("a backup", |it| {
-            let at = it.any_server();
-            it.shared.back_up("backups", |request| it.servers[at].ask(request))
-        })?,
+        _ => back_up(cluster)?,
     };
     cluster.await_writes(5)?;
     let free_hosts = lose_all_servers(cluster)?;
@@ -173,12 +191,17 @@ pub(super) fn restore(cluster: &mut Cluster) -> Checked<bool> {
     Ok(true)
 }
 
-/// Replaces all servers by the empty initial members of a new cluster. Returns the hosts that are left.
-fn lose_all_servers(cluster: &mut Cluster) -> Checked<Vec<Host>> {
+/// Kills all servers for good, and returns their hosts.
+fn discard_servers(cluster: &mut Cluster) -> Checked<Vec<Host>> {
     strike(cluster)?;
     // The new log may use lower indexes than the old one.
     cluster.poison_fixed_through = 0;
-    let mut free_hosts = hosts(&std::mem::take(&mut cluster.servers));
+    Ok(hosts(&std::mem::take(&mut cluster.servers)))
+}
+
+/// Replaces all servers by the empty initial members of a new cluster. Returns the hosts that are left.
+fn lose_all_servers(cluster: &mut Cluster) -> Checked<Vec<Host>> {
+    let mut free_hosts = discard_servers(cluster)?;
     create_founders(
         cluster,
         if cluster.target.is_service() { 1 } else { VOTERS },
@@ -260,16 +283,29 @@ pub(super) fn recover_from(
     common: u64,
     reuses_hosts: bool,
 ) -> Checked<Vec<Server>> {
+    let (kept, lost) = lose_quorum(cluster, survivor, common)?;
+    let free_hosts = if reuses_hosts { hosts(&lost) } else { Vec::new() };
+    recover_survivor(cluster, kept, free_hosts).map(|()| lost)
+}
+
+/// Kills all servers, and keeps one. Returns the index up to which it has every acknowledged write, and the others.
+pub(super) fn lose_quorum(
+    cluster: &mut Cluster,
+    survivor: usize,
+    common: u64,
+) -> Checked<(u64, Vec<Server>)> {
     strike(cluster)?;
     let logs = Logs::read(cluster, common)?;
-    let lost = keep_alone(cluster, survivor);
+    Ok((logs.kept(logs.ends[survivor]), keep_alone(cluster, survivor)))
+}
+
+/// Recovers the only server, which is stopped, and lets the cluster grow again.
+pub(super) fn recover_survivor(cluster: &mut Cluster, kept: u64, free_hosts: Vec<Host>) -> Checked {
     run_with_crash(cluster, 0, &Task::Recover)?;
     if cluster.random.random_ratio(1, 4) {
         must(&cluster.servers[0], &Task::Recover)?;
     }
-    let free_hosts = if reuses_hosts { hosts(&lost) } else { Vec::new() };
-    resume(cluster, logs.kept(logs.ends[survivor]), Property::NothingLost, free_hosts)?;
-    Ok(lost)
+    resume(cluster, kept, Property::NothingLost, free_hosts)
 }
 
 pub(super) fn salvage(cluster: &mut Cluster) -> Checked<bool> {

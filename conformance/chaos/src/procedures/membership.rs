@@ -75,8 +75,7 @@ pub(super) fn move_server(cluster: &mut Cluster) -> Checked<bool> {
 }
 
 pub(super) fn move_all(cluster: &mut Cluster) -> Checked<bool> {
-    let has_founder =
-        cluster.servers.iter().any(|it| cluster.founders.contains_key(&it.settings.id));
+    let has_founder = cluster.remaining_founders() > 0;
     // With fixed ids, a service is configured only with the addresses of its initial members.
     let is_lost = cluster.target.is_service() && !cluster.target.uses_discovery() && !has_founder;
     if is_lost || is_bound_to_address(cluster) {

@@ -7,6 +7,7 @@ mod maintenance;
 mod membership;
 mod neighbours;
 mod operator_errors;
+mod wiped_majority;
 
 use crate::cluster::Cluster;
 use crate::feature::{Feature, Kind};
@@ -54,6 +55,7 @@ pub(crate) fn play(cluster: &mut Cluster, feature: Feature) -> Checked {
         Feature::ReuseId => operator_errors::reuse_id,
         Feature::SalvageBesideQuorum => operator_errors::salvage_beside_quorum,
         Feature::ReinitFounders => operator_errors::reinit_founders,
+        Feature::WipeMajority => wiped_majority::wipe_majority,
         _ => unreachable!("{feature} has no round"),
     };
     let had_effect = procedure(cluster)?;

@@ -1,15 +1,17 @@
 //! A twin deployment, with the same cluster name, ids and CA, whose servers get IP addresses that the cluster still dials.
 //!
-//! No operator errs. So neither deployment may change the other's data, membership or participation.
+//! No operator errs. So neither deployment may change the other's data, membership or participation. The one exception is
+//! an empty initial member with a fixed id, which cannot tell a stale seed from the loss of its disk.
 
 use itertools::Itertools as _;
 use raft_kv::api::AlarmKind;
 use raft_linearizability::{Answer, Operation};
 use rand::RngExt as _;
 
+use super::operator_errors::reinitialize;
 use crate::cluster::{Cluster, must};
 use crate::feature::{Feature, Target};
-use crate::protocol::{CANARY_KEY, Host, Reply, Request, Status, Task};
+use crate::protocol::{CANARY_KEY, Host, Reply, Request, Routing, Status, Task};
 use crate::server::Role;
 use crate::violation::{Checked, require};
 
@@ -31,7 +33,8 @@ pub(super) fn reuse_addresses(cluster: &mut Cluster) -> Checked {
     let (inward, outward) = (into_twin(cluster, first), out_of_twin(cluster, first));
     misdirect(cluster, &[&inward[..], &outward].concat())?;
     check_cluster(cluster, &before)?;
-    check_twin(cluster)?;
+    let may_be_fenced = !cluster.target.uses_discovery() && !outward.is_empty();
+    check_twin(cluster, may_be_fenced)?;
     let must_wait = cluster.target.uses_discovery() && cluster.outsiders.len() > 1;
     require!(
         OneCluster,
@@ -41,6 +44,9 @@ pub(super) fn reuse_addresses(cluster: &mut Cluster) -> Checked {
 
     // A bootstrap with discovery needs all seeds.
     repair(cluster, &outward);
+    if may_be_fenced {
+        reinitialize(&mut cluster.outsiders[first])?;
+    }
     cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
     if cluster.has(Feature::ManualBootstrap) {
         cluster.wait_until("the twin to start", |it| {
@@ -78,7 +84,7 @@ fn create_twin(cluster: &mut Cluster) -> Checked {
     for (id, host) in seeds.clone() {
         let mut server = cluster.new_server(Some(host), Role::Joining)?;
         let settings = &mut server.settings;
-        (settings.id, settings.seeds) = (id, seeds.clone());
+        (settings.id, settings.seeds, settings.routing) = (id, seeds.clone(), Routing::Direct);
         settings.founders = seeds.iter().copied().collect();
         cluster.certify(&server)?;
         if cluster.target == Target::Raftd {
@@ -149,7 +155,7 @@ fn call_twin(
     cluster.wait_for("the twin to work beside the cluster", |it| {
         let reply = it.outsiders[at].ask(&request);
         check_cluster(it, before)?;
-        check_twin(it)?;
+        check_twin(it, false)?;
         Ok(if let Ok(Reply::Answer(answer)) = reply { Some(answer) } else { None })
     })
 }
@@ -168,13 +174,14 @@ fn check_cluster(cluster: &mut Cluster, before: &[Status]) -> Checked {
     Ok(())
 }
 
-fn check_twin(cluster: &mut Cluster) -> Checked {
+fn check_twin(cluster: &mut Cluster, may_be_fenced: bool) -> Checked {
     let hosts = cluster.outsiders.iter().map(|it| Some(it.settings.host)).collect_vec();
     for server in &mut cluster.outsiders {
         let Some(status) = server.status() else { continue };
         require!(
             OneCluster,
-            status.members.values().all(|it| hosts.contains(&it.host)) && alarm(&status).is_none(),
+            status.members.values().all(|it| hosts.contains(&it.host))
+                && alarm(&status).is_none_or(|it| may_be_fenced && it == AlarmKind::Fenced),
             "the cluster has changed {} of its twin: {status:?}",
             server.name
         );

@@ -5,7 +5,7 @@ use raft_linearizability::{Answer, Operation};
 use rand::RngExt as _;
 
 use super::damage::{damage, logs};
-use super::disasters::{common_index, recover_from};
+use super::disasters::{back_up, common_index, recover_from};
 use super::membership::{replace_disk_of, replace_voter};
 use crate::cluster::{Cluster, must};
 use crate::environment::files::{self, Damage};
@@ -17,9 +17,7 @@ use crate::violation::{Checked, require};
 /// Starts a second process on a directory, and tries to create data where there is some.
 pub(super) fn overwrite_data(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
-    let backup = cluster.wait_for("a backup", |it| {
-        it.shared.back_up("backups", |request| it.servers[at].ask(request))
-    })?;
+    let backup = back_up(cluster)?;
     let refuses = |server: &Server, task: Task| -> Checked {
         require!(
             NothingLost,
@@ -86,7 +84,7 @@ pub(super) fn start_removed(cluster: &mut Cluster) -> Checked<bool> {
     let old = cluster.any_voter_except(&[]);
     let removed = replace_voter(cluster, old)?;
     cluster.settle()?;
-    run_outsiders(cluster, vec![removed], false)
+    run_outsiders(cluster, vec![removed], false).map(|_| true)
 }
 
 pub(super) fn start_copy(cluster: &mut Cluster) -> Checked<bool> {
@@ -100,7 +98,7 @@ pub(super) fn start_copy(cluster: &mut Cluster) -> Checked<bool> {
     cluster.certify(&copy)?;
     cluster.start(at)?;
     cluster.settle()?;
-    run_outsiders(cluster, vec![copy], true)
+    run_outsiders(cluster, vec![copy], true).map(|_| true)
 }
 
 /// Recovers the cluster, and then starts the majority that was believed lost.
@@ -111,7 +109,7 @@ pub(super) fn start_superseded(cluster: &mut Cluster) -> Checked<bool> {
         lost = recover_from(cluster, survivor, common, false)?;
         cluster.settle()?;
     }
-    run_outsiders(cluster, lost, true)
+    run_outsiders(cluster, lost, true).map(|_| true)
 }
 
 pub(super) fn reuse_id(cluster: &mut Cluster) -> Checked<bool> {
@@ -149,10 +147,26 @@ pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
     retired.iter_mut().try_for_each(reinitialize)?;
     // After a move, the running servers of raftd still have the former address in their configuration.
     let are_fenced = cluster.target.is_service() || !cluster.has(Feature::MoveServer);
-    run_outsiders(cluster, retired, are_fenced)
+    let mut retired = run_outsiders(cluster, retired, are_fenced)?;
+    if cluster.target.is_service() {
+        restore_alone(cluster, retired.remove(0))?;
+    }
+    Ok(true)
 }
 
-fn reinitialize(server: &mut Server) -> Checked {
+/// Restores a backup on the machine of a replaced initial member. A `Service` is restored as the only member of its
+/// cluster, so only the inquiries of the running cluster can stop it.
+fn restore_alone(cluster: &mut Cluster, mut server: Server) -> Checked {
+    let restore = Task::Restore(back_up(cluster)?.path);
+    server.wipe()?;
+    server.settings.founders = [(server.settings.id, server.settings.host)].into();
+    if server.run(&restore)?.is_ok() {
+        run_outsiders(cluster, vec![server], true)?;
+    }
+    Ok(())
+}
+
+pub(super) fn reinitialize(server: &mut Server) -> Checked {
     server.wipe()?;
     if server.settings.target == Target::Raftd {
         must(server, &Task::Init)?;
@@ -160,8 +174,12 @@ fn reinitialize(server: &mut Server) -> Checked {
     Ok(())
 }
 
-/// Runs servers that are not members. A write that one of them acknowledges has to be in the cluster.
-fn run_outsiders(cluster: &mut Cluster, outsiders: Vec<Server>, are_fenced: bool) -> Checked<bool> {
+/// Runs servers that are not members for a while, and returns them. A write that one of them acknowledges has to be in the cluster.
+fn run_outsiders(
+    cluster: &mut Cluster,
+    outsiders: Vec<Server>,
+    are_fenced: bool,
+) -> Checked<Vec<Server>> {
     cluster.expected_alarms.insert(AlarmKind::SplitBrain);
     cluster.outsiders = outsiders;
     cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
@@ -184,6 +202,6 @@ fn run_outsiders(cluster: &mut Cluster, outsiders: Vec<Server>, are_fenced: bool
             "{key} has acknowledged a write that the cluster does not have"
         );
     }
-    cluster.outsiders.drain(..).for_each(|mut it| it.disable());
-    Ok(true)
+    cluster.outsiders.iter_mut().for_each(Server::disable);
+    Ok(std::mem::take(&mut cluster.outsiders))
 }

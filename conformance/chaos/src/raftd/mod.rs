@@ -61,8 +61,9 @@ pub(crate) fn prepare(
 
 fn config(settings: &Settings) -> String {
     let Settings { id, host, founders, .. } = settings;
-    let addresses =
-        |it: &Host| format!("peer = '{}'\nclient = '{}'", it.for_peers(), it.for_clients());
+    let addresses = |id: u64, host: Host| {
+        format!("peer = '{}'\nclient = '{}'", settings.address_of(id, host), host.for_clients())
+    };
     let [timeout, heartbeat, min, max] =
         [REQUEST_TIMEOUT, HEARTBEAT, ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT]
             .map(|it| it.as_millis());
@@ -74,10 +75,10 @@ fn config(settings: &Settings) -> String {
         format!("election_min = '{min}ms'\nelection_max = '{max}ms'"),
     ];
     lines.extend(
-        founders.iter().map(|(id, it)| format!("[[members]]\nid = {id}\n{}", addresses(it))),
+        founders.iter().map(|(id, it)| format!("[[members]]\nid = {id}\n{}", addresses(*id, *it))),
     );
     if !founders.contains_key(id) {
-        lines.push(format!("[join]\n{}", addresses(host)));
+        lines.push(format!("[join]\n{}", addresses(*id, *host)));
     }
     if settings.has(Feature::Snapshots) {
         lines.push("[snapshots]\nlog_mib = 1".to_owned());

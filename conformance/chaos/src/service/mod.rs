@@ -138,7 +138,8 @@ fn config(settings: &Settings) -> Result<Config, Box<dyn Error>> {
         let seeds = settings.seeds.iter().map(|(_, it)| it.for_peers().to_string());
         Config::discover("chaos", address, data, seeds)
     } else {
-        let founders = settings.founders.iter().map(|(id, it)| (*id, it.for_peers().to_string()));
+        let founders = settings.founders.iter();
+        let founders = founders.map(|(id, it)| (*id, settings.address_of(*id, *it).to_string()));
         Config::new("chaos", settings.id, data, founders).address(address)
     };
     if settings.has(Feature::Tls) {
