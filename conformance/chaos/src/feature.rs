@@ -120,6 +120,7 @@ features! {
     Procedure {
         RollingRestart: "every server was drained, stopped and started",
         Transfer: "the leadership was transferred",
+        SlowLink: "large commands and a snapshot crossed slow links",
         ReplaceServer: "a member was added and another removed",
         ReplaceDisk: "an empty server took the place of a member",
         MoveServer: "a member got a new address",

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::feature::{Feature, Features, Target};
 
-/// The shortest election timeout. The longest is twice that.
+/// The usual value of [`Settings::election_timeout`].
 pub(crate) const ELECTION_TIMEOUT: Duration = Duration::from_millis(250);
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(80);
 /// The time after which a server gives a request up.
@@ -105,6 +105,8 @@ pub(crate) struct Settings {
     pub(crate) poison_fixed_through: u64,
     /// How long self-healing waits for a quorum, if it is on.
     pub(crate) healing_timeout: Option<Duration>,
+    /// The shortest election timeout. The longest is twice that.
+    pub(crate) election_timeout: Duration,
     pub(crate) log_limit: Option<u64>,
     pub(crate) limits: Limits,
 }

@@ -30,7 +30,9 @@ use crate::faults::Fault;
 use crate::feature::{Feature, Features, Target};
 use crate::journal::Journal;
 use crate::plan::Plan;
-use crate::protocol::{Backup, Host, Limits, Reply, Request, Routing, Settings, Status, Task};
+use crate::protocol::{
+    Backup, ELECTION_TIMEOUT, Host, Limits, Reply, Request, Routing, Settings, Status, Task,
+};
 use crate::server::{HANG_TIMEOUT, Position, Role, Server};
 use crate::violation::{Checked, Property, Stop};
 use crate::workload::{Shared, Workload};
@@ -155,6 +157,7 @@ impl<'r> Cluster<'r> {
             poison_fixed_through: self.poison_fixed_through,
             has_data: false,
             healing_timeout: None,
+            election_timeout: ELECTION_TIMEOUT,
             log_limit: None,
             limits: self.limits,
         };

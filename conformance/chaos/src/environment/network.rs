@@ -34,7 +34,7 @@ impl Network {
             TcpListener::bind(host.for_peers()).map(|it| (host, it))
         };
         let (latest, reservation) = reserve().or_else(|_| reserve()).or_else(|_| reserve())?;
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_io().build()?;
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let ((links, forwarding), features) = (Default::default(), features.clone());
         Ok(Network { latest, links, forwarding, features, runtime, _reservation: reservation })
     }

@@ -1,16 +1,20 @@
-//! A network that can be cut, silenced and misdirected: every connection goes through a proxy.
+//! A network that can be cut, slowed, silenced and misdirected: every connection goes through a proxy.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 
 const BUFFER: usize = 16 << 10;
+
+/// The bytes that a slow link passes on at a time.
+const PACKET: usize = 1460;
 
 /// The way in which a link treats connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +49,12 @@ struct Counters {
     /// The connections with a lower number go silent, each after that many further bytes.
     silent_below: AtomicU64,
     silent_after: AtomicU64,
+    /// The bandwidth towards the target in kbit/s, or zero for no limit.
+    kbit: AtomicU64,
+    /// The bytes that have crossed under that limit.
+    slow_bytes: AtomicU64,
+    /// Makes the connections take turns, so that they share the bandwidth.
+    wire: Mutex<()>,
     loses_replies: AtomicBool,
     accepts_without_backend: AtomicBool,
     closed_without_backend: AtomicU64,
@@ -81,6 +91,17 @@ impl Link {
     pub(crate) fn silence(&self, further: u64, bytes: u64) {
         self.counters.silent_after.store(bytes, Relaxed);
         self.counters.silent_below.store(self.connections() + further, Relaxed);
+    }
+
+    /// Limits the bandwidth towards the target, in kbit/s, or lifts the limit. The excess waits in the kernel's buffers.
+    pub(crate) fn limit(&self, kbit: Option<u64>) {
+        self.counters.kbit.store(kbit.unwrap_or(0), Relaxed);
+        self.counters.slow_bytes.store(0, Relaxed);
+    }
+
+    /// Returns the bytes that have crossed since the [limit](Link::limit) was set.
+    pub(crate) fn slow_bytes(&self) -> u64 {
+        self.counters.slow_bytes.load(Relaxed)
     }
 
     /// Makes the link reset a connection now and then, in place of passing on the target's reply.
@@ -224,12 +245,27 @@ async fn pump(
             return Ended::Reset;
         }
         let passing = passes(read);
-        if mode.is_none() || to.write_all(&buffer[..passing]).await.is_err() {
-            return Ended::HungUp;
+        let is_slow = dialled && counters.kbit.load(Relaxed) > 0;
+        for packet in buffer[..passing].chunks(if is_slow { PACKET } else { BUFFER }) {
+            if is_slow {
+                occupy_wire(counters, packet.len() as u64).await;
+            }
+            if mode.is_none() || to.write_all(packet).await.is_err() {
+                return Ended::HungUp;
+            }
         }
         if passing < read {
             return Ended::Silent;
         }
+    }
+}
+
+/// Waits for as long as some bytes take on a slow link.
+async fn occupy_wire(counters: &Counters, bytes: u64) {
+    let _turn = counters.wire.lock().await;
+    if let Some(micros) = (8000 * bytes).checked_div(counters.kbit.load(Relaxed)) {
+        tokio::time::sleep(Duration::from_micros(micros)).await;
+        counters.slow_bytes.fetch_add(bytes, Relaxed);
     }
 }
 

@@ -38,7 +38,7 @@ fn snapshot_index(path: &Path) -> Option<u64> {
     Some(path.file_name()?.to_str()?.parse::<SnapshotName>().ok()?.last_included.index.0)
 }
 
-fn snapshots(server: &Server) -> Vec<PathBuf> {
+pub(super) fn snapshots(server: &Server) -> Vec<PathBuf> {
     let files = files_in(&server.raft_directory().join(SNAPSHOT_DIRECTORY));
     files.into_iter().filter(|it| snapshot_index(it).is_some()).collect()
 }

@@ -24,7 +24,7 @@ pub(super) fn rolling_restart(cluster: &mut Cluster) -> Checked<bool> {
     Ok(true)
 }
 
-fn restart(cluster: &mut Cluster, at: usize, change: impl Fn(&mut Settings)) -> Checked {
+pub(super) fn restart(cluster: &mut Cluster, at: usize, change: impl Fn(&mut Settings)) -> Checked {
     cluster.stop(at)?;
     change(&mut cluster.servers[at].settings);
     cluster.start(at).map(drop)

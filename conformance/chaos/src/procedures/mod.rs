@@ -7,6 +7,7 @@ mod maintenance;
 mod membership;
 mod neighbours;
 mod operator_errors;
+mod slow_links;
 mod wiped_majority;
 
 use crate::cluster::Cluster;
@@ -33,6 +34,7 @@ pub(crate) fn play(cluster: &mut Cluster, feature: Feature) -> Checked {
         Feature::Tls => maintenance::rotate_certificates,
         Feature::RollingRestart => maintenance::rolling_restart,
         Feature::Transfer => maintenance::transfer,
+        Feature::SlowLink => slow_links::cross,
         Feature::FullLog => maintenance::full_log,
         Feature::ReplaceServer => membership::replace_server,
         Feature::ReplaceDisk => membership::replace_disk,

@@ -22,9 +22,8 @@ use crate::environment::process::output_within;
 use crate::environment::programs::Programs;
 use crate::feature::Feature;
 use crate::protocol::{
-    Backup, CANARY_KEY, CLIENT_TIMEOUT, DATA, DIVERGED_VALUE, ELECTION_TIMEOUT, Error, HEARTBEAT,
-    Host, Member, PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task,
-    VOLUME,
+    Backup, CANARY_KEY, CLIENT_TIMEOUT, DATA, DIVERGED_VALUE, Error, HEARTBEAT, Host, Member,
+    PEM_FILES, REQUEST_TIMEOUT, Reply, Request, Response, Settings, Status, Task, VOLUME,
 };
 
 const CONFIG_FILE: &str = "raftd.toml";
@@ -60,12 +59,12 @@ pub(crate) fn prepare(
 }
 
 fn config(settings: &Settings) -> String {
-    let Settings { id, host, founders, .. } = settings;
+    let Settings { id, host, founders, election_timeout, .. } = settings;
     let addresses = |id: u64, host: Host| {
         format!("peer = '{}'\nclient = '{}'", settings.address_of(id, host), host.for_clients())
     };
     let [timeout, heartbeat, min, max] =
-        [REQUEST_TIMEOUT, HEARTBEAT, ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT]
+        [REQUEST_TIMEOUT, HEARTBEAT, *election_timeout, 2 * *election_timeout]
             .map(|it| it.as_millis());
     let mut lines = vec![
         format!("cluster = 'chaos'\nid = {id}\ndata = '{DATA}'\nthreads = 1\ncache_mib = 4"),

@@ -19,8 +19,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::feature::Feature;
 use crate::protocol::{
-    DATA, ELECTION_TIMEOUT, EXIT_AS_LEADER, EXIT_FAILED, EXIT_REFUSED, HEARTBEAT, OWN_DATABASE,
-    PEM_FILES, REQUEST_TIMEOUT, Settings, Task,
+    DATA, EXIT_AS_LEADER, EXIT_FAILED, EXIT_REFUSED, HEARTBEAT, OWN_DATABASE, PEM_FILES,
+    REQUEST_TIMEOUT, Settings, Task,
 };
 use command::{Context, Store, Value, Version, new, newer, old};
 use in_memory::Map;
@@ -159,7 +159,8 @@ fn config(settings: &Settings) -> Result<Config, Box<dyn Error>> {
         config = config.self_healing().discovery_timeout(timeout);
     }
     Ok(config.tune(|it| {
-        (it.timing.election_min, it.timing.election_max) = (ELECTION_TIMEOUT, 2 * ELECTION_TIMEOUT);
+        it.timing.election_min = settings.election_timeout;
+        it.timing.election_max = 2 * settings.election_timeout;
         it.timing.heartbeat = HEARTBEAT;
         it.bounds.request_timeout = REQUEST_TIMEOUT;
         if settings.has(Feature::Snapshots) {
