@@ -14,7 +14,7 @@ pub enum Property {
     AppliedOnce,
     /// A subscription delivers every command in order, and has a gap only for compacted entries.
     CompleteFeeds,
-    /// A backup has every write that was acknowledged before it.
+    /// A backup has every write that was acknowledged before it, and survives a power loss.
     CompleteBackups,
     /// Only one cluster takes writes, and it neither changes a neighbour nor is changed by one.
     OneCluster,
