@@ -5,7 +5,7 @@ use raft_linearizability::{Answer, Operation};
 use rand::RngExt as _;
 
 use super::damage::{damage, logs};
-use super::disasters::{back_up, common_index, recover_from};
+use super::disasters::{back_up, common_index, recover_from, start_anew};
 use super::membership::{replace_disk_of, replace_voter};
 use crate::cluster::{Cluster, must};
 use crate::environment::files::{self, Damage};
@@ -133,6 +133,9 @@ pub(super) fn reuse_id(cluster: &mut Cluster) -> Checked<bool> {
 
 /// Replaces a majority of the initial members, or those that are left, and starts their machines again with empty disks.
 pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
+    if cluster.remaining_founders() == 0 {
+        start_anew(cluster)?;
+    }
     let mut retired = Vec::new();
     while 2 * retired.len() <= cluster.founders.len()
         && let Some(founder) =
@@ -140,9 +143,6 @@ pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
     {
         retired.push(replace_voter(cluster, founder)?);
         cluster.settle()?;
-    }
-    if retired.is_empty() {
-        return Ok(false);
     }
     retired.iter_mut().try_for_each(reinitialize)?;
     // After a move, the running servers of raftd still have the former address in their configuration.
