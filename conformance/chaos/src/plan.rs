@@ -58,6 +58,8 @@ impl Plan {
             features.shuffle(random);
             for feature in &features {
                 let is_repeated = feature.kind() != Kind::Fault && random.random_ratio(1, 6);
+                // That round would only begin again with a new cluster.
+                let is_repeated = is_repeated && *feature != Feature::WipeMajority;
                 rounds.extend(std::iter::repeat_n(Some(*feature), 1 + usize::from(is_repeated)));
             }
         }

@@ -33,8 +33,8 @@ pub(crate) struct Args {
     /// Number of runs.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(1..))]
     runs: u16,
-    /// Number of clusters at a time. Four suit two cores.
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..))]
+    /// Number of clusters at a time. Five suit two cores.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
     /// Kinds of cluster, separated by commas [default: all]
     #[arg(long, value_name = "TARGETS", value_delimiter = ',', value_parser = |it: &str| named(it, &Target::ALL))]
