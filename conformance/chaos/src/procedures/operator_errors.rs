@@ -14,6 +14,9 @@ use crate::protocol::{Request, Settings, Task};
 use crate::server::{Role, Server};
 use crate::violation::{Checked, require};
 
+/// A restored server listens for inquiries for only a second, which a stalled machine can miss.
+const MAX_RESTORES: usize = 3;
+
 /// Starts a second process on a directory, and tries to create data where there is some.
 pub(super) fn overwrite_data(cluster: &mut Cluster) -> Checked<bool> {
     let at = cluster.any_server();
@@ -158,12 +161,35 @@ pub(super) fn reinit_founders(cluster: &mut Cluster) -> Checked<bool> {
 /// cluster, so only the inquiries of the running cluster can stop it.
 fn restore_alone(cluster: &mut Cluster, mut server: Server) -> Checked {
     let restore = Task::Restore(back_up(cluster)?.path);
-    server.wipe()?;
     server.settings.founders = [(server.settings.id, server.settings.host)].into();
-    if server.run(&restore)?.is_ok() {
-        run_outsiders(cluster, vec![server], true)?;
+    cluster.outsiders.push(server);
+    let mut restores = 1;
+    while restored_server_leads(cluster, &restore)? {
+        require!(
+            OneCluster,
+            restores < MAX_RESTORES,
+            "{} was restored beside a quorum {restores} times, and has led a second cluster each time",
+            cluster.outsiders[0].name
+        );
+        restores += 1;
     }
+    cluster.outsiders.drain(..).for_each(|mut it| it.disable());
     Ok(())
+}
+
+/// Restores the only outsider, and starts it. Returns false if the restore is refused, or the server is fenced.
+fn restored_server_leads(cluster: &mut Cluster, restore: &Task) -> Checked<bool> {
+    let server = &mut cluster.outsiders[0];
+    server.wipe()?;
+    if server.run(restore)?.is_err() {
+        return Ok(false);
+    }
+    server.is_enabled = true;
+    cluster.wait_for("a restored server to be fenced, or to lead", |it| {
+        let status = it.outsiders[0].status();
+        let decided = status.filter(|it| it.is_leader() || it.raises(AlarmKind::Fenced));
+        Ok(decided.map(|it| it.is_leader()))
+    })
 }
 
 pub(super) fn reinitialize(server: &mut Server) -> Checked {
