@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -53,8 +54,8 @@ struct Counters {
     kbit: AtomicU64,
     /// The bytes that have crossed under that limit.
     slow_bytes: AtomicU64,
-    /// Makes the connections take turns, so that they share the bandwidth.
-    wire: Mutex<()>,
+    /// Makes the connections take turns, so that they share the bandwidth. It guards no data.
+    wire: AssertUnwindSafe<Mutex<()>>,
     loses_replies: AtomicBool,
     accepts_without_backend: AtomicBool,
     closed_without_backend: AtomicU64,

@@ -54,6 +54,7 @@ pub(crate) enum Sender {
 
 /// The outcome of an inquiry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "most answers are reports, and few are kept")]
 pub enum Answer {
     /// There was no answer, for this reason.
     Silent(String),

@@ -66,8 +66,9 @@ use restrictions::{Restrictions, Verdict};
 use scrub::Scrub;
 use timers::{Timer, Timing};
 
-/// The bytes of commands from which on a probe leaves without its entries.
-const MAX_PROBE_BYTES: usize = 16 << 10;
+/// The bytes of commands from which on a probe leaves without its entries. `raftgate validate` expects smaller
+/// messages to arrive whole.
+const MAX_PROBE_BYTES: usize = 64 << 10;
 
 /// The interval at which sizes are measured and metrics are published.
 pub const HOUSEKEEPING: Duration = Duration::from_millis(100);
