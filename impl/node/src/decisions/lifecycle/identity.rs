@@ -96,6 +96,15 @@ impl<'d> Deployment<'d> {
             (&report.profile, report.members.values().chain(report.seeds()));
         self.has_any(configured.chain(profile.aliases()).chain([&profile.address]))
             || profile.has_alias(&self.settings.address)
+            || self.was_added_by(report)
+    }
+
+    /// Returns whether an operator has added this new member there, with its fixed id and its address. On the host of a former
+    /// initial member behind NAT, that address may be the only one in common.
+    fn was_added_by(&self, report: &Report) -> bool {
+        let new_member = self.own.filter(|it| it.has_empty_log() && !it.is_founder());
+        let recorded = new_member.and_then(|it| report.members.get(&it.id?));
+        self.settings.assigns_address() && recorded == Some(&self.settings.address)
     }
 
     pub(super) fn has_any<'a>(&self, mut addresses: impl Iterator<Item = &'a String>) -> bool {

@@ -115,3 +115,19 @@ fn an_alias_outlasts_a_restart_and_ends_when_the_configuration_has_that_address(
         assert!(restarted.member.heeds_answer(&restarted.node, &answer));
     }
 }
+
+#[test]
+fn a_new_member_on_the_host_of_an_initial_one_behind_nat_heeds_the_cluster_that_has_added_it() {
+    let founders: Addresses = (1..).map(NodeId).zip(EAST.map(String::from)).collect();
+    let settings = Settings::with_fixed_ids("east-3", &founders, [].into());
+    let (seat, node) = (Seat::with_fixed_id(NodeId(5), "east-3", &founders), NodeView::default());
+    let new = Member::new(settings.into(), seat.into(), None, &node);
+    let leader = Server::new(1, WEST, 100, Index(9));
+    for (added, is_heeded) in [(5, true), (4, false)] {
+        let mut answer = leader.member.answer(&leader.node, None);
+        if let Answer::Member(report) = &mut answer {
+            report.members.insert(NodeId(added), "east-3".to_owned());
+        }
+        assert_eq!(new.heeds_answer(&node, &answer), is_heeded);
+    }
+}
