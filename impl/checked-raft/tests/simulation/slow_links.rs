@@ -97,7 +97,7 @@ fn flow_control_leaves_a_distant_follower_more_than_a_megabyte_for_each_round_tr
 }
 
 fn stall_alarms(run: &Run) -> usize {
-    let alarms = run.cluster.ids().into_iter().flat_map(|it| run.cluster.alarms(it));
+    let alarms = run.cluster.ids().flat_map(|it| run.cluster.alarms(it));
     alarms.filter(|(_, it)| matches!(it, Alarm::CommitStalled(_))).count()
 }
 
@@ -137,7 +137,7 @@ fn a_leader_whose_commits_are_slow_but_steady_has_no_alarm() {
 #[test]
 fn a_follower_behind_a_slow_link_is_sent_what_it_has_missed_once() {
     let (mut run, leader) = patient_cluster();
-    let follower = run.cluster.ids().into_iter().find(|it| *it != leader).unwrap();
+    let follower = run.cluster.ids().find(|it| *it != leader).unwrap();
     run.cluster.crash(follower, Survives::Anything).unwrap();
     for number in 0..100 {
         let call = run.begin(leader, &command(number, 5000, 0));

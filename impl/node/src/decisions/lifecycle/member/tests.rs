@@ -14,8 +14,8 @@ struct Server {
 
 impl Server {
     /// Starts server `id` with this address list, on disk `disk + id`.
-    fn new(id: u64, list: [&str; 3], disk: u64, last: Index) -> Server {
-        let founders: Addresses = (1..).map(NodeId).zip(list.map(String::from)).collect();
+    fn new(id: u64, addresses: [&str; 3], disk: u64, last: Index) -> Server {
+        let founders: Addresses = (1..).map(NodeId).zip(addresses.map(String::from)).collect();
         let (id, address) = (NodeId(id), &founders[&NodeId(id)]);
         let node = NodeView {
             members: Members::at_rest(
@@ -32,8 +32,8 @@ impl Server {
     }
 
     /// Returns the third server of a cluster that has data, and has met the other two.
-    fn survivor(list: [&str; 3]) -> Server {
-        let mut server = Server::new(3, list, 100, Index(9));
+    fn survivor(addresses: [&str; 3]) -> Server {
+        let mut server = Server::new(3, addresses, 100, Index(9));
         server.node.known_disks = [(NodeId(1), 101), (NodeId(2), 102)].into();
         server.round(&[]);
         server
@@ -55,8 +55,8 @@ const WEST: [&str; 3] = ["west-1", "west-2", "public-3"];
 const EAST: [&str; 3] = ["public-1", "public-2", "east-3"];
 const NEIGHBOUR: [&str; 3] = ["other-1", "other-2", "other-3"];
 
-fn contested() -> Option<Fence> {
-    Some(Fence::ContestedId("public-3".to_owned()))
+fn contested() -> Fence {
+    Fence::ContestedId("public-3".to_owned())
 }
 
 #[test]
@@ -64,10 +64,10 @@ fn an_empty_or_restored_server_stays_fenced_when_the_seed_behind_nat_stops_or_is
     for last in [Index::ZERO, BACKUP] {
         let (mut first, second) =
             (Server::new(1, WEST, 200, last), Server::new(2, WEST, 200, last));
-        assert_eq!(first.round(&[("public-3", &Server::survivor(EAST))]), contested());
-        assert_eq!(first.round(&[("west-2", &second)]), contested());
+        assert_eq!(first.round(&[("public-3", &Server::survivor(EAST))]), Some(contested()));
+        assert_eq!(first.round(&[("west-2", &second)]), Some(contested()));
         let wiped = Server::new(3, EAST, 200, last);
-        assert_eq!(first.round(&[("west-2", &second), ("public-3", &wiped)]), contested());
+        assert_eq!(first.round(&[("west-2", &second), ("public-3", &wiped)]), Some(contested()));
     }
 }
 
@@ -76,7 +76,7 @@ fn a_server_that_waits_for_its_majority_is_fenced_by_a_seed_that_comes_up_later(
     for last in [Index::ZERO, BACKUP] {
         let mut first = Server::new(1, WEST, 200, last);
         assert_eq!((first.round(&[]), first.member.participation()), (None, Participation::Full));
-        assert_eq!(first.round(&[("public-3", &Server::survivor(EAST))]), contested());
+        assert_eq!(first.round(&[("public-3", &Server::survivor(EAST))]), Some(contested()));
     }
 }
 
@@ -84,10 +84,10 @@ fn a_server_that_waits_for_its_majority_is_fenced_by_a_seed_that_comes_up_later(
 fn a_fence_from_a_stale_name_ends_when_every_seed_answers_at_its_own_address() {
     for last in [Index::ZERO, BACKUP] {
         let [mut first, second, third] = [1, 2, 3].map(|id| Server::new(id, WEST, 200, last));
-        assert_eq!(first.round(&[("public-3", &Server::survivor(NEIGHBOUR))]), contested());
-        assert_eq!(first.round(&[("public-3", &third)]), contested());
+        assert_eq!(first.round(&[("public-3", &Server::survivor(NEIGHBOUR))]), Some(contested()));
+        assert_eq!(first.round(&[("public-3", &third)]), Some(contested()));
         let survivor = Server::survivor(WEST);
-        assert_eq!(first.round(&[("west-2", &second), ("public-3", &survivor)]), contested());
+        assert_eq!(first.round(&[("west-2", &second), ("public-3", &survivor)]), Some(contested()));
         assert_eq!(first.round(&[("west-2", &second), ("public-3", &third)]), None);
     }
 }
@@ -107,8 +107,8 @@ fn an_alias_outlasts_a_restart_and_ends_when_the_configuration_has_that_address(
     survivor.round(&[]);
     let wiped = Server::new(1, WEST, 200, Index::ZERO);
     let answer = wiped.member.answer(&wiped.node, None);
-    for (list, aliases) in [(EAST, 1), (["west-1", "public-2", "east-3"], 0)] {
-        let mut restarted = Server::survivor(list);
+    for (addresses, aliases) in [(EAST, 1), (["west-1", "public-2", "east-3"], 0)] {
+        let mut restarted = Server::survivor(addresses);
         restarted.member.record = survivor.member.record.clone();
         restarted.round(&[]);
         assert_eq!(restarted.member.record.cluster.aliases.len(), aliases);
