@@ -65,6 +65,7 @@ macro_rules! features {
         /// Something that a run can exercise or leave out.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
+        #[non_exhaustive]
         pub enum Feature {
             $($(#[doc = $about] $name,)*)*
         }
