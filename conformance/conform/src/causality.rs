@@ -203,9 +203,9 @@ impl Causality {
 mod tests {
     use std::sync::LazyLock;
 
-    use raft_checker::bounded_cluster::script;
     use raft_checker::config::{BoundedConfig, Catalog};
     use raft_checker::control::Control;
+    use raft_checker::search::bounded_cluster::script;
     use raft_checker::stateright_model::StaterightModel;
     use raft_core::{
         AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, ReadId, ReadRound,

@@ -40,7 +40,7 @@ pub fn walk(
     control: &Control,
 ) -> (Walks, Option<Found>) {
     let model = StaterightModel::new(config.clone());
-    let prefix = raft_checker::bounded_cluster::script(config);
+    let prefix = raft_checker::search::bounded_cluster::script(config);
     let mut walks = Walks::default();
     for number in 0..RUNS {
         if control.stopped().is_some() {

@@ -7,12 +7,12 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use raft_checker::bounded_cluster::script;
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
+use raft_checker::search::bounded_cluster::script;
 use raft_core::{NodeId, Paper};
 use raft_trace::{Action, Settings};
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use raft_checker::bounded_cluster::bounded_model;
 use raft_checker::bounded_network::Counts;
 use raft_checker::bounded_network::level_bfs::{self, Goal};
 use raft_checker::bounded_network::stateright::{self, Strategy};
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
+use raft_checker::search::bounded_cluster::bounded_model;
 use raft_core::Paper;
 
 fn by_level(config: &BoundedConfig, symmetry: bool) -> Counts {

@@ -6,14 +6,21 @@
 pub use raft_support::text_width;
 pub use raft_view::{exit_code, log_figure, server_state, term_colours};
 
+pub use crate::cluster::asked_rules;
+pub use crate::config::{claim, features};
+pub use crate::evidence::{baseline, coverage, damage, decisive_answers, mutants, rule_map};
+pub use crate::node_properties::property_checks;
+pub use crate::query::text_error as mistake;
 pub use crate::runs::{explanation, trace_file};
+pub use crate::search as searches;
+pub use crate::search::{action_coverage, bounded_cluster};
 
 pub mod behaviour {
-    pub use crate::baseline::behaviour::{Example as Step, *};
+    pub use crate::evidence::baseline::behaviour::{Example as Step, *};
 }
 
 pub mod explorer {
-    pub use crate::runs::stepper::{
+    pub use crate::scenario::stepper::{
         Screen as View, ShownStep as Step, Stepper as Explorer, StepperError as ExplorerError, *,
     };
 }
@@ -34,17 +41,17 @@ pub mod plain {
 pub mod protocol {
     pub use raft_view::protocol::*;
 
-    pub use crate::asked_rules::Noting;
+    pub use crate::cluster::asked_rules::Noting;
 }
 
 pub mod replay {
-    pub use crate::asked_rules::Answer;
+    pub use crate::cluster::asked_rules::Answer;
     pub use crate::runs::replay::{ReplayedStep as Step, *};
 }
 
 #[deprecated(note = "its name is `decisive_answers`")]
 pub mod rule_answers {
-    pub use crate::decisive_answers::RuleAnswers;
+    pub use crate::evidence::decisive_answers::RuleAnswers;
 }
 
 pub mod properties {

@@ -4,7 +4,7 @@
 //! stateright's Explorer.
 //!
 //! It is also an independent way to the states of a configuration. It has the same actions under the same bounds as
-//! [`crate::bounded_cluster`] over a bounded network; a test compares their counts.
+//! [`crate::search::bounded_cluster`] over a bounded network; a test compares their counts.
 
 use std::fmt;
 
@@ -18,11 +18,11 @@ use stateright::{Model, Path, Property as Condition};
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Used};
+use crate::cluster::script::Start;
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::runs::replay::Replay;
-use crate::script::Start;
 
 /// The model of a bounded configuration, under the paper's rules.
 pub struct StaterightModel {

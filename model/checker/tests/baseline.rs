@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use raft_checker::baseline::behaviour::{Behaviour, Class, Example, first_difference};
-use raft_checker::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
 use raft_checker::check::{Options, Strategy, check_and_look};
 use raft_checker::config::{Catalog, Tier};
 use raft_checker::control::Control;
-use raft_checker::decisive_answers::RuleAnswers;
+use raft_checker::evidence::baseline::behaviour::{Behaviour, Class, Example, first_difference};
+use raft_checker::evidence::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
+use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_view::verdict::Network;
 
 const ANSWERS: RuleAnswers = RuleAnswers { yes: 2, no: 1, decisive: 3 };
@@ -149,7 +149,7 @@ fn an_entry_of_an_earlier_release_is_compared_on_what_it_records() {
 /// Returns the transition that shows how a mutant differs from raft-core in the smallest cluster with an election.
 fn first_difference_of(id: &str) -> (String, String, String) {
     let config = Catalog::embedded().unwrap().find("election-2").unwrap();
-    let mutant = raft_checker::mutants::all().into_iter().find(|it| it.id == id).unwrap();
+    let mutant = raft_checker::evidence::mutants::all().into_iter().find(|it| it.id == id).unwrap();
     let options = Options { strategy: Strategy::Level, threads: 1, symmetry: true, network: None };
     let mut all = Vec::new();
     check_and_look(&config, options, &Control::default(), &mut |it| {

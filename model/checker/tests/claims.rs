@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
+use raft_checker::config::claim::claim;
 
 fn claim_of(bounds: &str) -> String {
     let text = format!(

@@ -1,10 +1,10 @@
 //! A negative control on the properties themselves: Leader Completeness without the term of
 //! commitment would report a violation in correct Raft.
 
-use raft_checker::bounded_cluster::script;
 use raft_checker::config::BoundedConfig;
 use raft_checker::node_properties::UnfoldedServer;
 use raft_checker::runs::replay::Replay;
+use raft_checker::search::bounded_cluster::script;
 
 /// A candidate of term 1 wins late, after a leader of term 2 has committed an entry that it lacks.
 const LATE_WIN: &str = r#"

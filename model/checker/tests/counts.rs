@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use itertools::Itertools;
-use raft_checker::bounded_cluster::bounded_model;
 use raft_checker::bounded_network::Counts;
 use raft_checker::bounded_network::level_bfs::{Goal, LevelOutcome};
 use raft_checker::bounded_network::stateright::Strategy;
@@ -14,7 +13,8 @@ use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::searches;
+use raft_checker::search;
+use raft_checker::search::bounded_cluster::bounded_model;
 use raft_checker::stateright_model::StaterightModel;
 use raft_core::{Bytes, Index, Paper, ReadId, Rule, Rules};
 use raft_trace::Action;
@@ -225,7 +225,7 @@ fn representatives(config: &BoundedConfig, states: &FxHashSet<State>) -> Vec<Sta
 fn in_level_order(config: &BoundedConfig, symmetry: bool, threads: usize) -> Counts {
     let model = bounded_model(config, symmetry, Paper);
     let LevelOutcome { counts, found_at, complete, noted } =
-        searches::in_level_order(&model, Goal::Violation, threads, &Control::default());
+        search::in_level_order(&model, Goal::Violation, threads, &Control::default());
     assert_eq!((found_at, complete, noted), (None, true, 0));
     counts
 }
@@ -304,7 +304,7 @@ fn by_strategy(
     threads: usize,
 ) -> Counts {
     let model = Arc::new(bounded_model(config, symmetry, Paper));
-    let outcome = searches::by_strategy(&model, strategy, threads, &Control::default());
+    let outcome = search::by_strategy(&model, strategy, threads, &Control::default());
     assert!(outcome.complete && outcome.violation.is_none(), "{strategy:?}");
     outcome.counts
 }
@@ -356,7 +356,7 @@ impl Rules for VotesForAll {
 fn symmetry_hides_no_violation() {
     let found_at = |symmetry| {
         let model = bounded_model(&config(ELECTION), symmetry, VotesForAll);
-        searches::in_level_order(&model, Goal::Violation, 2, &Control::default()).found_at
+        search::in_level_order(&model, Goal::Violation, 2, &Control::default()).found_at
     };
     assert!(found_at(false).is_some());
     assert_eq!(found_at(true), found_at(false));

@@ -1,7 +1,7 @@
 //! The default configurations exercise every rule and every kind of action.
 
-use raft_checker::baseline::Baseline;
-use raft_checker::{coverage, rule_map};
+use raft_checker::evidence::baseline::Baseline;
+use raft_checker::evidence::{coverage, rule_map};
 use raft_testing::repository;
 
 fn baseline() -> Baseline {

@@ -1,6 +1,6 @@
 //! Whether another answer of a rule would change a result.
 
-use raft_checker::decisive_answers::{ChangedAnswer, RuleAnswers, ask};
+use raft_checker::evidence::decisive_answers::{ChangedAnswer, RuleAnswers, ask};
 use raft_core::{Rule, Rules as _};
 
 #[test]

@@ -1,7 +1,7 @@
 //! Every two features of Raft are explored together, and the page about them is up to date.
 
 use raft_checker::config::Catalog;
-use raft_checker::features::{page, pairs};
+use raft_checker::config::features::{page, pairs};
 use raft_testing::assert_golden;
 
 #[test]

@@ -1,14 +1,14 @@
 //! A cluster that stops making progress is refuted, with what waits and the steps that repeat.
 
 use itertools::Itertools as _;
-use raft_checker::bounded_cluster::bounded_model;
 use raft_checker::bounded_network::level_bfs::{self, Goal};
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
-use raft_checker::mutants;
-use raft_checker::mutants::trial::Trial;
+use raft_checker::evidence::mutants;
+use raft_checker::evidence::mutants::trial::Trial;
 use raft_checker::runs::explanation::explain_clauses;
 use raft_checker::runs::replay::Replay;
+use raft_checker::search::bounded_cluster::bounded_model;
 use raft_core::{NodeId, Paper, Rule, step};
 use raft_view::properties::Property;
 use raft_view::protocol::Protocol;

@@ -2,7 +2,7 @@
 
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::node_properties::FAIRNESS;
 use raft_steps::{ProgressObligation, Scale};
 use raft_view::bounds::ANY;

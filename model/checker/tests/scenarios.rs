@@ -5,7 +5,7 @@
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::server::{Process, Server};
 use raft_checker::node_properties::can_recover;
-use raft_checker::property_checks::check_stability;
+use raft_checker::node_properties::property_checks::check_stability;
 use raft_core::{
     Bytes, Entry, LeaderStability, Limits, Message, Node, NodeId, Paper, Payload, ReadId,
 };

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use proptest::test_runner::TestCaseResult;
-use raft_checker::action_coverage::ActionCoverage;
-use raft_checker::bounded_cluster::{
-    BoundedCluster, BoundedModel, actions, as_actions, bounded_model, plain_action, plain_cluster,
-};
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Network};
 use raft_checker::runs::lenient::{Condition, Test};
-use raft_checker::searches;
+use raft_checker::search;
+use raft_checker::search::action_coverage::ActionCoverage;
+use raft_checker::search::bounded_cluster::{
+    BoundedCluster, BoundedModel, actions, as_actions, bounded_model, plain_action, plain_cluster,
+};
 use raft_checker::stateright_model::StaterightModel;
 use raft_cli::progress::Progress;
 use raft_cli::quantity::count;
@@ -150,7 +150,7 @@ impl Search {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
         let (model, monitor) = (Arc::clone(&self.model), Arc::clone(judge));
         watched(LOOK_INTERVAL, look, || {
-            searches::with_monitor(model, (monitor, 0), threads, &control)
+            search::with_monitor(model, (monitor, 0), threads, &control)
         })
     }
 }

@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 use raft_checker::any_network::Options;
-use raft_checker::bounded_cluster::{as_actions, bounded_model};
 use raft_checker::bounded_network::level_bfs::Goal;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_checker::cluster::server_view::describe_server_in_detail;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::searches;
+use raft_checker::search;
+use raft_checker::search::bounded_cluster::{as_actions, bounded_model};
 use raft_core::{Paper, ReadId};
 use raft_trace::{Action, ApplyMode, DiskMode, Settings};
 use raft_view::notation::describe_action;
@@ -138,7 +138,7 @@ fn explore(
         }
         Network::Bounded => {
             let model = bounded_model(&config, true, Paper);
-            let outcome = searches::in_level_order(&model, Goal::Violation, threads, control);
+            let outcome = search::in_level_order(&model, Goal::Violation, threads, control);
             not_stopped(control)?;
             as_actions(model.local_transitions()).for_each(add);
             outcome.complete && outcome.found_at.is_none()

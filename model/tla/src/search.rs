@@ -1,10 +1,10 @@
 //! The side of `raftcheck` in both comparisons.
 
 use raft_checker::any_network::{Exploration, Options};
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::searches;
+use raft_checker::search;
+use raft_checker::search::bounded_cluster::BoundedCluster;
 use raft_core::Paper;
 use raft_view::verdict::Network;
 
@@ -17,7 +17,7 @@ pub(crate) fn over_any_network(
     control: &Control,
 ) -> Result<Exploration<BoundedCluster>, Error> {
     let cluster = BoundedCluster::new(config.clone(), Network::Any, Paper);
-    let explored = searches::over_any_network(cluster, options, control);
+    let explored = search::over_any_network(cluster, options, control);
     not_stopped(control)?;
     if options.prune && !explored.outcome.removals_hold {
         return over_any_network(config, Options { prune: false, ..options }, control);

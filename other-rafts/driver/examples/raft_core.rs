@@ -15,7 +15,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let raft = match std::env::args().nth(1) {
         None => RaftCore::new(&settings, raft_core::Paper),
         Some(id) => {
-            let mutant = raft_checker::mutants::all().into_iter().find(|mutant| mutant.id == id);
+            let mutant =
+                raft_checker::evidence::mutants::all().into_iter().find(|mutant| mutant.id == id);
             RaftCore::new(&settings, mutant.ok_or("`raftcheck mutants --list` has no such mutant")?)
         }
     };

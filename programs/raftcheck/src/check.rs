@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_checker::any_network::{Hosts, Scale};
-use raft_checker::baseline::Baseline;
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Checked, Options, QueryReport, Strategy, Task, check_task};
-use raft_checker::claim::claim;
+use raft_checker::config::claim::claim;
 use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
-use raft_checker::mutants::Mutant;
+use raft_checker::evidence::baseline::Baseline;
+use raft_checker::evidence::mutants::Mutant;
 use raft_cli::file::Destination;
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
@@ -78,7 +78,7 @@ pub(crate) fn run_watched(
 ) -> Result<Exit, Failure> {
     let is_alone = of_job.is_none();
     let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
-    let (catalog, registry) = (Catalog::open(folder)?, raft_checker::mutants::all());
+    let (catalog, registry) = (Catalog::open(folder)?, raft_checker::evidence::mutants::all());
     let chosen = chosen_configs::choose(&catalog, args)?;
     let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
     let warnings = configs.iter().map(|it| chosen_configs::check_script(it, args));

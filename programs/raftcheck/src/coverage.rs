@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use raft_checker::baseline::{Baseline, Entry};
-use raft_checker::coverage::{self, ACTIONS};
-use raft_checker::decisive_answers::RuleAnswers;
-use raft_checker::rule_map;
+use raft_checker::evidence::baseline::{Baseline, Entry};
+use raft_checker::evidence::coverage::{self, ACTIONS};
+use raft_checker::evidence::decisive_answers::RuleAnswers;
+use raft_checker::evidence::rule_map;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::quantity::count;

@@ -22,8 +22,8 @@ pub(crate) fn growth_limit(name: &str) -> Option<GrowthLimit> {
 mod tests {
     use std::path::Path;
 
-    use raft_checker::baseline::Baseline;
     use raft_checker::config::{Catalog, Tier};
+    use raft_checker::evidence::baseline::Baseline;
 
     use super::*;
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
 use raft_checker::any_network::{CheckpointError, PeerError, SearchError};
-use raft_checker::baseline::BaselineError;
 use raft_checker::config::{ConfigError, ConfigErrors};
-use raft_checker::mistake::Mistake;
+use raft_checker::evidence::baseline::BaselineError;
+use raft_checker::query::text_error::Mistake;
 use raft_checker::runs::replay::ReplayError;
 use raft_checker::scenario::file::ScenarioError;
 use raft_cli::file::FileError;

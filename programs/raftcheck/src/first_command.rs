@@ -80,12 +80,15 @@ mod tests {
     }
 
     fn ending_with(slice: &str, mutant: Option<&str>, sources: &Sources) -> String {
-        let all = raft_checker::mutants::all();
+        let all = raft_checker::evidence::mutants::all();
         let mutant = mutant.map(|id| crate::mutants::find(&all, id).unwrap());
         let names = vec![slice.to_owned()];
         let options = Options { names, scale: Scale::new(5, 2, 2), random: 10, ..Options::all(2) };
-        let steps =
-            Steps::check(&options, raft_checker::damage::protocol(mutant), &Interrupt::default());
+        let steps = Steps::check(
+            &options,
+            raft_checker::evidence::damage::protocol(mutant),
+            &Interrupt::default(),
+        );
         ending(&steps, &Total::new(&[], &[], &[]), sources, "")
     }
 

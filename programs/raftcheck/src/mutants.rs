@@ -5,7 +5,7 @@ use std::path::Path;
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::Control;
-use raft_checker::mutants::{self, Mutant, Origin, by_steps, matrix, trial};
+use raft_checker::evidence::mutants::{self, Mutant, Origin, by_steps, matrix, trial};
 use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::name;

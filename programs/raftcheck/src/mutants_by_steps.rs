@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use raft_checker::mutants;
-use raft_checker::mutants::by_steps::{self, StepsTrial};
+use raft_checker::evidence::mutants;
+use raft_checker::evidence::mutants::by_steps::{self, StepsTrial};
 use raft_cli::file::Destination;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;

@@ -66,7 +66,8 @@ fn on_raft_core(
         Err(_) if is_of_tlc(text) => raft_tla::counterexample::read(text)?,
         Err(source) => return Err(Failure::Trace { path: path(), source }),
     };
-    let (subject, registry) = (Subject::of(text).unwrap_or_default(), raft_checker::mutants::all());
+    let (subject, registry) =
+        (Subject::of(text).unwrap_or_default(), raft_checker::evidence::mutants::all());
     let mutant = subject.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let mut replay = queries::replay(&trace, mutant)
         .map_err(|source| Failure::NotReplayed { path: path(), source })?;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use raft_checker::config::Catalog;
-use raft_checker::mutants::Mutant;
-use raft_checker::{damage, mutants};
+use raft_checker::evidence::mutants::Mutant;
+use raft_checker::evidence::{damage, mutants};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::options::similar;
 use raft_cli::quantity::count;

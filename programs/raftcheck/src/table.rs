@@ -1,7 +1,7 @@
 //! Numbers and tables for people: at most 100 columns wide, without colour.
 
-use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
+use raft_checker::config::claim::claim;
 use raft_checker::scenario::ask::{Answered, Answers, Vacuous};
 use raft_checker::scenario::question::Answer;
 use raft_cli::text::printable;

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use raft_checker::mutants::{self, Mutant};
+use raft_checker::evidence::mutants::{self, Mutant};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{ThreadsArgs, did_you_mean, similar};

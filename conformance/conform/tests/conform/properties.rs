@@ -1,7 +1,7 @@
 //! The runs of property tests on the production node.
 
-use raft_checker::bounded_cluster::script;
 use raft_checker::config::BoundedConfig;
+use raft_checker::search::bounded_cluster::script;
 use raft_conform::{ReplayError, production_node};
 use raft_core::NodeId;
 use raft_proptest::Property;

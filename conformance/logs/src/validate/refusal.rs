@@ -1,6 +1,6 @@
 //! The reasons why the model refuses a record.
 
-use raft_checker::asked_rules::Answer;
+use raft_checker::cluster::asked_rules::Answer;
 use raft_core::{NodeId, Rule};
 use raft_view::properties::Property;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft_checker::asked_rules::Listening;
+use raft_checker::cluster::asked_rules::Listening;
 use raft_core::{
     Config, Effect, Index, Input, LogWrite, Mark, Message, Node, NodeId, Paper, PersistentState,
     ReadId, Role, Snapshot, Term, step,

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use raft_checker::asked_rules::Answer;
+use raft_checker::cluster::asked_rules::Answer;
 use raft_core::{Input, NodeId};
 use raft_support::text_width::{cut, wrap};
 use raft_trace::NodeRecord;

@@ -15,16 +15,16 @@ use raft_view::properties::PropertySet;
 use raft_view::verdict::Network;
 
 use super::task::{Options, Strategy, Task};
-use crate::asked_rules::Noting;
-use crate::bounded_cluster::{
+use crate::cluster::asked_rules::Noting;
+use crate::cluster::fingerprint::fingerprint;
+use crate::cluster::server::Server;
+use crate::query::goals::Goals;
+use crate::query::{Kind, Query};
+use crate::search::bounded_cluster::{
     BoundedCluster, BoundedModel, actions, as_actions, broken_properties, down_within_steps,
     model_of,
 };
-use crate::cluster::server::Server;
-use crate::fingerprint::fingerprint;
-use crate::query::goals::Goals;
-use crate::query::{Kind, Query};
-use crate::simulation::{Simulated, Simulation};
+use crate::search::simulation::{Simulated, Simulation};
 
 /// A receiver of the local transitions of an exploration that has come to its end: one of each class
 /// that differs only by a renaming of the servers.

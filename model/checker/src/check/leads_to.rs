@@ -16,14 +16,14 @@ use raft_view::verdict::Network;
 
 use super::exploration::Explored;
 use super::task::{Options, Task};
-use crate::bounded_cluster::{BoundedCluster, actions, model_of};
 use crate::cluster::Cluster;
 use crate::query::Query;
 use crate::query::formula::{Domain, Liveness};
 use crate::query::goals::Goals;
 use crate::query::liveness::{Future, Pending};
 use crate::query::run_states::RunStates;
-use crate::searches;
+use crate::search;
+use crate::search::bounded_cluster::{BoundedCluster, actions, model_of};
 
 /// Adds what the main search cannot see of the liveness properties: the states within the script, and later faults.
 pub(super) fn complete(
@@ -74,7 +74,7 @@ fn search(
     let monitor = PendingMonitor { liveness, settings, protocol, known: Mutex::default() };
     let memory = monitor.known().number(pending);
     let model = Arc::new(model_of(system, symmetry));
-    let outcome = searches::with_monitor(model, (Arc::new(monitor), memory), threads, control);
+    let outcome = search::with_monitor(model, (Arc::new(monitor), memory), threads, control);
     let run = outcome.violation.map(|steps| actions(task.config, &*task.protocol(), steps));
     (run, outcome.complete)
 }

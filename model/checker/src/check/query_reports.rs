@@ -13,10 +13,10 @@ use super::leads_to;
 use super::task::{Options, Task};
 use crate::cluster::Cluster;
 use crate::config::BoundedConfig;
+use crate::config::trivial_queries::fixed_by_settings;
 use crate::query::formula::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
 use crate::query::{Kind, Query};
-use crate::trivial_queries::fixed_by_settings;
 
 /// The result for a query. The names of the fields are those of the JSON report.
 #[derive(Clone, Debug, Serialize)]

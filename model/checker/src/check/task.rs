@@ -8,11 +8,11 @@ use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 use raft_view::verdict::Network;
 
-use crate::bounded_cluster::BoundedCluster;
 use crate::config::{BoundedConfig, QueriedConfig};
 use crate::query::Query;
 use crate::query::cancellation::Cancellation;
 use crate::query::goals::Goals;
+use crate::search::bounded_cluster::BoundedCluster;
 
 /// The way to go through the states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use raft_view::verdict::Network;
 
 use super::bounded_config::{BoundedConfig, ConfigError, Tier};
 use super::file::{ConfigErrors, QueriedConfig};
-use crate::embedded::embedded;
+use crate::config::embedded::embedded;
 use crate::query::Query;
 
 /// Configurations to choose from.

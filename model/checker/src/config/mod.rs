@@ -5,8 +5,12 @@
 
 mod bounded_config;
 mod catalog;
+pub mod claim;
+pub(crate) mod embedded;
+pub mod features;
 mod file;
 mod recovering_toml;
+pub(crate) mod trivial_queries;
 
 pub use bounded_config::{BoundedConfig, ConfigError, Tier};
 pub(crate) use bounded_config::{READS_WAITING, wrong_members};

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 
-use crate::mistake::Mistake;
+use crate::query::text_error::Mistake;
 
 /// The most errors that are reported for a file.
 pub(super) const MOST_ERRORS: usize = 20;

@@ -38,8 +38,8 @@ pub use raft_view::properties::liveness::rounds_to_recover as rounds;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
+use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Server, leadership};
-use crate::fingerprint::fingerprint;
 use crate::node_properties::fair_schedule::{FairSchedule, Recorded};
 use crate::node_properties::stall::{MORE_ROUNDS, Stall};
 use crate::node_properties::unfolded_server::UnfoldedServer;

@@ -16,6 +16,7 @@ pub mod no_captive_leader;
 pub mod nothing_rejected;
 pub mod one_change_at_a_time;
 pub mod promise_is_durable;
+pub mod property_checks;
 pub mod reads_end;
 pub mod recovers_on_any_graph;
 pub mod snapshot_prefix;
@@ -23,6 +24,7 @@ pub(crate) mod stall;
 pub mod transfer_ends;
 pub mod undisturbed;
 mod unfolded_server;
+pub(crate) mod viewed_server;
 pub mod votes_are_facts;
 
 #[doc(hidden)]

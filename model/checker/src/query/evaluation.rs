@@ -13,7 +13,7 @@ use super::formula::{
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
-use crate::viewed_server::ViewedServer;
+use crate::node_properties::viewed_server::ViewedServer;
 
 /// The quantifiers that an evaluation enters before it can be cancelled. Short evaluations always end, so that a
 /// stopped search can still build its counterexample.

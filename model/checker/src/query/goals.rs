@@ -13,8 +13,8 @@ use super::closeness::{Closeness, closeness};
 use super::evaluation::State;
 use super::formula::{Formula, Liveness};
 use super::liveness::{Future, Pending};
-use crate::fingerprint::fingerprint;
-use crate::viewed_server::ViewedServer;
+use crate::cluster::fingerprint::fingerprint;
+use crate::node_properties::viewed_server::ViewedServer;
 
 /// The most goals of one search. Each is a bit beside those of the properties.
 pub const MOST_GOALS: usize = 64 - Property::ALL.len();

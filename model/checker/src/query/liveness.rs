@@ -19,7 +19,7 @@ use super::reads::Reads;
 use crate::cluster::place;
 use crate::node_properties::can_recover::without_faults;
 use crate::node_properties::stall::Stall;
-use crate::viewed_server::ViewedServer;
+use crate::node_properties::viewed_server::ViewedServer;
 
 /// The values of the variables for which a response is due.
 pub(crate) type Pending = BTreeSet<[usize; MOST_VARIABLES]>;

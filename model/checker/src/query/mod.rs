@@ -16,6 +16,7 @@ mod ranges;
 pub(crate) mod reads;
 pub(crate) mod run_states;
 mod statement;
+pub mod text_error;
 mod tokens;
 pub(crate) mod vacuity;
 

@@ -11,7 +11,7 @@ use super::formula::{
 use super::notation;
 use super::ranges::blind_spot;
 use super::tokens::Tokens;
-use crate::mistake::Mistake;
+use crate::query::text_error::Mistake;
 
 /// The deepest nesting. It bounds the recursion of everything that reads a formula.
 const MOST_DEPTH: usize = 100;

@@ -14,7 +14,7 @@ use super::liveness::{Future, Pending};
 use super::reads::Reads;
 use crate::cluster::Cluster;
 use crate::node_properties::stall::Stall;
-use crate::viewed_server::ViewedServer;
+use crate::node_properties::viewed_server::ViewedServer;
 
 /// The servers and the history before the first step of a run, and after each. The served reads are in the history.
 pub(crate) struct RunStates(Vec<(Vec<ViewedServer>, History)>);

@@ -13,8 +13,8 @@ use super::parser::{CONNECTIVES, Parser};
 use super::run_states::RunStates;
 use super::vacuity::premises;
 use crate::cluster::Cluster;
-use crate::mistake::Mistake;
 use crate::node_properties::stall::Stall;
+use crate::query::text_error::Mistake;
 
 /// What is claimed of a predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -5,7 +5,7 @@ use std::ops::Range;
 use itertools::Itertools as _;
 use raft_cli::options::{did_you_mean, similar};
 
-use crate::mistake::Mistake;
+use crate::query::text_error::Mistake;
 
 /// The most bytes of a query.
 const MOST_BYTES: usize = 16 << 10;

@@ -15,8 +15,8 @@ use super::choice::Kinds;
 use super::generator::{Partition, Phase};
 use crate::cluster::Cluster;
 use crate::node_properties::can_recover::KnownRecoveries;
+use crate::node_properties::property_checks::{check_graphs, check_recovery, check_stability};
 use crate::node_properties::recovers_on_any_graph;
-use crate::property_checks::{check_graphs, check_recovery, check_stability};
 
 /// What the servers run, and what must hold beside the built-in properties.
 #[derive(Clone, Copy)]

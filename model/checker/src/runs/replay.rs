@@ -11,11 +11,11 @@ use raft_view::protocol::Protocol;
 use raft_view::run::{self, Departure, Fate, Run};
 use raft_view::{View, Viewed as _, checks};
 
-use crate::asked_rules::{Answer, Listening};
+use crate::cluster::asked_rules::{Answer, Listening};
 use crate::cluster::{Cluster, Impossible};
-use crate::mutants::Mutant;
+use crate::evidence::mutants::Mutant;
+use crate::node_properties::property_checks::check_stability;
 use crate::node_properties::{UnfoldedServer, can_recover, recovers_on_any_graph};
-use crate::property_checks::check_stability;
 
 /// A replayed run.
 #[derive(Clone, Debug)]

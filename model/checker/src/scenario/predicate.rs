@@ -6,6 +6,7 @@ use raft_core::{Entry, Index, NodeId, Term};
 use raft_view::history::History;
 
 use crate::cluster::server::Server;
+use crate::node_properties::viewed_server::ViewedServer;
 use crate::query::evaluation::State;
 pub use crate::query::formula::Comparison;
 use crate::query::formula::Number::{Literal, Of};
@@ -13,7 +14,6 @@ use crate::query::formula::{
     self, Domain, Field, Formula, Name, Operand, Quantifier, Sequence, Status, Variable,
 };
 pub use crate::query::reads::Reads;
-use crate::viewed_server::ViewedServer;
 
 /// A statement about a state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

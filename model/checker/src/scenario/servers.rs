@@ -13,8 +13,8 @@ use raft_view::snapshot_data::encode;
 
 use crate::cluster::server::Server;
 use crate::cluster::{self, Cluster};
-use crate::mistake::Mistake;
 use crate::query::notation::entry;
+use crate::query::text_error::Mistake;
 
 /// The latest term that a start may have.
 const LATEST_TERM: u64 = 64;

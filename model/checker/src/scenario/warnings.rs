@@ -4,8 +4,8 @@ use raft_view::protocol::Protocol;
 
 use super::file::{Scenario, ScenarioQuery};
 use super::impossible_start::impossible_start;
+use crate::config::trivial_queries::fixed_by_settings;
 use crate::query::run_states::RunStates;
-use crate::trivial_queries::fixed_by_settings;
 
 pub(super) const IDLE_MUTANT: &str = "The mutant changed no step, so these answers say nothing about it. Try larger \
     bounds, disk = \"queued\", apply = \"separate\" or [stability].";

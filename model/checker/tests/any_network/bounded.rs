@@ -3,10 +3,10 @@
 
 use std::hash::BuildHasher;
 
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::BoundedConfig;
-use raft_checker::searches::over_any_network;
+use raft_checker::search::bounded_cluster::BoundedCluster;
+use raft_checker::search::over_any_network;
 use raft_checker::stateright_model::{StaterightModel, StaterightState};
 use raft_core::Paper;
 use raft_explore::any_network::Options;

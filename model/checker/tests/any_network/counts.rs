@@ -1,9 +1,9 @@
 //! The kept states are the same for any number of threads, and their counts are those of the baseline.
 
-use raft_checker::baseline::{Baseline, Entry};
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::{BoundedConfig, Catalog};
-use raft_checker::searches::over_any_network;
+use raft_checker::evidence::baseline::{Baseline, Entry};
+use raft_checker::search::bounded_cluster::BoundedCluster;
+use raft_checker::search::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::{Kept, Options, Order};
 use raft_explore::control::Control;

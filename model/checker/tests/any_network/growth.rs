@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::BoundedConfig;
-use raft_checker::searches::over_any_network;
+use raft_checker::search::bounded_cluster::BoundedCluster;
+use raft_checker::search::over_any_network;
 use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState, Role};
 use raft_explore::any_network::{Options, Outcome};
 use raft_explore::control::Control;

@@ -1,8 +1,8 @@
 //! The reductions change no result. They reach the same servers, budgets and histories as a plain
 //! search over explicit message sets, and find the same broken properties and witnesses.
 
-use raft_checker::bounded_cluster::{BoundedCluster, ViewedServer};
-use raft_checker::searches::over_any_network;
+use raft_checker::search::bounded_cluster::{BoundedCluster, ViewedServer};
+use raft_checker::search::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;

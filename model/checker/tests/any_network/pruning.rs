@@ -3,9 +3,9 @@
 
 use std::hash::BuildHasher;
 
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::{BoundedConfig, Catalog};
-use raft_checker::searches::over_any_network;
+use raft_checker::search::bounded_cluster::BoundedCluster;
+use raft_checker::search::over_any_network;
 use raft_core::Paper;
 use raft_explore::Findings;
 use raft_explore::any_network::Options;

@@ -1,11 +1,13 @@
 //! Runs over any network that break a property are real runs, and no step can be left out of them.
 
-use raft_checker::bounded_cluster::{BoundedCluster, any_network_actions, broken_properties};
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
-use raft_checker::mutants::{self, Mutant};
+use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::node_properties::{can_recover, recovers_on_any_graph};
-use raft_checker::searches::over_any_network;
+use raft_checker::search::bounded_cluster::{
+    BoundedCluster, any_network_actions, broken_properties,
+};
+use raft_checker::search::over_any_network;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
 use raft_trace::Action;

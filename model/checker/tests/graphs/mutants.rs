@@ -1,7 +1,7 @@
 //! Mistakes in pre-vote and check quorum that keep a cluster from settling, each with a state and a graph that
 //! show it.
 
-use raft_checker::mutants::{self, Mutant};
+use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::node_properties::connectivity::Connectivity;
 use raft_checker::node_properties::recovers_on_any_graph::{Settled, check_graph};
 use raft_core::{Bytes, NodeId, Paper};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft_checker::check::{QueryReport, Task, Verdict};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::query::Kind::Liveness;
 use raft_checker::query::Query;
 use raft_checker::runs::corpus::Counterexample;

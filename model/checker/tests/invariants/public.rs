@@ -6,7 +6,7 @@ use std::sync::Arc;
 use itertools::Itertools as _;
 use raft_checker::check::{Task, Verdict};
 use raft_checker::config::{Catalog, QueriedConfig};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::runs::corpus::{self, Counterexample};
 use raft_core::Paper;
 use raft_testing::repository;

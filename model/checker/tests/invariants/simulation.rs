@@ -9,7 +9,7 @@ use raft_checker::bounded_network::stateright::Strategy::Simulation;
 use raft_checker::check::{Checked, Options, Strategy, Task, Verdict, check_task};
 use raft_checker::config::{Network, QueriedConfig};
 use raft_checker::control::{Control, StopReason};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::query::Kind::{Invariant, Liveness, Reachable};
 use raft_checker::runs::replay::Replay;
 use raft_support::watchdog::watched;

@@ -4,11 +4,11 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
 use itertools::Itertools as _;
-use raft_checker::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, script};
 use raft_checker::cluster::budget::Used;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::runs::replay::Replay;
+use raft_checker::search::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, script};
 use raft_checker::stateright_model::{StaterightModel, StaterightState};
 use raft_core::Paper;
 use raft_explore::{Findings, Initial, Input, Relevance, ServerStep, System, unreduced};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft_checker::check::{QueryReport, Task, Verdict};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::query::Kind::{self, Invariant, Reachable};
 use raft_view::properties::PropertySet;
 

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use fastrand::Rng;
 use itertools::Itertools as _;
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_core::{Entry, Index, Membership, NodeId, Payload, ReadId, Term};
 use raft_steps::{Size, Varies};
 use raft_testing::repository;

@@ -3,8 +3,8 @@
 use itertools::Itertools as _;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
-use raft_checker::damage;
-use raft_checker::mutants::{self, Mutant};
+use raft_checker::evidence::damage;
+use raft_checker::evidence::mutants::{self, Mutant};
 use raft_steps::{Failure, Scale, Watch, enumerate, slices};
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;

@@ -3,11 +3,11 @@
 use std::collections::HashSet;
 use std::sync::Mutex;
 
-use raft_checker::baseline::Baseline;
 use raft_checker::check::{Options, Strategy, check_and_look};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
+use raft_checker::evidence::baseline::Baseline;
 use raft_core::{
     Config, Effect, HaltReason, Index, Input, Node, NodeId, Paper, PersistentState, Role,
 };

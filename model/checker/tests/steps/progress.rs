@@ -1,7 +1,7 @@
 //! The progress obligations catch bugs that lose nothing, and accept other ways to make progress.
 
 use itertools::Itertools as _;
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_core::{
     AppendOutcome, Effect, Input, LogPosition, Message, Node, Paper, ReadRefusal, Role, Rule, step,
 };

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{FileFailurePersistence, RngAlgorithm, RngSeed, TestError, TestRunner};
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_core::{NUMBER_LIMIT, Paper};
 use raft_steps::{Case, Size};
 use raft_testing::at_night;

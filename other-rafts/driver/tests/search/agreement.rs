@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use raft_checker::bounded_cluster::BoundedCluster;
 use raft_checker::config::{BoundedConfig, Catalog};
-use raft_checker::mutants::{self, Mutant};
-use raft_checker::searches::over_any_network;
+use raft_checker::evidence::mutants::{self, Mutant};
+use raft_checker::search::bounded_cluster::BoundedCluster;
+use raft_checker::search::over_any_network;
 use raft_cli::cargo::{cargo, executable};
 use raft_core::{NodeId, Paper};
 use raft_driver::{

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use raft_checker::mutants::{self, Mutant};
+use raft_checker::evidence::mutants::{self, Mutant};
 use raft_core::{
     Config, Effect, Entry, HaltReason, Index, Input, Message, Node, NodeId, Paper, PersistentState,
     Term,

@@ -14,7 +14,9 @@ pub(crate) fn raft_core(config: &str) -> RaftCore {
 }
 
 pub(crate) fn mutant(id: &str) -> RaftCore {
-    of_protocol(raft_checker::mutants::all().into_iter().find(|mutant| mutant.id == id).unwrap())
+    of_protocol(
+        raft_checker::evidence::mutants::all().into_iter().find(|mutant| mutant.id == id).unwrap(),
+    )
 }
 
 pub(crate) fn of_protocol(protocol: impl Protocol + Send + Sync + 'static) -> RaftCore {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::runs::corpus::{self, Counterexample};
 use raft_core::Paper;
 use raft_testing::{assert_exit, size, stderr, stdout};

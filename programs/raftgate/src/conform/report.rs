@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use raft_checker::control::StopReason;
-use raft_checker::coverage::ACTIONS;
+use raft_checker::evidence::coverage::ACTIONS;
 use raft_cli::quantity::count;
 use raft_conform::first_start::FirstStarts;
 use raft_conform::lockstep::Divergence;

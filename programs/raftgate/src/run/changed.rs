@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_core::Rule;
 
 use super::results::Change;
@@ -161,8 +161,8 @@ diff --git a/old.rs b/old.rs
 +++ b/model/core/src/rules.rs
 @@ -1 +1 @@
 +Rule::VoteOnce
---- a/model/checker/src/mutants/bugs.rs
-+++ b/model/checker/src/mutants/bugs.rs
+--- a/model/checker/src/evidence/mutants/bugs.rs
++++ b/model/checker/src/evidence/mutants/bugs.rs
 @@ -9 +8,0 @@
 -Rule::CommitQuorum
 ";

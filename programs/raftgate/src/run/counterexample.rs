@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use raft_checker::asked_rules::Answer;
+use raft_checker::cluster::asked_rules::Answer;
 use raft_checker::cluster::server::Server;
-use raft_checker::rule_map;
+use raft_checker::evidence::rule_map;
 use raft_checker::runs::replay::{Replay, ReplayedStep};
 use raft_checker::runs::trace_file;
 use raft_core::Rule;

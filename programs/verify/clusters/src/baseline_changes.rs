@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use raft_checker::baseline::behaviour::Example;
-use raft_checker::baseline::{Change, ChangedStep, Changes};
-use raft_checker::decisive_answers::RuleAnswers;
+use raft_checker::evidence::baseline::behaviour::Example;
+use raft_checker::evidence::baseline::{Change, ChangedStep, Changes};
+use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_cli::quantity::count;
 use raft_support::text_width::wrap;
 

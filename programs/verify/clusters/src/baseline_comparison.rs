@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use raft_checker::any_network::Scale;
-use raft_checker::baseline::behaviour::{Behaviour, Example, first_difference};
-use raft_checker::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Checked, Options, Strategy, Task, check_task};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
+use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use raft_checker::baseline::{Baseline, Entry};
 use raft_checker::config::{Catalog, QueriedConfig};
+use raft_checker::evidence::baseline::{Baseline, Entry};
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use clap::Parser as _;
 use itertools::Itertools as _;
-use raft_checker::baseline::Baseline;
 use raft_checker::config::{Catalog, ConfigError, QueriedConfig};
+use raft_checker::evidence::baseline::Baseline;
 use raft_cli::options::did_you_mean;
 use raft_cli::output::{Output, complain_with_help};
 use raft_cli::quantity::count;

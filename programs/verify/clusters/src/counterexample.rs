@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_checker::mutants::Mutant;
+use raft_checker::evidence::mutants::Mutant;
 use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::replay::Replay;
 use raft_checker::runs::{explanation, trace_file};

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use raft_checker::any_network::SearchError;
-use raft_checker::baseline::BaselineError;
 use raft_checker::config::{ConfigError, ConfigErrors};
+use raft_checker::evidence::baseline::BaselineError;
 use raft_cli::file::FileError;
 use raft_cli::output::PrintError;
 

@@ -6,8 +6,8 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use raft_checker::baseline::Entry;
 use raft_checker::control::{Progress, StopReason};
+use raft_checker::evidence::baseline::Entry;
 use raft_cli::quantity::count;
 use raft_view::verdict::Report;
 

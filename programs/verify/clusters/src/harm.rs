@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use raft_checker::config::Catalog;
 use raft_checker::control::{Control, StopReason};
-use raft_checker::damage;
-use raft_checker::mutants::Mutant;
+use raft_checker::evidence::damage;
+use raft_checker::evidence::mutants::Mutant;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Progress};

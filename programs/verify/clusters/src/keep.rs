@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::mutants;
+use raft_checker::evidence::mutants;
 use raft_checker::runs::corpus::{self, Counterexample, EXTENSION, FOLDER};
 use raft_checker::runs::replay::Replay;
 use raft_cli::file::write_numbered;

@@ -1,7 +1,7 @@
 //! The short form of a check that holds: the cluster in a sentence, and the five properties of the paper's Figure 3.
 
-use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
+use raft_checker::config::claim::claim;
 use raft_cli::quantity::count;
 use raft_support::columns::table;
 use raft_support::quantity::counted;

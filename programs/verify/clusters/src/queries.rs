@@ -1,7 +1,7 @@
 //! Shows the results of queries, and stores their runs.
 
 use raft_checker::check::{Checked, QueryReport};
-use raft_checker::mutants::Mutant;
+use raft_checker::evidence::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::replay::{Replay, ReplayError};

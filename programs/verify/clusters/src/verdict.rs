@@ -4,9 +4,9 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_checker::baseline::Changes;
 use raft_checker::check::{QueryReport, Strategy};
 use raft_checker::config::BoundedConfig;
+use raft_checker::evidence::baseline::Changes;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;

@@ -1,8 +1,8 @@
 //! The answers to the requests of the page, and to requests that are not of the page.
 
 use raft_checker::config::Catalog;
-use raft_checker::runs::stepper::MOST_STEPS;
 use raft_checker::scenario::catalog;
+use raft_checker::scenario::stepper::MOST_STEPS;
 
 use super::*;
 

@@ -22,7 +22,7 @@ use raft_view::verdict::{Network, Report};
 use serde::{Deserialize, Serialize};
 
 use self::behaviour::{Behaviour, Class, Example, is_of_signals};
-use crate::decisive_answers::RuleAnswers;
+use crate::evidence::decisive_answers::RuleAnswers;
 
 /// The most bytes of a baseline: room for some thousand configurations.
 const MOST_BYTES: u64 = 8 << 20;

@@ -19,8 +19,8 @@ use raft_view::server_state::{EntryState, ServerState};
 use raft_view::verdict::Network;
 use serde::Serialize;
 
-use crate::asked_rules::Answer;
 use crate::cluster::Cluster;
+use crate::cluster::asked_rules::Answer;
 use crate::cluster::budget::{self, Bounds, Members, Used};
 use crate::cluster::server::Server;
 use crate::cluster::server_view::describe_server_in_detail;

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use raft_core::{Paper, Rule, Rules};
 use serde::{Deserialize, Serialize};
 
-use crate::asked_rules::Answer;
+use crate::cluster::asked_rules::Answer;
 
 /// The numbers of answers of a rule, one for each question in a local transition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

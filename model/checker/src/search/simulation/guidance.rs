@@ -6,8 +6,8 @@ use fastrand::Rng;
 
 use super::archive::{Archive, Detail};
 use super::walk::Walk;
-use crate::bounded_cluster::BoundedCluster;
 use crate::query::closeness::Closeness;
+use crate::search::bounded_cluster::BoundedCluster;
 
 /// The most states of an archive of all states.
 const MOST_STATES: usize = 1 << 13;

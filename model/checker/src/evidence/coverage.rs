@@ -1,11 +1,11 @@
 //! The rules that made a difference in the explored states, and the rules and actions that no
-//! configuration exercises. A [baseline](crate::baseline) says so.
+//! configuration exercises. A [baseline](crate::evidence::baseline) says so.
 
 use raft_core::Rule;
 
-use crate::baseline::behaviour::has_cause;
-use crate::baseline::{Baseline, Entry};
-use crate::decisive_answers::RuleAnswers;
+use crate::evidence::baseline::behaviour::has_cause;
+use crate::evidence::baseline::{Baseline, Entry};
+use crate::evidence::decisive_answers::RuleAnswers;
 
 /// The kinds of actions, each with the roles in which some configuration has to exercise it.
 pub const ACTIONS: &[(&str, &[&str])] = &[

@@ -10,16 +10,16 @@ use raft_explore::{Findings, Initial, Input, ServerStep, System as _};
 use raft_trace::{Action, Envelope};
 use raft_view::history::History;
 
-use crate::bounded_cluster::{BoundedCluster, NumberedAction};
 use crate::cluster::budget::Used;
 use crate::cluster::place;
+use crate::node_properties::viewed_server::ViewedServer;
 use crate::query::closeness::Closeness;
 use crate::query::evaluation::State;
 use crate::query::reads::Reads;
 use crate::runs::choice::Kinds;
 use crate::runs::generator::{Partition, Phase};
 use crate::runs::lenient::nearest;
-use crate::viewed_server::ViewedServer;
+use crate::search::bounded_cluster::{BoundedCluster, NumberedAction};
 
 /// A run from the end of the script on. Copies share their servers and their past.
 #[derive(Clone)]

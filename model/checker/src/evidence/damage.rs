@@ -15,11 +15,11 @@ use raft_view::obligations::whole_log::configurations;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 
-use crate::bounded_cluster::{actions, bounded_model};
 use crate::check::trace;
 use crate::config::BoundedConfig;
-use crate::mutants::Mutant;
+use crate::evidence::mutants::Mutant;
 use crate::runs::replay::{Replay, ReplayError, ReplayedStep};
+use crate::search::bounded_cluster::{actions, bounded_model};
 
 /// The properties that users rely on. A committed entry that no majority has is lost with one disk.
 const DAMAGE: [Property; 7] = [

@@ -12,11 +12,11 @@ use raft_view::verdict::Network;
 use serde::Serialize;
 
 use super::Mutant;
-use crate::bounded_cluster::{
-    BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
-};
 use crate::check::trace;
 use crate::config::BoundedConfig;
+use crate::search::bounded_cluster::{
+    BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
+};
 
 /// The result of a mutant's trial.
 #[derive(Clone, Debug, Serialize)]

@@ -6,8 +6,8 @@ use std::collections::hash_map::Entry;
 use fastrand::Rng;
 
 use super::walk::Walk;
-use crate::fingerprint::fingerprint;
-use crate::viewed_server::ViewedServer;
+use crate::cluster::fingerprint::fingerprint;
+use crate::node_properties::viewed_server::ViewedServer;
 
 /// The number of states among which the rarest is chosen.
 const TOURNAMENT: usize = 4;

@@ -19,7 +19,7 @@ use raft_explore::control::Control;
 use raft_support::shrink::delta_debug;
 use raft_trace::Action;
 
-use crate::bounded_cluster::BoundedCluster;
+use crate::search::bounded_cluster::BoundedCluster;
 use guidance::Guidance;
 use walk::Walk;
 

@@ -14,9 +14,9 @@ use raft_trace::{Action, Envelope, Settings};
 use raft_view::notation::{Signal, describe_signal};
 use raft_view::protocol::{Memory, Protocol};
 
+use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Reaction, Server};
 use crate::config::BoundedConfig;
-use crate::fingerprint::fingerprint;
 
 /// Does an action. Returns its reaction, unless the action is impossible or refused, and its signals. Their order and
 /// their repetitions make no difference to a host, so they are sorted.

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 
 use raft_core::Rule;
 
-use crate::baseline::Baseline;
-use crate::coverage::{decisive_in, excuse};
-use crate::embedded::embedded;
-use crate::mutants;
+use crate::config::embedded::embedded;
+use crate::evidence::baseline::Baseline;
+use crate::evidence::coverage::{decisive_in, excuse};
+use crate::evidence::mutants;
 
 /// The sources of raft-core, by file name.
 const SOURCES: &[(&str, &str)] = &embedded!["model/core/src", "":

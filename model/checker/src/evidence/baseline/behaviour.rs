@@ -18,13 +18,13 @@ use raft_view::notation::{Signal, action_kind, describe_action, describe_envelop
 use raft_view::protocol::Protocol;
 use serde::{Deserialize, Serialize};
 
-use crate::baseline::signals::{self, Probes};
+use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::{Reaction, Server};
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
-use crate::decisive_answers::{self, RuleAnswers};
-use crate::fingerprint::fingerprint;
+use crate::evidence::baseline::signals::{self, Probes};
+use crate::evidence::decisive_answers::{self, RuleAnswers};
 
 /// The beginning of the name of a class of signals.
 const SIGNALS: &str = "signals of ";
