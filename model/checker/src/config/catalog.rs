@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use raft_cli::name::{Meant, name_or_file};
-use raft_cli::text;
+use raft_support::name::{Meant, name_or_file};
+use raft_support::text;
 use raft_view::verdict::Network;
 
 use super::bounded_config::{BoundedConfig, ConfigError, Tier};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use itertools::Itertools as _;
-use raft_cli::options::{did_you_mean, similar};
+use raft_support::name::{did_you_mean, similar};
 
 use crate::query::text_error::Mistake;
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use raft_cli::text;
+use raft_support::text;
 use raft_explore::MAX_SERVERS;
 use raft_support::printable::printable_line;
 use raft_trace::{ClusterTrace, Subject, TraceError};

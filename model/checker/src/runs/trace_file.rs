@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use raft_cli::file_kind::{Kind, mistaken};
-use raft_cli::text;
+use raft_support::file_kind::{Kind, mistaken};
+use raft_support::text;
 use raft_core::{AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, Paper, Term};
 use raft_trace::{Action, ClusterTrace, Envelope, Subject, TraceError};
 

@@ -16,8 +16,8 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use raft_cli::file_kind::{Kind, mistaken};
-use raft_cli::text;
+use raft_support::file_kind::{Kind, mistaken};
+use raft_support::text;
 use raft_view::verdict::{Network, Report};
 use serde::{Deserialize, Serialize};
 
