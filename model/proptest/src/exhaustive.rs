@@ -17,20 +17,20 @@ use raft_checker::search::bounded_cluster::{
     BoundedCluster, BoundedModel, actions, as_actions, bounded_model, plain_action, plain_cluster,
 };
 use raft_checker::stateright_model::StaterightModel;
-use raft_cli::progress::Progress;
-use raft_cli::quantity::count;
 use raft_core::Paper;
 use raft_explore::bounded_network::monitored::{Monitor, Monitored, Seen, SeenStep};
 use raft_explore::control::{Control, StopReason};
+use raft_support::quantity::count;
 use raft_support::watchdog::watched;
 use raft_trace::{Action, ClusterTrace};
 
+use crate::progress::Progress;
 use crate::tally::Tally;
 
 /// The most states of a search.
 const MOST_STATES: u64 = 100_000_000;
 
-/// The time between two looks at the size of a search. Shorter searches show no progress.
+/// The time between two looks at the size of a search.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 type OfStates = dyn Fn(&Cluster) -> TestCaseResult + Send + Sync;
@@ -138,14 +138,13 @@ impl Search {
     }
 
     fn explore(&self, judge: &Arc<Judge>) -> Monitored<BoundedCluster> {
-        let (control, mut progress) = (Control::default(), None);
+        let (control, mut progress) = (Control::default(), Progress::new());
         let look = || {
             let states = control.progress.distinct.load(Relaxed);
             if states > MOST_STATES {
                 control.stop(StopReason::MemoryLimit);
             }
-            let line = format!("stateright has visited {} states", count(states));
-            progress.get_or_insert_with(Progress::new).show(line, None);
+            progress.show(format_args!("stateright has visited {} states", count(states)));
         };
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
         let (model, monitor) = (Arc::clone(&self.model), Arc::clone(judge));

@@ -10,6 +10,7 @@
 
 mod exhaustive;
 mod panics;
+mod progress;
 mod property;
 #[doc(hidden)]
 pub mod random_runs;

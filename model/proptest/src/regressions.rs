@@ -10,9 +10,9 @@ use proptest::test_runner::Config;
 use raft_checker::runs::corpus::{self, Counterexample, EXTENSION};
 use raft_checker::runs::lenient::{LenientRun, Test, Violation};
 use raft_checker::runs::trace_file;
-use raft_cli::file::write_numbered;
-use raft_cli::options::shell_word;
 use raft_core::Paper;
+use raft_support::file::write_numbered;
+use raft_support::text::shell_word;
 use raft_trace::{ClusterTrace, Subject};
 
 use crate::report::describe;

@@ -1,20 +1,16 @@
 //! The runs of a check that has passed, for a replay on another implementation.
 
 use std::fmt::Display;
-use std::time::{Duration, Instant};
 
 use raft_checker::runs::lenient::Test;
-use raft_cli::progress::Progress;
 use raft_core::Paper;
 use raft_trace::ClusterTrace;
 
+use crate::progress::Progress;
 use crate::random_runs::Schedule;
 use crate::regressions::Regressions;
 use crate::report::describe_end;
 use crate::shrink::shrink;
-
-/// The time after which a replay shows its progress.
-const SILENT_TIME: Duration = Duration::from_secs(10);
 
 /// The runs in which a property has held: the stored ones, and then those of its check.
 ///
@@ -49,13 +45,9 @@ impl Runs {
     /// If it differs in a run. That run is shrunk, shown and stored like one that fails a property.
     #[track_caller]
     pub fn replay_on<E: Display>(&self, implementation: impl Fn(&ClusterTrace) -> Result<(), E>) {
-        let (began, mut progress) = (Instant::now(), None);
+        let mut progress = Progress::new();
         let differing = self.traces().enumerate().find_map(|(done, trace)| {
-            if began.elapsed() > SILENT_TIME {
-                progress
-                    .get_or_insert_with(Progress::new)
-                    .show(format!("replayed {done} runs"), None);
-            }
+            progress.show(format_args!("replayed {done} runs"));
             Some((implementation(&trace).err()?, trace))
         });
         let Some((difference, trace)) = differing else { return };

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use crate::options::similar;
 use crate::text::{STDIN, has_extension};
 
 /// What a word on the command line stands for.
@@ -55,6 +54,35 @@ pub fn name_or_file<'a>(
     Meant::Nothing(if is_there { vec![file] } else { similar(word, known) })
 }
 
+/// The maximum number of similar names to suggest.
+const MAX_SIMILAR: usize = 3;
+
+/// Returns the known names that are similar to `name`, the most similar first. The list is empty if
+/// no name is similar.
+pub fn similar<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let name = name.to_lowercase();
+    let near = |known: &'a str| {
+        let lower = known.to_lowercase();
+        let distance = strsim::damerau_levenshtein(&name, &lower);
+        let longest = name.chars().count().max(lower.chars().count());
+        let begins = !name.is_empty() && lower.starts_with(&name);
+        (begins || distance <= longest / 3).then_some((distance, known))
+    };
+    let mut near: Vec<_> = known.into_iter().filter_map(near).collect();
+    near.sort_unstable();
+    near.into_iter().take(MAX_SIMILAR).map(|(_, name)| name.to_owned()).collect()
+}
+
+/// Returns a question about an unknown name, such as `did you mean a, b or c?`. Returns `otherwise`
+/// if there are no similar names.
+pub fn did_you_mean(similar: &[String], otherwise: &str) -> String {
+    match similar {
+        [] => otherwise.to_owned(),
+        [name] => format!("did you mean {name}?"),
+        [names @ .., last] => format!("did you mean {} or {last}?", names.join(", ")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,5 +113,18 @@ mod tests {
         assert_eq!(name_or_file("nowhere/election-3.toml", KNOWN), nothing(&["election-3"]));
         assert_eq!(name_or_file("election-4", KNOWN), nothing(&["election-3"]));
         assert_eq!(name_or_file("Cargo", KNOWN), nothing(&["Cargo.toml"]));
+    }
+
+    #[test]
+    fn only_similar_names_are_told() {
+        let known = ["EL-04", "EL-09", "PE-11", "commit-own-term-only"];
+        assert_eq!(similar("el-4", known), ["EL-04"]);
+        assert_eq!(similar("EL", known), ["EL-04", "EL-09"]);
+        assert_eq!(similar("commit-own-term", known), ["commit-own-term-only"]);
+        assert!(similar("XX-99", known).is_empty());
+        assert_eq!(did_you_mean(&[], "there is none"), "there is none");
+        let three = ["a", "b", "c"].map(str::to_owned);
+        assert_eq!(did_you_mean(&three, ""), "did you mean a, b or c?");
+        assert_eq!(did_you_mean(&three[..1], ""), "did you mean a?");
     }
 }

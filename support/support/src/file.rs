@@ -4,8 +4,6 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::output::is_closed;
-
 /// The reason why a file cannot be written.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
@@ -155,7 +153,7 @@ impl Destination {
             }
         };
         match written {
-            Err(error) if self.is_stdout() && is_closed(&error) => Ok(()),
+            Err(error) if self.is_stdout() && error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             Err(source) => Err(FileError::Write { path: self.path.clone(), source }),
             Ok(()) => Ok(()),
         }

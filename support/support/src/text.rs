@@ -12,8 +12,7 @@ use std::path::Path;
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-use crate::options::shell_word;
-pub use raft_support::printable::{printable, printable_line};
+pub use crate::printable::{printable, printable_line};
 
 /// The name that stands for standard input.
 pub(crate) const STDIN: &str = "-";
@@ -188,6 +187,16 @@ fn unusable(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }
 
+/// Returns a path as one word of a shell command. The path is quoted if it contains characters that
+/// a shell might interpret.
+pub fn shell_word(path: &str) -> String {
+    let plain = |letter: char| letter.is_alphanumeric() || "/._-+:,@%=".contains(letter);
+    if !path.is_empty() && path.chars().all(plain) {
+        return path.to_owned();
+    }
+    format!("'{}'", path.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -282,5 +291,12 @@ mod tests {
     fn standard_input_has_a_name_that_can_be_a_file() {
         assert_eq!(name(Path::new("specs/My run.TOML")), "My run");
         assert_eq!(name(Path::new("-")), "stdin");
+    }
+
+    #[test]
+    fn a_path_with_a_blank_is_quoted() {
+        assert_eq!(shell_word("traces/a-1.jsonl"), "traces/a-1.jsonl");
+        assert_eq!(shell_word("my traces/a"), "'my traces/a'");
+        assert_eq!(shell_word("it's"), r"'it'\''s'");
     }
 }
