@@ -8,6 +8,7 @@ pub(crate) mod message_relevance;
 pub(crate) mod property_checks;
 pub(crate) mod recovery_attempt;
 pub(crate) mod recovery_checks;
+pub(crate) mod replay;
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -23,7 +24,6 @@ use crate::learning::automaton::{Automaton, Problem};
 use crate::learning::equivalence_test::{Coverage, test_pairs, test_self_loops, verify};
 use crate::learning::event::{Event, Path};
 use crate::learning::transitions::StateId;
-use crate::replay::{ReplayError, play};
 use crate::run::{Action, Run};
 use crate::search::checkpoint::Folder;
 use crate::search::cluster::{Cluster, SUSPECT, Suspicion};
@@ -32,6 +32,7 @@ use crate::search::message_relevance::Guesses;
 use crate::search::property_checks::{check_step, severe, wanted};
 use crate::search::recovery_attempt::needs_recovery;
 use crate::search::recovery_checks::RecoveryChecks;
+use crate::search::replay::{ReplayError, play};
 
 /// The numbers of states that the small searches expand, breadth first.
 const SMALL: [u64; 3] = [100, 1_000, 5_000];
