@@ -1,5 +1,5 @@
-//! The rules that made a difference in the explored states, and the rules and actions that no
-//! configuration exercises. A [baseline](crate::evidence::baseline) says so.
+//! Rule and action coverage, computed from a [baseline](crate::evidence::baseline) without a new search: which rules
+//! affected the outcome of a step, and which rules and actions no configuration exercises.
 
 use raft_core::Rule;
 
@@ -7,7 +7,7 @@ use crate::evidence::baseline::behaviour::has_cause;
 use crate::evidence::baseline::{Baseline, Entry};
 use crate::evidence::decisive_answers::RuleAnswers;
 
-/// The kinds of actions, each with the roles in which some configuration has to exercise it.
+/// The coverage targets: each kind of action, with the server roles in which some configuration must exercise it.
 pub const ACTIONS: &[(&str, &[&str])] = &[
     ("election timeout", &["follower", "pre-candidate", "candidate"]),
     ("heartbeat", &["leader"]),
@@ -27,7 +27,7 @@ pub const ACTIONS: &[(&str, &[&str])] = &[
     ("deliver", &["follower", "pre-candidate", "candidate", "leader"]),
 ];
 
-/// Adds up the answers of a rule in all configurations.
+/// Sums a rule's evaluation counts over all configurations.
 pub fn total(baseline: &Baseline, rule: Rule) -> RuleAnswers {
     let mut total = RuleAnswers::default();
     for answers in baseline.entries().iter().filter_map(|entry| entry.rules.get(&rule.name())) {
@@ -36,20 +36,20 @@ pub fn total(baseline: &Baseline, rule: Rule) -> RuleAnswers {
     total
 }
 
-/// Returns the configurations in which an answer of a rule was decisive.
+/// Returns the configurations in which a rule was decisive: a different result would have changed some step's outcome.
 pub fn decisive_in(baseline: &Baseline, rule: Rule) -> Vec<&str> {
     let is_decisive =
         |entry: &&Entry| entry.rules.get(&rule.name()).is_some_and(|answers| answers.decisive > 0);
     baseline.entries().iter().filter(is_decisive).map(|entry| entry.name.as_str()).collect()
 }
 
-/// Returns the number of local transitions in which a server in a role does an action of a kind.
+/// Counts, over all configurations, the single-server transitions in which a server in `role` takes an `action`.
 pub fn transitions(baseline: &Baseline, action: &str, role: &str) -> u64 {
     let classes = baseline.entries().iter().flat_map(|entry| &entry.classes);
     classes.filter(|(name, _)| has_cause(name, role, action)).map(|(_, class)| class.count).sum()
 }
 
-/// Lists the rules and actions that have not been exercised, in words.
+/// Returns one message for each rule or action that the configurations do not fully exercise.
 pub fn gaps(baseline: &Baseline) -> Vec<String> {
     let mut gaps = Vec::new();
     for rule in Rule::ALL {
@@ -76,8 +76,8 @@ pub fn gaps(baseline: &Baseline) -> Vec<String> {
     gaps
 }
 
-/// Returns whether a rule has a condition, which can be true or false. The other rules prescribe a
-/// number, or demand something whenever they are asked.
+/// Returns whether a rule is a condition that can evaluate to either true or false. The other rules compute a number,
+/// or always evaluate to the same result.
 pub fn is_condition(rule: Rule) -> bool {
     !matches!(
         rule,
@@ -119,7 +119,8 @@ pub fn is_condition(rule: Rule) -> bool {
     )
 }
 
-/// Returns the reason why a rule is not exercised both ways, if there is one.
+/// Returns the reason why a rule is exempt from having to be decisive and to evaluate to both true and false, or `None`
+/// if it is not exempt.
 pub fn excuse(rule: Rule) -> Option<&'static str> {
     match rule {
         Rule::SnapshotOnlyApplied => Some(

@@ -1,8 +1,9 @@
-//! From cause to damage: a run of a whole cluster in which code that breaks an obligation breaks a property of
-//! Figure 3, serves a stale read, or stops making progress.
+//! Shows the consequence of a bug. Given code that violates a single-server obligation, this module finds a run of a
+//! whole cluster with *damage*: a violated property of Figure 3, a committed entry without a majority, a stale read, or
+//! a loss of progress.
 //!
-//! The other searches end at the first broken property, which is mostly an invariant that comes long before the
-//! damage. This one goes on behind those.
+//! The other searches stop at the first violated property, which is usually an internal invariant that fails long
+//! before users would notice. This search continues past such violations.
 
 use raft_core::{Input, Message, Paper, Role};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
@@ -21,7 +22,8 @@ use crate::evidence::mutants::Mutant;
 use crate::runs::replay::{Replay, ReplayError, ReplayedStep};
 use crate::search::bounded_cluster::{actions, bounded_model};
 
-/// The properties that users rely on. A committed entry that no majority has is lost with one disk.
+/// The safety properties that users rely on. `CommittedOnMajority` is among them because a committed entry that is not
+/// on a majority can be lost with a single disk.
 const DAMAGE: [Property; 7] = [
     Property::ElectionSafety,
     Property::LeaderAppendOnly,
@@ -41,10 +43,10 @@ const STALLS: [Property; 5] = [
     Property::Reads,
 ];
 
-/// The clusters that begin with one voter. Each is explored in a moment.
+/// The configurations that start with a single voter. They are small, so they are always worth trying.
 const SOLE_VOTER: [&str; 3] = ["sole-voter-1", "sole-voter-learner-2", "sole-voter-grows-2"];
 
-/// Returns the configurations in which a wrong step is most likely to do damage, the likeliest first.
+/// Returns the configurations in which a failed step is likely to cause a user-visible failure, most likely first.
 pub fn configurations_for(failure: &Failure) -> Vec<&'static str> {
     let mut names = match failure.fault {
         Fault::Stalls(obligation, _) => for_stall(failure, obligation),
@@ -129,8 +131,8 @@ fn by_fault(fault: Fault) -> &'static [&'static str] {
     }
 }
 
-/// Finds a shortest run with damage over the bounded network of a configuration, for raft-core or for a mutant.
-/// Returns none if there is none, or if the search was stopped.
+/// Finds a shortest run that violates a user-visible safety property, over the configuration's bounded network. Runs
+/// the mutant if given, and raft-core otherwise. Returns `None` if no such run exists or the search was stopped.
 pub fn search(
     config: &BoundedConfig,
     mutant: Option<&Mutant>,
@@ -140,7 +142,7 @@ pub fn search(
     search_for(&DAMAGE, config, mutant, threads, control)
 }
 
-/// Does what [`search`] does, for a run after which the cluster makes no progress.
+/// Like [`search`], but finds a run after which the cluster makes no progress.
 #[doc(hidden)]
 pub fn search_stall(
     config: &BoundedConfig,
@@ -169,16 +171,17 @@ fn search_for(
     Some(trace(config, actions(config, protocol(mutant), steps), &about))
 }
 
-/// Returns raft-core, or its mutant.
+/// Returns the mutant if given, and unmodified raft-core otherwise.
 pub fn protocol(mutant: Option<&Mutant>) -> &(dyn Protocol + Sync) {
     mutant.map_or(&Paper, |mutant| mutant)
 }
 
-/// Replays a run so that its violation is the damage. Also returns the first step with a fault, counted from 0.
+/// Replays a trace, reporting only violations of user-visible properties. Also returns the root cause: the first step,
+/// counted from 0, that violates a safety obligation, or failing that a progress obligation.
 ///
 /// # Errors
 ///
-/// The first step that is not possible.
+/// If a step of the trace is not possible.
 pub fn replay(
     trace: &ClusterTrace,
     mutant: Option<&Mutant>,

@@ -1,7 +1,9 @@
-//! The answers of the rules in a local transition, and whether another answer would change it.
+//! Determines which rule evaluations affect the outcome of one server's transition.
 //!
-//! The transition is made again for each question that a rule asks in it, with that one answer changed. An answer
-//! is *decisive* if the change leads to another result. Only then can a check notice that the rule is wrong.
+//! Each evaluation of a [`Rule`] is called a *question*, and its result an *answer*. The transition is re-executed for
+//! each question with only that answer changed: a condition is negated, and a number is decremented, incremented or set
+//! to zero. An answer is *decisive* if the transition's outcome changes. A check can detect a bug in a rule only where
+//! the rule's answer is decisive.
 
 use std::cell::{Cell, RefCell};
 
@@ -10,21 +12,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::asked_rules::Answer;
 
-/// The numbers of answers of a rule, one for each question in a local transition.
+/// Counts of a rule's evaluations, by result. A transition may evaluate the same rule several times.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RuleAnswers {
-    /// How often its condition was fulfilled; for a rule that prescribes a number, how often it was
-    /// asked.
+    /// How often the condition was true. For a rule that computes a number, how often it was evaluated.
     pub yes: u64,
-    /// How often its condition was not fulfilled.
+    /// How often the condition was false.
     pub no: u64,
-    /// How often another answer would have changed the result.
+    /// How often a different result would have changed the transition's outcome.
     pub decisive: u64,
 }
 
 impl RuleAnswers {
-    /// Adds the numbers of other answers of the same rule.
+    /// Adds further counts for the same rule.
     pub(crate) fn add(&mut self, other: RuleAnswers) {
         self.yes += other.yes;
         self.no += other.no;
@@ -32,8 +33,8 @@ impl RuleAnswers {
     }
 }
 
-/// Makes a transition, and then again for each question of a rule, with its answer changed. Returns the
-/// result, and the answer to each question.
+/// Executes a transition with `run`, then re-executes it for each rule evaluation with that evaluation's result
+/// changed. Returns the unmodified outcome, and the counts for each evaluation.
 #[doc(hidden)]
 pub fn ask<R: PartialEq>(run: impl Fn(&ChangedAnswer) -> R) -> (R, Vec<(Rule, RuleAnswers)>) {
     let unchanged = ChangedAnswer::default();
@@ -54,7 +55,7 @@ pub fn ask<R: PartialEq>(run: impl Fn(&ChangedAnswer) -> R) -> (R, Vec<(Rule, Ru
     (result, answers)
 }
 
-/// The paper's rules, with the answer to at most one question changed.
+/// The paper's rules, with the result of at most one evaluation changed.
 #[derive(Default)]
 #[doc(hidden)]
 pub struct ChangedAnswer {
@@ -76,7 +77,7 @@ impl ChangedAnswer {
         ChangedAnswer { change: Some((question, change)), ..ChangedAnswer::default() }
     }
 
-    /// Records a question. Returns how to change its answer, if it is the selected one.
+    /// Records a rule evaluation. Returns the change to apply if this is the evaluation selected for change.
     fn ask(&self, rule: Rule, answer: Answer) -> Option<Change> {
         let question = self.questions.replace(self.questions.get() + 1);
         if self.change.is_none() {

@@ -1,5 +1,5 @@
-//! The rule map: every sentence that raft-core enforces, the places where it does, and the evidence
-//! that the rule is needed.
+//! Generates the rule map, `specs/rules.md`. For each rule that raft-core enforces, it lists the functions that
+//! evaluate the rule, the configurations in which the rule affects a step, and the mutant that removes it.
 
 use std::fmt::Write as _;
 
@@ -44,7 +44,7 @@ file at given offset\" (3), \"reply and wait for more data chunks if done is fal
 says when to reset them.
 ";
 
-/// Writes the map as a document, from the accepted results of the default configurations.
+/// Renders the rule map as Markdown, using the baseline of the default configurations.
 pub fn document(baseline: &Baseline) -> String {
     let mutants = mutants::all();
     let mut out = ABOUT.to_owned();
@@ -70,7 +70,7 @@ pub fn document(baseline: &Baseline) -> String {
     out + SHELL
 }
 
-/// Returns the functions that ask for a rule, each with its file, in Markdown.
+/// Returns the file and name of each raft-core function that mentions a rule, formatted as Markdown.
 pub fn places(rule: Rule) -> Vec<String> {
     let mention = format!("Rule::{rule:?}");
     let mut places = Vec::new();

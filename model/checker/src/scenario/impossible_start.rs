@@ -1,7 +1,9 @@
-//! Finds votes and elections in the start of a scenario that the election restriction rules out (paper, section 5.4.1).
+//! Detects initial states whose votes or elections contradict the election restriction (paper, section 5.4.1). Such a
+//! scenario is still explored, but with a warning.
 //!
-//! A start does not show the logs as they were at a vote. But a server that is still in the term of its vote can have
-//! got entries since then only from the leader of that term. So only such servers are judged.
+//! An initial state does not record what a log contained when a vote was cast. However, a server that is still in the
+//! term of its vote can since have received entries only from that term's leader. So only the votes of such servers are
+//! checked, and some unreachable states go undetected.
 
 use itertools::Itertools as _;
 use raft_core::{Entry, NodeId, Term, quorum};
@@ -10,12 +12,13 @@ use raft_trace::DiskMode;
 use super::file::Scenario;
 use crate::node_properties::UnfoldedServer;
 
-/// Returns the reason why no run of Raft leads to the servers of a scenario, if one is found.
+/// Returns an explanation if the scenario's initial state is found to be unreachable in Raft.
 pub(super) fn impossible_start(scenario: &Scenario) -> Option<String> {
     let servers = scenario.start.servers.iter().map(UnfoldedServer::of).collect_vec();
     let start = Start {
         voters: &servers[..scenario.config.settings.founders().len()],
-        // With a queued disk, a leader sends entries that a crash can still take from its own log.
+        // With a queued disk, a leader sends entries before they are durable, so a crash can remove them from its own
+        // log while followers keep them.
         keeps_own_entries: scenario.config.settings.disk == DiskMode::Atomic,
         servers: &servers,
     };
@@ -32,7 +35,8 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
-    /// Returns why nobody can have appended the entries of a term.
+    /// Returns an explanation if a log has entries of `term` although no server can have been the leader that appended
+    /// them.
     fn impossible_election(&self, term: Term) -> Option<String> {
         let ends = self.servers.iter().map(|it| up_to(&it.log, term));
         let led = ends.filter(|it| last_term(it) == term).max_by_key(|it| it.len())?;
@@ -56,11 +60,11 @@ impl Start<'_> {
         Some(reasons.collect::<Option<Vec<_>>>()?.into_iter().next().unwrap_or_else(nobody))
     }
 
-    /// Returns why a server cannot have given its vote, whether or not the candidate has won.
+    /// Returns an explanation if `voter` cannot have cast its vote, whether or not the candidate won.
     fn impossible_vote(&self, voter: &UnfoldedServer) -> Option<String> {
         let (term, id) = (voter.disk_term, voter.disk_vote.filter(|it| *it != voter.id)?);
         let candidate = self.servers.iter().find(|it| it.id == id && it.disk_term == term)?;
-        // A rival that has won may have changed both logs.
+        // If another candidate may have won this term, it may have overwritten both logs since the vote.
         let is_unchanged = self.possible_leaders(term).all(|it| it.id == id);
         (is_unchanged && refuses(voter, term, before(&candidate.log, term)))
             .then(|| refusal(voter, id, term))
@@ -88,8 +92,9 @@ impl Start<'_> {
     }
 }
 
-/// Returns whether a server that is still in a term must have refused a candidate with this log. A log that it got
-/// from that candidate later would not be more up to date below the term.
+/// Returns whether `voter`, if still in `term`, must have refused its vote to a candidate with this log. Only entries
+/// of earlier terms are compared: entries replicated from that candidate after the vote cannot make this prefix more up
+/// to date than the candidate's.
 fn refuses(voter: &UnfoldedServer, term: Term, candidate: &[Entry]) -> bool {
     let [own, other] = [before(&voter.log, term), candidate].map(|it| (last_term(it), it.len()));
     voter.disk_term == term && own > other

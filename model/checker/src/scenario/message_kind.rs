@@ -1,25 +1,25 @@
-//! The kinds of messages, by name.
+//! The types of Raft messages, as named in a scenario's `lost` list.
 
 use raft_core::Message;
 
 macro_rules! kinds {
     ($($(#[$about:meta])+ $kind:ident,)+) => {
-        /// A kind of message.
+        /// The type of a Raft message, without its contents.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum MessageKind {
             $($(#[$about])+ $kind,)+
         }
 
         impl MessageKind {
-            /// All kinds.
+            /// All message types.
             pub const ALL: [MessageKind; [$(stringify!($kind)),+].len()] = [$(MessageKind::$kind),+];
 
-            /// Returns the kind of a message.
+            /// Returns the type of a message.
             pub fn of(message: &Message) -> MessageKind {
                 match message { $(Message::$kind(_) => MessageKind::$kind,)+ }
             }
 
-            /// Returns its name in files.
+            /// Returns the name that scenario files use for this type.
             pub const fn name(self) -> &'static str {
                 match self { $(MessageKind::$kind => stringify!($kind),)+ }
             }
@@ -40,7 +40,7 @@ kinds! {
     InstallSnapshot,
     /// The reply to InstallSnapshot.
     InstallSnapshotReply,
-    /// A server's question whether it would get a vote.
+    /// A pre-candidate's request to learn whether it would be granted a vote.
     PreVote,
     /// The reply to PreVote.
     PreVoteReply,

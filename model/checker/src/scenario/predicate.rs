@@ -1,5 +1,7 @@
-//! The predicates that compare with constants only, as a public syntax tree. They are a subset of [the query
-//! language](crate::query), which evaluates them.
+//! A public syntax tree for predicates that have no variables and compare only with constants.
+//!
+//! These predicates are a subset of [the query language](crate::query). They are evaluated by conversion to a formula
+//! of that language, so both always have the same meaning.
 
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, NodeId, Term};
@@ -18,26 +20,26 @@ pub use crate::query::reads::Reads;
 /// A statement about a state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Predicate {
-    /// Both are true.
+    /// Both operands are true.
     And(Box<Predicate>, Box<Predicate>),
-    /// One of them is true, or both.
+    /// At least one operand is true.
     Or(Box<Predicate>, Box<Predicate>),
-    /// It is not true.
+    /// The operand is false.
     Not(Box<Predicate>),
-    /// A claim is true of one or several servers.
+    /// A claim is true of the selected servers.
     Servers(Who, Claim),
     /// A leader has committed an entry at an index, or a server has applied one.
     Committed(Place),
-    /// Another entry is committed in the place of one of this log, from index 1 on. By Log Matching
-    /// (Figure 3), the last entry of the log is then never committed.
+    /// At some index, the committed entry differs from the entry in this log, which starts at index 1. By Log Matching
+    /// (Figure 3), the last entry of this log can then never be committed.
     CommittedOtherThan(Vec<Entry>),
     /// A read was served.
     ReadServed,
-    /// A read was served from a state without something that was committed when it began.
+    /// A stale read was served: it missed an entry that was committed before the read began.
     StaleReadServed,
 }
 
-/// The servers of a claim.
+/// Selects the servers that a [`Claim`] must be true of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Who {
     /// This server.
@@ -53,61 +55,61 @@ pub enum Who {
 /// A claim about one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// It is the leader, of this term if one is given.
+    /// The server is leader, in this term if a term is given.
     Leads(Option<Term>),
-    /// It is a candidate, in this term if one is given.
+    /// The server is a candidate, in this term if a term is given.
     Campaigns(Option<Term>),
-    /// In its current term, it has voted for this server.
+    /// The server has voted for this candidate in its current term.
     VotedFor(NodeId),
-    /// It runs.
+    /// The server is running.
     IsUp,
-    /// It does not run.
+    /// The server is down.
     IsDown,
-    /// Its log has an entry here.
+    /// The server's log has a matching entry at the index.
     At(Place),
-    /// It knows that the entry here is committed.
+    /// The server knows that a matching entry at the index is committed.
     Committed(Place),
-    /// Its state machine has applied the entry here.
+    /// The server's state machine has applied a matching entry at the index.
     Applied(Place),
-    /// A number of it compares like this with another number.
+    /// A numeric field of the server satisfies this comparison with a constant.
     Number(Number, Comparison, u64),
 }
 
-/// An index, and the entry that has to be there.
+/// A log index, and a pattern that the entry at that index must match.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The index.
     pub index: Index,
-    /// The entry.
+    /// The pattern for the entry.
     pub entry: Wanted,
 }
 
-/// An entry that has to be at an index.
+/// A pattern for a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wanted {
     /// Any entry.
     Any,
     /// This entry.
     This(Entry),
-    /// Another entry than this one.
+    /// Any entry except this entry.
     Other(Entry),
 }
 
-/// A number of a server.
+/// A numeric field of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Number {
-    /// Its current term.
+    /// The current term.
     Term,
-    /// Its commit index.
+    /// The commit index.
     Commit,
-    /// The number of entries that its state machine has applied.
+    /// The number of entries that the state machine has applied.
     Applied,
-    /// The index of the last entry of its log.
+    /// The index of the last log entry.
     Last,
 }
 
 impl Predicate {
-    /// Returns whether it is true in a state.
+    /// Evaluates the predicate in a state of the cluster.
     pub fn holds(&self, servers: &[&Server], history: &History, reads: Reads) -> bool {
         let servers = servers.iter().map(|it| ViewedServer::from((*it).clone())).collect_vec();
         State::new(&servers.iter().collect_vec(), history, reads).satisfies(&self.formula())
@@ -122,7 +124,8 @@ impl Predicate {
                 let server = formula::Server::variable(0);
                 let claim = claim.formula(server);
                 let (quantifier, body) = match who {
-                    // A predicate that a program has built may name a server that does not exist.
+                    // A predicate built through the API may name a server that does not exist. Quantifying over the
+                    // existing servers makes it false in that case.
                     Who::One(id) => (
                         Quantifier::Any,
                         Formula::And(vec![
@@ -149,7 +152,7 @@ impl Predicate {
         }
     }
 
-    /// Returns none for a formula outside the subset.
+    /// Converts a formula of the query language, or returns `None` if a predicate cannot represent it.
     pub(super) fn of(formula: &Formula) -> Option<Predicate> {
         let joined = |parts: &[Formula], join: fn(_, _) -> Predicate| {
             parts.iter().map(Predicate::of).reduce(|a, b| Some(join(Box::new(a?), Box::new(b?))))?

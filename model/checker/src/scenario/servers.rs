@@ -1,8 +1,11 @@
-//! The servers at the start of a scenario, in the notation of a run's table, and whether Raft can get
-//! there.
+//! Parses the initial state of a scenario's servers, and rejects states that contradict Raft's invariants.
 //!
-//! `T7 v3 {2}[c1 -4]` is a server in term 7 that has voted for n3, with a snapshot up to index 2 and
-//! two entries after it. `down` before that stands for a server that does not run.
+//! The notation is the same as in the table of a printed run. `T7 v3 {2}[c1 -4]` is a server in term 7 that has voted
+//! for n3, with a snapshot up to index 2 and two entries after it. The prefix `down` marks a server that is not
+//! running.
+//!
+//! In an accepted state, the logs satisfy Log Matching, every vote is for a possible candidate, the term of every entry
+//! can have had a leader, and the entries of every snapshot are stored on a majority.
 
 use std::ops::Range;
 
@@ -16,23 +19,23 @@ use crate::cluster::{self, Cluster};
 use crate::query::notation::entry;
 use crate::query::text_error::Mistake;
 
-/// The latest term that a start may have.
-const LATEST_TERM: u64 = 64;
+/// The highest term that a server may start in.
+const MAX_INITIAL_TERM: u64 = 64;
 
-/// One server as the file describes it.
+/// The initial state of one server, as parsed from the scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerStart {
     is_up: bool,
     current_term: Term,
     voted_for: Option<NodeId>,
-    /// The last index of its snapshot.
+    /// The last index that the snapshot covers, or 0 without a snapshot.
     base: usize,
     /// The entries after the snapshot.
     entries: Vec<Entry>,
     places: Places,
 }
 
-/// The places of a server's parts in its text.
+/// The byte range of each part of a server's description, for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Places {
     term: Range<usize>,
@@ -41,15 +44,15 @@ struct Places {
     entries: Vec<Range<usize>>,
 }
 
-/// A mistake in the text of the server at a place, counted from 0.
+/// An error in a server's description, preceded by the server's zero-based position in the list.
 pub type ServerMistake = (usize, Mistake);
 
 impl ServerStart {
-    /// Parses the text of one server of a cluster of this size.
+    /// Parses the description of one server in a cluster of `servers` servers.
     ///
     /// # Errors
     ///
-    /// The first mistake, also if the terms in its log are impossible.
+    /// The first syntax error, or an error if the server's term, vote and log terms are inconsistent.
     pub fn parse(text: &str, servers: u64) -> Result<ServerStart, Mistake> {
         let whole = 0..text.len();
         let form = |span| {
@@ -68,7 +71,7 @@ impl ServerStart {
             entries: Vec::new(),
             places: Places { term: 0..open, vote: 0..0, snapshot: 0..0, entries: Vec::new() },
         };
-        // A snapshot may stand directly before the log or after a blank.
+        // Treat braces as spaces, so that a snapshot parses with or without whitespace around it.
         let head = text[..open].replace(['{', '}'], " ");
         let mut has_term = false;
         for span in words(&head, 0) {
@@ -108,8 +111,8 @@ impl ServerStart {
 
     fn check_terms(&self) -> Result<(), Mistake> {
         let Places { term, vote, entries, .. } = &self.places;
-        if self.current_term.0 > LATEST_TERM {
-            let message = format!("the term must be at most {LATEST_TERM}");
+        if self.current_term.0 > MAX_INITIAL_TERM {
+            let message = format!("the term must be at most {MAX_INITIAL_TERM}");
             return Err(Mistake::new(term.clone(), message));
         }
         if self.current_term == Term::ZERO && self.voted_for.is_some() {
@@ -136,12 +139,13 @@ impl ServerStart {
         Ok(())
     }
 
-    /// Returns whether it can have voted for a candidate in a term. A server in a later term has forgotten its vote.
+    /// Returns whether this server may have voted for `candidate` in `term`. A server in a later term no longer records
+    /// that vote, so it may have voted for any candidate.
     fn can_have_voted(&self, term: Term, candidate: NodeId) -> bool {
         self.current_term > term || self.current_term == term && self.voted_for == Some(candidate)
     }
 
-    /// Returns the place of an entry in the text.
+    /// Returns the byte range of the entry at a log index, or of the snapshot if the snapshot covers that index.
     fn place_of(&self, index: usize) -> Range<usize> {
         let entry = index.checked_sub(self.base + 1).and_then(|at| self.places.entries.get(at));
         entry.unwrap_or(&self.places.snapshot).clone()
@@ -156,7 +160,7 @@ fn candidate(number: u64, servers: u64, span: &Range<usize>) -> Result<NodeId, M
         .with_help(format!("the servers are n1 to n{servers}")))
 }
 
-/// Returns the places of the words of a text that begins at `offset`.
+/// Returns the byte range of each word in `text`, shifted by `offset`.
 fn words(text: &str, offset: usize) -> Vec<Range<usize>> {
     let begin = |word: &str| word.as_ptr() as usize - text.as_ptr() as usize + offset;
     text.split_whitespace().map(|word| begin(word)..begin(word) + word.len()).collect()
@@ -166,7 +170,7 @@ fn words(text: &str, offset: usize) -> Vec<Range<usize>> {
 ///
 /// # Errors
 ///
-/// The place of the first wrong name, and the mistake.
+/// The position of the first invalid name, and the error. More than `most` names are an error too.
 pub fn check_names(names: &[&str], most: usize) -> Result<(), ServerMistake> {
     for (place, name) in names.iter().enumerate() {
         let expected = format!("n{}", place + 1);
@@ -183,11 +187,11 @@ pub fn check_names(names: &[&str], most: usize) -> Result<(), ServerMistake> {
     Ok(())
 }
 
-/// Makes the cluster in which all of these servers have just restarted, except those that are down.
+/// Builds the initial cluster. Every server that is not marked `down` has just restarted from its described state.
 ///
 /// # Errors
 ///
-/// The first mistake, if the servers contradict each other.
+/// The first contradiction between the servers' states.
 pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, ServerMistake> {
     let logs = complete_logs(starts)?;
     check_log_matching(starts, &logs)?;
@@ -236,13 +240,14 @@ fn server((id, (start, log)): (NodeId, (&ServerStart, &Vec<Entry>))) -> Server {
     Server { id, disk, state_machine, process: None, released_vote }
 }
 
-/// Returns the logs from index 1 on. The entries of a snapshot are those that another server has.
+/// Returns each server's full log from index 1. The entries covered by a snapshot are copied from the log of a server
+/// without a snapshot.
 fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistake> {
     let whole = || starts.iter().filter(|start| start.base == 0).map(|start| &start.entries);
     let mut logs = Vec::new();
     for (place, start) in starts.iter().enumerate() {
         let next = start.entries.first();
-        // Of several candidates, one that agrees with the entry after the snapshot.
+        // If several logs are long enough, prefer a log that also has the first entry after the snapshot.
         let agrees = |log: &&Vec<Entry>| next.is_none() || log.get(start.base) == next;
         let longest = || whole().filter(|log| log.len() >= start.base);
         let Some(log) = longest().find(agrees).or_else(|| longest().next()) else {
@@ -265,8 +270,8 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
     Ok(logs)
 }
 
-/// Checks Log Matching (Figure 3) and more. A term has one leader, whose log only grows. So of two logs
-/// that end with the same term, one is a prefix of the other.
+/// Checks a stronger form of Log Matching (Figure 3). A term has one leader, which only appends to its log. So if two
+/// logs are each cut after their last entry of the same term, one must be a prefix of the other.
 fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerMistake> {
     for (second, log) in logs.iter().enumerate() {
         for (first, other) in logs[..second].iter().enumerate() {
@@ -294,7 +299,7 @@ fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(),
     Ok(())
 }
 
-/// Checks that a server that was voted for has been a candidate in that term.
+/// Checks that every vote is for a server that may have been a candidate in that term.
 fn check_votes(starts: &[ServerStart]) -> Result<(), ServerMistake> {
     for (place, start) in starts.iter().enumerate() {
         let Some(candidate) = start.voted_for else { continue };
@@ -339,8 +344,8 @@ fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), Serv
     Ok(())
 }
 
-/// Checks that the entries of the longest snapshot are on a majority, and agree with the other
-/// snapshots.
+/// Checks that the entries of the longest snapshot are stored on a majority, and that every other snapshot is a prefix
+/// of it.
 fn check_snapshot(
     starts: &[ServerStart],
     logs: &[Vec<Entry>],

@@ -1,13 +1,13 @@
-//! A run that somebody makes step by step, and the actions that are possible at one of its steps.
+//! Interactive stepping: shows a run that the user builds one action at a time, and the actions enabled at each step.
 //!
-//! A run is a list of actions, and every [`Screen`] is computed from the whole list. So there is no state
-//! to keep between two screens, a run can be sent around as text, and to undo is to send an earlier list.
-//! Every number that a run brings along is checked here, because a run may come from anywhere.
+//! The stepper is stateless. A run is a list of actions, and every [`Screen`] is recomputed from the whole list, so a
+//! run can be shared as text, and undo is a request with an earlier list. A run is untrusted input, so its sizes are
+//! validated here before it is replayed.
 //!
-//! Over any network, the bounds on messages and heartbeats do not hold.
+//! For a configuration over any network, the bounds on messages and heartbeats do not apply.
 //!
-//! A run starts at the end of the script of a configuration or of a scenario, or at the first start of the
-//! cluster of a trace.
+//! The user's actions begin after the script of a configuration or scenario. For a trace, they begin with a freshly
+//! booted cluster.
 
 use raft_core::Paper;
 use raft_explore::MAX_SERVERS;
@@ -28,13 +28,13 @@ use crate::config::BoundedConfig;
 use crate::runs::replay::{self, Replay, ReplayError};
 use crate::scenario::file::Scenario;
 
-/// The most steps of a run.
+/// The maximum number of steps in a run, including the script.
 pub const MOST_STEPS: usize = 200;
 
-/// The longest command of a client, in bytes. It is shown as a part of every log that has it.
-const LONGEST_COMMAND: usize = 64;
+/// The maximum length of a client command, in bytes. A command is displayed in every log that contains it.
+const MAX_COMMAND_BYTES: usize = 64;
 
-/// A cluster with its bounds, and the steps before the first one that can be chosen.
+/// A cluster, its bounds, and the fixed script that runs before the user's first action.
 #[derive(Clone, Debug)]
 pub struct Stepper {
     settings: Settings,
@@ -42,40 +42,40 @@ pub struct Stepper {
     /// The cluster before the script.
     start: Cluster,
     script: Vec<Action>,
-    /// The scenario, whose conditions hold after the script.
+    /// The scenario, if any. Its restrictions, such as a partition, apply after the script.
     scenario: Option<Scenario>,
 }
 
-/// A run, with the cluster at one of its steps.
+/// The data needed to display a run, with the cluster's state at one selected step.
 #[derive(Clone, Debug, Serialize)]
 pub struct Screen {
-    /// The number of steps that belong to the configuration or the scenario and cannot be undone.
+    /// The number of leading steps that come from the script and cannot be undone.
     pub script: usize,
-    /// The step that is shown; 0 is the start.
+    /// The selected step; 0 is the initial state.
     pub at: usize,
     /// The names of the servers.
     pub servers: Vec<String>,
-    /// The servers before the first step, in the words of a run's table.
+    /// The servers before the first step, in the compact notation of a run's table.
     pub start: Vec<String>,
-    /// The steps.
+    /// All steps of the run.
     pub steps: Vec<ShownStep>,
-    /// The servers after the step that is shown, in detail.
+    /// A detailed description of each server after the selected step.
     pub now: Vec<String>,
-    /// The servers before it, in detail.
+    /// A detailed description of each server before the selected step.
     pub before: Vec<String>,
-    /// The servers after the step that is shown, as data.
+    /// The structured state of each server after the selected step.
     pub states: Vec<ServerState>,
-    /// The servers before it, as data.
+    /// The structured state of each server before the selected step.
     pub states_before: Vec<ServerState>,
-    /// The messages on the network, after the step that is shown.
+    /// The messages in flight after the selected step.
     pub messages: Vec<Waiting>,
-    /// The entries that are committed then, from index 1 on.
+    /// A description of each entry that leaders have committed up to the selected step, in log order.
     pub committed: Vec<String>,
-    /// The same entries as data.
+    /// The entries of `committed` as structured data.
     pub committed_entries: Vec<EntryState>,
-    /// The actions that are possible then and change something. None within the script.
+    /// The actions that are enabled after the selected step and would change the state. Empty before the script ends.
     pub possible: Vec<Possible>,
-    /// The properties, in the whole run.
+    /// The status of each property over the whole run.
     pub properties: Vec<PropertyState>,
     /// A sequence diagram of the whole run as SVG.
     pub svg: String,
@@ -84,63 +84,63 @@ pub struct Screen {
 /// A step of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShownStep {
-    /// The action in words.
+    /// A description of the action.
     pub action: String,
-    /// The servers after it, in the words of a run's table.
+    /// The servers after the step, in the compact notation of a run's table.
     pub servers: Vec<String>,
-    /// The properties that it breaks.
+    /// The properties that the step violates.
     pub broken: Vec<Property>,
-    /// The rules that were asked.
+    /// The protocol rules that raft-core evaluated during the step.
     pub rules: Vec<AskedRule>,
 }
 
-/// A rule that was asked in a step.
+/// A protocol rule that raft-core evaluated during a step.
 #[derive(Clone, Debug, Serialize)]
 pub struct AskedRule {
-    /// Its name.
+    /// The rule's name.
     pub name: String,
-    /// The first answer.
+    /// The result of the rule's first evaluation in the step.
     pub answer: String,
-    /// Its sentence.
+    /// The rule, stated as a sentence.
     pub sentence: &'static str,
-    /// The place of the sentence in the paper or the thesis.
+    /// Where the Raft paper or thesis states the rule.
     pub source: &'static str,
 }
 
-/// A message on the network.
+/// A message in flight.
 #[derive(Clone, Debug, Serialize)]
 pub struct Waiting {
-    /// The message in words.
+    /// A description of the message.
     pub text: String,
     /// The number of copies.
     pub copies: usize,
 }
 
-/// An action that is possible.
+/// An action that the user can choose next.
 #[derive(Clone, Debug, Serialize)]
 pub struct Possible {
-    /// The server that acts, or that receives the message; null for the network.
+    /// The server that acts or receives the message; `None` for an action of the network.
     pub server: Option<String>,
-    /// The message that it is about, in the words of [`Waiting`].
+    /// The message that the action delivers, drops or duplicates, with the same text as in [`Waiting`].
     pub message: Option<String>,
-    /// The action in words.
+    /// A description of the action.
     pub text: String,
     /// The action.
     pub action: Action,
 }
 
-/// The state of a property in a run.
+/// The status of a property in a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct PropertyState {
-    /// Its name.
+    /// The property's name.
     pub name: &'static str,
-    /// Its sentence.
+    /// The property, stated as a sentence.
     pub sentence: &'static str,
-    /// The step that breaks it, from 1 on.
+    /// The first step that violates the property, counted from 1.
     pub broken_at: Option<usize>,
-    /// The situation without which it is not tested.
+    /// The name of the property's witness: the situation that a run must reach, or the property holds only vacuously.
     pub witness: &'static str,
-    /// The step that reaches this situation first, from 1 on.
+    /// The first step that reaches the witness, counted from 1.
     pub witnessed_at: Option<usize>,
 }
 
@@ -154,7 +154,7 @@ pub enum StepperError {
     #[error("the run has {0} steps, but the limit is {MOST_STEPS}")]
     TooLong(usize),
     /// A command is too long.
-    #[error("the command of step {0} is longer than {LONGEST_COMMAND} bytes")]
+    #[error("the command of step {0} is longer than {MAX_COMMAND_BYTES} bytes")]
     LongCommand(usize),
     /// A step is not possible.
     #[error(transparent)]
@@ -162,7 +162,7 @@ pub enum StepperError {
 }
 
 impl Stepper {
-    /// Makes the stepper of a configuration.
+    /// Creates a stepper for a configuration.
     pub fn new(config: &BoundedConfig) -> Stepper {
         let bounds = match config.network {
             Network::Bounded => config.bounds.clone(),
@@ -174,7 +174,7 @@ impl Stepper {
         Stepper { settings, bounds, start, script, scenario: None }
     }
 
-    /// Makes the stepper of a scenario. Its conditions hold after its script.
+    /// Creates a stepper for a scenario. The scenario's restrictions apply after its script.
     pub fn of_scenario(scenario: &Scenario) -> Stepper {
         Stepper {
             settings: scenario.config.settings.clone(),
@@ -185,12 +185,12 @@ impl Stepper {
         }
     }
 
-    /// Makes the stepper of a run that belongs to no configuration: every action of it stays within
-    /// the bounds, and there is room for more of each kind.
+    /// Creates a stepper for a run that has no configuration. The bounds are wide enough for all of `actions`, and
+    /// leave room for more actions of each kind.
     ///
     /// # Errors
     ///
-    /// [`StepperError::Settings`].
+    /// [`StepperError::Settings`] if the number of servers is out of range, or the batch or window size is 0.
     pub fn of_run(settings: &Settings, actions: &[Action]) -> Result<Stepper, StepperError> {
         let Settings { servers, limits, .. } = settings;
         let known = 1..=MAX_SERVERS as u64;
@@ -215,13 +215,13 @@ impl Stepper {
         Ok(Stepper { settings, bounds, start, script: Vec::new(), scenario: None })
     }
 
-    /// Returns the steps that belong to the configuration or to the scenario.
+    /// Returns the script: the fixed steps of the configuration or scenario.
     pub fn script(&self) -> &[Action] {
         &self.script
     }
 
-    /// Returns a run with the cluster after the step `at`, from 1 on; 0 is the start, and a number
-    /// beyond the run is its last step.
+    /// Replays the script followed by `actions`, and shows the cluster after step `at`. Steps count from 1 and include
+    /// the script; 0 selects the initial state, and a number past the end selects the last step.
     ///
     /// # Errors
     ///
@@ -267,7 +267,7 @@ impl Stepper {
         })
     }
 
-    /// Returns the actions that are possible within the bounds and change something.
+    /// Returns the actions that are enabled within the bounds and would change the cluster's state.
     fn possible(&self, cluster: &Cluster, used: Used, election_timeouts: usize) -> Vec<Possible> {
         let permitted = |action: &Action| {
             let scenario = self.scenario.as_ref();
@@ -292,13 +292,13 @@ fn election_timeouts(actions: &[Action]) -> usize {
     actions.iter().filter(|action| matches!(action, Action::ElectionTimeout { .. })).count()
 }
 
-/// Checks the length of a run and of its commands, which a replay does not check.
+/// Enforces the limits on the length of a run and of its commands, because the replay does not.
 fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
     if actions.len() > MOST_STEPS {
         return Err(StepperError::TooLong(actions.len()));
     }
     let too_long = actions.iter().position(|action| {
-        matches!(action, Action::Propose { command, .. } if command.as_slice().len() > LONGEST_COMMAND)
+        matches!(action, Action::Propose { command, .. } if command.as_slice().len() > MAX_COMMAND_BYTES)
     });
     too_long.map_or(Ok(()), |place| Err(StepperError::LongCommand(place + 1)))
 }
@@ -342,7 +342,7 @@ fn state_of(replay: &Replay, property: Property) -> PropertyState {
     let first = |reached: &dyn Fn(&replay::ReplayedStep) -> bool| {
         replay.steps.iter().position(reached).map(|place| place + 1)
     };
-    // Whether the cluster recovers is asked at the end of a run only.
+    // The recovery properties are checked only in the final state of a run, not after each step.
     let is_stuck = match property {
         Property::CanRecover => replay.stuck.is_some(),
         Property::RecoversOnAnyGraph => replay.unsettled.is_some(),

@@ -1,4 +1,5 @@
-//! The reasons why the answers of a scenario may not mean what they seem to.
+//! Warnings about answers that may mislead, for example because the initial state is unreachable in Raft, or because
+//! the settings leave a question only one possible answer.
 
 use raft_view::protocol::Protocol;
 
@@ -17,7 +18,8 @@ pub(super) fn of_start(scenario: &Scenario) -> Option<String> {
     ))
 }
 
-/// Returns those about a question whose goals no state has reached. `number` counts from 1.
+/// Returns the warnings for a question none of whose goals was reached. `number` is the question's number, counted from
+/// 1.
 pub(super) fn of_unreached(
     scenario: &Scenario,
     protocol: &dyn Protocol,

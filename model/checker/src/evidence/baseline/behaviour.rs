@@ -1,12 +1,13 @@
-//! The behaviour of the servers in an exploration: for each of their local transitions, the answers of
-//! the rules and the effects, counted in classes.
+//! Summarises how the servers behaved in an exploration, for comparison with the baseline.
 //!
-//! Transitions of one class have the same kind of input in the same role, and effects of the same kinds.
-//! Each class has an example and a hash of all its transitions, so a behaviour that changed is seen
-//! even where every count stayed the same.
+//! A *local transition* is one server's step on one input. Local transitions are grouped into *classes* by the server's
+//! role, the kind of input and the kinds of effects. Each class has a count, an example and a hash of all its
+//! transitions, so a change of behaviour is detected even if every count stays the same.
 //!
-//! A transition that resets a timer or replies to a client is in a second class too, for these *signals*. Baselines up to
-//! release 0.4.0 have no such classes.
+//! Timer resets and replies to clients are called *signals*. A transition with signals also belongs to a second class,
+//! which hashes the signals. Baselines written by releases up to 0.4.0 have no signal classes.
+//!
+//! Invariant: the summary depends neither on the order of the transitions nor on the number of threads.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,46 +27,48 @@ use crate::config::BoundedConfig;
 use crate::evidence::baseline::signals::{self, Probes};
 use crate::evidence::decisive_answers::{self, RuleAnswers};
 
-/// The beginning of the name of a class of signals.
+/// The prefix of the name of a signal class.
 const SIGNALS: &str = "signals of ";
 
 /// The separator before each signal in [`Example::after`].
 const THEN: &str = "; ";
 
-/// The behaviour of the servers in an exploration.
+/// A summary of all single-server transitions in an exploration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Behaviour {
-    /// The answers of each rule that was asked, by the name of the rule.
+    /// The evaluation counts of each rule that was evaluated, by rule name.
     pub rules: BTreeMap<String, RuleAnswers>,
     /// The local transitions, by class.
     pub classes: BTreeMap<String, Class>,
-    /// The transitions that the caller has asked for.
+    /// The transitions selected by the `list` filter of [`Behaviour::of`].
     pub listed: BTreeSet<Example>,
 }
 
-/// Local transitions of the same kind.
+/// A summary of the transitions that share a role, a kind of input and the same kinds of effects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Class {
-    /// Their number.
+    /// The number of transitions.
     pub count: u64,
-    /// A hash of all of them, which does not depend on their order.
+    /// An order-independent hash of all the transitions.
     pub hash: u64,
-    /// The one whose server and input have the least hash. So the examples of two configurations are
-    /// rarely alike, and a change that concerns few transitions meets some of them.
+    /// The transition whose server and input have the smallest hash. This pseudo-random choice gives different
+    /// configurations different examples, so a change that affects few transitions is more likely to show in an
+    /// example.
     pub example: Example,
 }
 
-/// A local transition in the notation of runs.
+/// One server's transition, as text in the notation of printed runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Example {
-    /// The server before it.
+    /// The server's state before the transition.
     pub server: String,
     /// The input.
     pub input: String,
-    /// The server after it, and then its timer resets and replies to clients, each after a semicolon.
+    /// The server's state after the transition, followed by its timer resets and client replies, separated by
+    /// semicolons.
     pub after: String,
-    /// The messages that leave the server.
+    /// The messages that the server sends.
     pub sends: Vec<String>,
 }
 
@@ -81,7 +84,7 @@ impl Example {
         Example { server, input, after, sends: sent.iter().map(describe_envelope).collect() }
     }
 
-    /// Does a transition.
+    /// Executes a transition under `protocol` and describes it.
     fn by(protocol: &dyn Protocol, config: &BoundedConfig, transition: &Canonical) -> Example {
         let mut after = transition.server.clone();
         let (reaction, signals) =
@@ -106,15 +109,15 @@ impl Example {
             .join(THEN)
     }
 
-    /// Returns whether another step has the same server and the same input.
+    /// Returns whether `other` starts from the same server state and has the same input.
     pub fn has_cause_of(&self, other: &Example) -> bool {
         self.server == other.server && self.input == other.input
     }
 }
 
 impl Behaviour {
-    /// Does the local transitions of a configuration again, on that many threads. Lists those for which
-    /// `list` returns true.
+    /// Re-executes the local transitions of a configuration in parallel and summarises them. Transitions for which
+    /// `list` returns true are also collected in `listed`.
     pub fn of<'t>(
         config: &BoundedConfig,
         transitions: impl Iterator<Item = (&'t Server, Action)>,
@@ -153,7 +156,7 @@ impl Behaviour {
                 let reaction = after.run(&config.settings, rules, &action).ok()?;
                 Some((after, reaction))
             });
-            // Only possible transitions are listed by an exploration.
+            // An exploration reports only enabled transitions, so this is not expected to skip any.
             let Some((after, reaction)) = result else { continue };
             let (_, signals) = signals::run(&mut server.clone(), &config.settings, &Paper, &action);
             let step = Example::of(texts, &after, &reaction.sent, &signals);
@@ -212,7 +215,7 @@ impl Behaviour {
         }
     }
 
-    /// Adds the behaviour in other transitions of the same configuration.
+    /// Merges in the summary of other transitions of the same configuration.
     fn add(&mut self, other: Behaviour) {
         for (rule, answers) in other.rules {
             self.rules.entry(rule).or_default().add(answers);
@@ -233,9 +236,11 @@ impl Behaviour {
     }
 }
 
-/// Returns the simplest local transition that another version of raft-core does differently: as that version does
-/// it, and as this one does. Only the inputs of the `changed` classes are tried. After each, `has_answered` says whether
-/// the other version has understood it.
+/// Finds the simplest local transition on which `other`, another version of raft-core, differs from this version.
+/// Returns the other version's transition, then this version's.
+///
+/// Only the inputs of the `changed` classes are tried. `has_answered` is called after each input, and the input is
+/// skipped if the other version did not understand it.
 #[doc(hidden)]
 pub fn first_difference(
     config: &BoundedConfig,
@@ -279,20 +284,21 @@ impl Class {
     }
 }
 
-/// Returns the order in which steps are preferred as examples.
+/// Returns the sort key for choosing a class's example; the smallest key wins.
 fn order(step: &Example) -> (u64, &Example) {
     (fingerprint((&step.server, &step.input)), step)
 }
 
-/// One of the transitions that differ only by a renaming of the servers.
+/// The canonical representative of the transitions that are equal up to a permutation of server ids.
 struct Canonical {
-    /// The server and the action as texts.
+    /// The descriptions of the server and of the action.
     texts: (String, String),
     server: Server,
     action: Action,
 }
 
-/// Returns the transition whose server has the lowest id and whose texts come first.
+/// Canonicalises a transition: among the permutations that give the server its lowest id, picks the permutation whose
+/// descriptions sort first.
 fn canonical(renamings: &[Renaming], server: &Server, action: &Action) -> Canonical {
     let lowest = renamings.iter().map(|renaming| renaming.id(server.id)).min();
     let to_lowest = renamings.iter().filter(|renaming| Some(renaming.id(server.id)) == lowest);
@@ -301,17 +307,17 @@ fn canonical(renamings: &[Renaming], server: &Server, action: &Action) -> Canoni
         let texts = (describe_server_in_detail(&server), describe_action(&action));
         Canonical { texts, server, action }
     });
-    // Different servers may have the same text.
+    // Different server states may have the same description, so the fingerprint breaks ties.
     let key = |c: &Canonical| (c.texts.clone(), fingerprint((&c.server, &c.action)));
     renamed.min_by_key(key).expect("one renaming changes nothing")
 }
 
-/// Returns the beginning of the names of the classes whose servers are in a role and do an action of a kind.
+/// Returns the prefix shared by the names of all classes with this role and kind of action.
 fn cause(role: &str, action: &str) -> String {
     format!("{role}, {action}")
 }
 
-/// Returns whether the class of that name has transitions of servers in a role that do an action of a kind.
+/// Returns whether the class named `class` contains transitions with this role and kind of action.
 pub(crate) fn has_cause(class: &str, role: &str, action: &str) -> bool {
     let rest = class.strip_prefix(&cause(role, action));
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
@@ -335,7 +341,7 @@ fn class_name(before: &Server, action: &Action, after: &Server, reaction: &React
         effects.push(format!("becomes {role_after}"));
     }
     if matches!(action, Action::Sync { .. }) {
-        // Which messages have waited for a write says little about the write.
+        // The messages that a sync releases depend on earlier steps, so the class name omits their types.
         effects.extend((!reaction.sent.is_empty()).then(|| "sends what waited".to_owned()));
     } else {
         let sent = kinds(&reaction.sent);
@@ -355,7 +361,7 @@ fn kinds<'m>(messages: impl IntoIterator<Item = &'m Envelope>) -> BTreeSet<&'sta
     messages.into_iter().map(|envelope| message_kind(&envelope.message)).collect()
 }
 
-/// Returns the name of a message, and of its answer if it is a reply.
+/// Returns a label for a message: its type for a request, and its outcome for a reply.
 fn message_kind(message: &Message) -> &'static str {
     match message {
         Message::RequestVote(_) => "RequestVote",
@@ -379,7 +385,7 @@ fn message_kind(message: &Message) -> &'static str {
     }
 }
 
-/// Returns the messages that a transition has added to those that wait for writes.
+/// Returns the messages that a transition has queued to be sent once a disk write is durable.
 fn newly_waiting<'s>(before: &'s Server, after: &'s Server) -> impl Iterator<Item = &'s Envelope> {
     let outbox = |server: &'s Server| server.process.iter().flat_map(|process| &process.outbox);
     let added = outbox(after).filter(move |waiting| outbox(before).all(|old| old != *waiting));

@@ -1,12 +1,14 @@
-//! The baseline: what explorations of configurations have found, as it was accepted last.
+//! The baseline: a golden file of exploration results, which detects unintended changes of behaviour.
 //!
-//! A file holds, for each configuration and network, the counts, a hash of the states, the answers of
-//! the rules, and the classes of local transitions ([`behaviour`]). A later exploration is
-//! compared with it. A refactoring changes nothing; a change of behaviour shows which rules answer
-//! otherwise, which transitions are new or gone, and one transition before and after.
+//! For each configuration and network, the file records the state and transition counts, a hash of the visited states,
+//! the evaluation counts of the rules, and the classes of single-server transitions ([`behaviour`]). Later explorations
+//! are compared with it. A refactoring must leave it unchanged. After a change of behaviour, [`Changes`] reports which
+//! rules evaluate differently, which transitions appeared or disappeared, and one example before and after.
+//!
+//! Invariant: only a complete exploration produces an [`Entry`].
 
-// The functions that lead to `toml::from_str` are `#[inline]`. So its many instances are compiled in the
-// programs, which are not optimised, and not in this crate.
+// Functions that call `toml::from_str`, directly or not, are `#[inline]`. Its many generic instantiations are then
+// compiled in the unoptimised binaries instead of this optimised crate, which shortens the build.
 
 pub mod behaviour;
 mod signals;
@@ -24,13 +26,14 @@ use serde::{Deserialize, Serialize};
 use self::behaviour::{Behaviour, Class, Example, is_of_signals};
 use crate::evidence::decisive_answers::RuleAnswers;
 
-/// The most bytes of a baseline: room for some thousand configurations.
-const MOST_BYTES: u64 = 8 << 20;
+/// The maximum size of a baseline file, far above the size of the baseline of all built-in configurations.
+const MAX_BYTES: u64 = 8 << 20;
 
-/// The version of the file's form.
+/// The version of the file format.
 pub const SCHEMA: u64 = 2;
 
-/// The name of the count of transitions with signals. An entry that lacks it is of a release that recorded none.
+/// The key under which an entry counts transitions with timer resets or client replies (*signals*). Entries written by
+/// releases up to 0.4.0 lack it.
 const SIGNALS: &str = "signals";
 
 const HEAD: &str = "\
@@ -56,13 +59,13 @@ pub struct Entry {
     pub counts: BTreeMap<String, u64>,
     /// A hash of the visited states.
     pub states_hash: String,
-    /// The answers of the rules, by name.
+    /// The evaluation counts of each rule, by rule name.
     pub rules: BTreeMap<String, RuleAnswers>,
     /// The classes of local transitions.
     pub classes: BTreeMap<String, Class>,
 }
 
-/// The reason why a file is no baseline.
+/// An error in reading or parsing a baseline file.
 #[derive(Debug, thiserror::Error)]
 pub enum BaselineError {
     /// The file cannot be read.
@@ -70,32 +73,32 @@ pub enum BaselineError {
     Io {
         /// The file.
         path: PathBuf,
-        /// The reason.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file is not TOML of the right form.
+    /// The file is not valid TOML, or does not have the structure of a baseline.
     #[error("{}: {message}", path.display())]
     Syntax {
         /// The file.
         path: PathBuf,
-        /// Its contents.
+        /// The file's contents.
         text: String,
-        /// The place of the mistake in the contents, in bytes.
+        /// The byte range of the error in `text`.
         span: Range<usize>,
-        /// The mistake.
+        /// The error message.
         message: String,
     },
-    /// The file has the form of another version of the program.
+    /// The file has a schema version that this release cannot read.
     #[error("{} has schema version {found}, but this binary reads version {SCHEMA}", path.display())]
     Schema {
         /// The file.
         path: PathBuf,
-        /// Its version.
+        /// The file's schema version.
         found: u64,
     },
 }
 
-/// The file, word for word.
+/// The baseline file as deserialised from TOML.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -105,7 +108,7 @@ struct File {
     configuration: Vec<EntryInFile>,
 }
 
-/// The part of the file that every version has.
+/// The schema version alone. It is parsed first, so that a file of another version gets a clear error.
 #[derive(Deserialize)]
 struct AnySchema {
     schema: u64,
@@ -133,19 +136,19 @@ struct ClassInFile {
 }
 
 impl Baseline {
-    /// Reads a baseline.
+    /// Reads a baseline from a file.
     ///
     /// # Errors
     ///
-    /// [`BaselineError`].
+    /// If the file cannot be read or parsed, or has another schema version.
     #[inline]
     pub fn read(path: &Path) -> Result<Baseline, BaselineError> {
-        let text = text::read_at_most(path, MOST_BYTES)
+        let text = text::read_at_most(path, MAX_BYTES)
             .map_err(|source| BaselineError::Io { path: path.to_owned(), source })?;
         Baseline::parse(path, &text)
     }
 
-    /// Reads a baseline from the text of its file.
+    /// Parses the contents of a baseline file.
     ///
     /// # Errors
     ///
@@ -183,7 +186,7 @@ impl Baseline {
         Ok(Baseline { entries })
     }
 
-    /// Returns the text of its file.
+    /// Serialises the baseline as the contents of its file.
     pub fn to_toml(&self) -> String {
         let mut out = format!("{HEAD}schema = {SCHEMA}\n");
         for entry in &self.entries {
@@ -202,21 +205,21 @@ impl Baseline {
         self.entries.iter().find(|entry| entry.name == name && entry.network == network)
     }
 
-    /// Accepts a result.
+    /// Stores a result, replacing any earlier result for the same configuration and network.
     pub fn set(&mut self, entry: Entry) {
         self.entries.retain(|old| (&old.name, old.network) != (&entry.name, entry.network));
         self.entries.push(entry);
         self.entries.sort_by(|a, b| (&a.name, a.network.name()).cmp(&(&b.name, b.network.name())));
     }
 
-    /// Removes the results of configurations that do not exist any more.
+    /// Removes the results of configurations that no longer exist.
     pub fn keep_only(&mut self, exists: impl Fn(&str) -> bool) {
         self.entries.retain(|entry| exists(&entry.name));
     }
 }
 
 impl Entry {
-    /// Makes the result of an exploration. Returns none if the exploration did not visit all states.
+    /// Builds an entry from an exploration's report. Returns `None` if the exploration was incomplete.
     pub fn new(report: &Report, behaviour: Behaviour) -> Option<Entry> {
         let mut counts = BTreeMap::from([
             ("states".to_owned(), report.distinct_states),
@@ -242,12 +245,12 @@ impl Entry {
         })
     }
 
-    /// Returns whether one of the examples has the same server and the same input as a step.
+    /// Returns whether the example of any class has the same server state and input as `step`.
     pub fn has_example_like(&self, step: &Example) -> bool {
         self.classes.values().any(|class| class.example.has_cause_of(step))
     }
 
-    /// Returns what a release up to 0.4.0 would have recorded.
+    /// Returns this entry without timer resets and client replies, as releases up to 0.4.0 recorded it.
     fn without_signals(&self) -> Entry {
         let mut entry = self.clone();
         entry.counts.remove(SIGNALS);
@@ -258,7 +261,7 @@ impl Entry {
         entry
     }
 
-    /// Returns whether it records timer resets and replies to clients. Releases up to 0.4.0 did not.
+    /// Returns whether the entry records timer resets and client replies. Releases up to 0.4.0 did not.
     #[doc(hidden)]
     pub fn has_signals(&self) -> bool {
         self.counts.contains_key(SIGNALS)
@@ -299,50 +302,52 @@ fn quoted(text: &str) -> String {
     toml::Value::from(text).to_string()
 }
 
-/// The differences between the accepted result of an exploration and a new one.
+/// The differences between the baseline and the result of a new exploration.
 #[derive(Clone, Debug, Serialize)]
 pub struct Changes {
     /// The configuration.
     pub name: String,
     /// The network.
     pub network: Network,
-    /// Whether the baseline has no result of it.
+    /// Whether the baseline has no entry for this configuration and network.
     pub is_new: bool,
-    /// Whether other states were visited.
+    /// Whether the set of visited states differs.
     pub other_states: bool,
     /// The counts that differ.
     pub counts: Vec<Change<u64>>,
-    /// The rules that answer otherwise.
+    /// The rules whose evaluation counts differ.
     pub rules: Vec<Change<RuleAnswers>>,
-    /// The classes of local transitions that differ. A class whose count is the same has other transitions.
+    /// The transition classes that differ, with their counts. If both counts are equal, the class's hash differs.
     pub transitions: Vec<Change<u64>>,
     /// A local transition that differs.
     pub example: Option<ChangedStep>,
 }
 
-/// A number before and now; none where it did not exist.
+/// A named value in the baseline and in the new result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change<T> {
-    /// Its name.
+    /// The name of the count, rule or class.
     pub name: String,
-    /// The accepted one.
+    /// The value in the baseline, or `None` if it is new.
     pub before: Option<T>,
-    /// The new one.
+    /// The value in the new result, or `None` if it has disappeared.
     pub now: Option<T>,
 }
 
-/// A local transition that differs. If both are known, they have the same server and input.
+/// A transition that differs from the baseline. If both versions are present, they have the same server state and
+/// input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ChangedStep {
-    /// The accepted one; none if it is new.
+    /// The transition in the baseline, or `None` if it is new.
     pub before: Option<Example>,
-    /// The new one; none if it does not happen any more.
+    /// The transition in the new result, or `None` if it no longer occurs.
     pub now: Option<Example>,
 }
 
 impl Changes {
-    /// Compares a new result with the accepted one. `listed` are the new transitions for which
-    /// [`Entry::has_example_like`] returns true. Returns none if nothing differs that the accepted one records.
+    /// Compares a new result with the baseline's entry. `listed` must contain the new transitions for which
+    /// [`Entry::has_example_like`] returns true. Returns `None` if everything that the baseline's entry records is
+    /// unchanged.
     pub fn between(
         before: Option<&Entry>,
         now: &Entry,
@@ -395,8 +400,8 @@ fn differences<V, T>(
     names.into_iter().filter(differs).map(change).collect()
 }
 
-/// Returns one step that differs: the same server at the same input if possible, else a step that is
-/// new, else one that is gone.
+/// Picks one transition to illustrate the change. It prefers a transition with the same server state and input but a
+/// different outcome, then a new transition, then a transition that no longer occurs.
 fn changed_step(
     before: &Entry,
     now: &Entry,
@@ -410,7 +415,8 @@ fn changed_step(
     let same_cause = |old: &Example| listed.iter().filter(|step| step.has_cause_of(old)).collect();
     let effect_now = |old: &Example| {
         let steps: Vec<&Example> = same_cause(old);
-        // Servers that differ only in what the notation leaves out have the same text.
+        // The notation omits some state, so several transitions may match. The old example counts as changed only if
+        // none of them equals it.
         if steps.contains(&old) { None } else { steps.first().copied().cloned() }
     };
     if let Some((old, new)) = olds.iter().find_map(|old| Some((old, effect_now(old)?))) {

@@ -1,7 +1,7 @@
-//! The [signals](raft_view::notation::describe_signal) of local transitions: timer resets and replies to clients.
+//! Records the [signals](raft_view::notation::describe_signal) of a transition: timer resets and replies to clients.
 //!
-//! A search leaves out the inputs that change no server, such as a command at a follower or a late vote. They may still
-//! cause a signal, so each explored server gets them as *probes*.
+//! A search omits inputs that change no server's state, such as a command sent to a follower or a late vote. Such
+//! inputs can still cause a signal, so they are applied separately to each explored server state, as *probes*.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Reaction, Server};
 use crate::config::BoundedConfig;
 
-/// Does an action. Returns its reaction, unless the action is impossible or refused, and its signals. Their order and
-/// their repetitions make no difference to a host, so they are sorted.
+/// Applies an action to a server. Returns the server's reaction (`None` if the action is impossible or refused) and its
+/// signals. The signals are sorted and deduplicated, because order and repetition make no difference to a host.
 pub(super) fn run(
     server: &mut Server,
     settings: &Settings,
@@ -59,14 +59,15 @@ impl Protocol for Recorder<'_> {
 /// The servers of an exploration, and the messages that they are probed with.
 pub(super) struct Probes<'c> {
     config: &'c BoundedConfig,
-    /// One running server of each class that differs only by a renaming.
+    /// The states of running servers, with one representative for states that are equal up to a permutation of ids.
     pub(super) servers: Vec<Server>,
-    /// One message of each kind.
+    /// One sample message of each kind that the exploration delivered.
     messages: Vec<Message>,
 }
 
 impl<'c> Probes<'c> {
-    /// The result depends neither on the order of the transitions, nor on which one stands for its class.
+    /// Collects the server states and sample messages from an exploration's transitions. The choice of representatives
+    /// does not depend on the order of the transitions.
     pub(super) fn of(
         config: &'c BoundedConfig,
         transitions: &[(&Server, Action)],
@@ -90,7 +91,7 @@ impl<'c> Probes<'c> {
         Probes { config, servers: servers.into_values().collect(), messages }
     }
 
-    /// Returns the probes of a server: each timer, each request of a client or an operator, and late messages.
+    /// Returns the inputs to probe a server with: timer events, client and operator requests, and late messages.
     pub(super) fn actions(&self, of: &Server) -> Vec<Action> {
         let Some(node) = of.node() else { return Vec::new() };
         let (server, ids) = (of.id, (1..=self.config.settings.servers).map(NodeId));

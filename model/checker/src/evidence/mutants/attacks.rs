@@ -1,5 +1,5 @@
-//! Attacks: mistakes that no known system has shipped, found by looking for ways to break
-//! raft-core.
+//! Adversarial mutants, called *attacks*: bugs that no known system has shipped, which were devised by looking for ways
+//! to break raft-core.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
@@ -59,7 +59,7 @@ fn about_votes_and_logs() -> Vec<Mutant> {
 fn about_disks_and_reads() -> Vec<Mutant> {
     vec![
         attack("AT-09", "a leader's no-op entry is not written")
-            .with(Change::After(blank_entry_is_not_written))
+            .with(Change::After(noop_entry_is_not_written))
             .breaks(Property::DiskIsFact)
             .on(&["election-3"]),
         attack("AT-10", "after a restart everything in the log counts as committed")
@@ -92,7 +92,8 @@ fn about_disks_and_reads() -> Vec<Mutant> {
     ]
 }
 
-/// Returns the leader's `commit_index` as it stands in the request.
+/// Returns the `leader_commit` of the received `AppendEntries`, without the follower's cap, or `value` for other
+/// inputs.
 pub(super) fn leader_commit(moment: &Moment<'_>, value: u64) -> u64 {
     match moment.received() {
         Some(Message::AppendEntries(request)) => request.leader_commit.0,
@@ -115,7 +116,7 @@ fn is_reply(input: &Input) -> bool {
     )
 }
 
-/// Adds the node's present vote to the step's write.
+/// Persists the node's current term and vote, in the step's existing write or in a new write.
 pub(super) fn write_vote(outcome: &mut Outcome<'_>) {
     let (current_term, voted_for) = (outcome.node.current_term, outcome.node.voted_for);
     let vote = Some(raft_core::VoteRecord { current_term, voted_for });
@@ -167,7 +168,7 @@ fn advertises_more(_: &Moment<'_>, outcome: Outcome<'_>) {
     }
 }
 
-/// Counts a second copy of a vote as the vote of a server that has not voted.
+/// Counts a duplicated vote as the vote of another server that has not voted.
 fn counts_twice(moment: &Moment<'_>, outcome: Outcome<'_>) {
     let Input::Receive { from, message: Message::RequestVoteReply(reply) } = moment.input else {
         return;
@@ -195,7 +196,7 @@ fn starts_over(moment: &Moment<'_>, outcome: Outcome<'_>) {
     }
 }
 
-fn blank_entry_is_not_written(moment: &Moment<'_>, outcome: Outcome<'_>) {
+fn noop_entry_is_not_written(moment: &Moment<'_>, outcome: Outcome<'_>) {
     if let (false, Role::Leader(_), Some(Effect::Persist { write, .. })) =
         (moment.before.is_leader(), &outcome.node.role, outcome.effects.first_mut())
         && matches!(write.log, Some(LogWrite::Append { .. }))
@@ -231,7 +232,7 @@ fn reads_what_is_applied(moment: &Moment<'_>, outcome: Outcome<'_>) {
     }
 }
 
-/// Changes a request so that it continues the receiver's log, wherever that log ends.
+/// Rewrites an `AppendEntries` that starts beyond the receiver's log so that it passes the consistency check.
 fn claims_agreement(node: &Node, mut input: Input) -> Input {
     if let Input::Receive { message: Message::AppendEntries(request), .. } = &mut input
         && request.prev_log.index > node.log.last_index()

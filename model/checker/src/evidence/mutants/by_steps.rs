@@ -1,4 +1,5 @@
-//! The trial of a mutant by [`raft_steps`] alone, and its part of the kill matrix.
+//! Tests a mutant without a cluster: [`raft_steps`] checks single steps of one server against the per-step obligations.
+//! This module also renders the results as the last section of the kill matrix.
 
 use std::fmt::Write as _;
 
@@ -16,7 +17,7 @@ of which nothing is known. A mutant that is expected to keep the obligations is 
 one entry, two terms) and in random steps: there a finding would be a false alarm.
 ";
 
-/// The mutants that keep the obligations, and why they do not endanger safety.
+/// The mutants that are expected to satisfy the safety obligations, each group with the reason why it is safe.
 #[rustfmt::skip]
 const KEEP: &[(&[&str], &str)] = &[
     (
@@ -62,7 +63,8 @@ const KEEP: &[(&[&str], &str)] = &[
     (&["NC-PE-06"], "each of the two writes keeps what agrees with the leader"),
 ];
 
-/// The mutants that no cluster of the matrix is hurt by, and that break an obligation all the same.
+/// The mutants that violate an obligation although they survive every cluster of the kill matrix, each with the reason.
+/// The obligations are sufficient for safety, but not necessary.
 const OUTSIDE_THE_THEOREM: &[(&str, &str)] = &[
     ("NC-EL-10", "it is harmless among three servers only; with four it is EL-10"),
     ("NC-EL-08b", "it is harmless for an odd number of servers only; with four it is EL-08b"),
@@ -72,20 +74,21 @@ const OUTSIDE_THE_THEOREM: &[(&str, &str)] = &[
     ),
 ];
 
-/// The result of a mutant's trial.
+/// The result of checking one mutant's single steps against the obligations.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct StepsTrial {
-    /// The first fault, and the slice that has it.
+    /// The first safety fault, and the name of the slice of the input space in which it was found.
     pub found: Option<(&'static str, Fault)>,
-    /// The reason why it has to keep the obligations, if it has to.
+    /// The reason why the mutant is expected to satisfy the safety obligations, if it is.
     pub keeps_because: Option<&'static str>,
-    /// The first progress obligation that it breaks before that fault.
+    /// The first violation of a progress obligation, in the slices checked before the safety fault was found.
     pub stalls: Option<Fault>,
 }
 
 impl StepsTrial {
-    /// Tries a mutant. The result means nothing if the watch is stopped.
+    /// Checks a mutant on each slice exhaustively and then on random steps, until the first safety fault. The result is
+    /// meaningless if `watch` stops the check early.
     pub fn of(mutant: &Mutant, threads: usize, watch: &Watch) -> StepsTrial {
         let listed = KEEP.iter().find(|(ids, _)| ids.contains(&mutant.id.as_str()));
         let keeps_because = listed.map(|(_, reason)| *reason);
@@ -104,13 +107,13 @@ impl StepsTrial {
         StepsTrial { found, keeps_because, stalls }
     }
 
-    /// Returns whether the mutant is found, or is known to endanger nothing.
+    /// Returns whether the result is as expected: a fault was found exactly if the mutant is not listed as safe.
     pub fn is_explained(&self) -> bool {
         self.found.is_some() != self.keeps_because.is_some()
     }
 }
 
-/// Writes the part of the kill matrix.
+/// Renders the kill matrix's section on single-step checks.
 pub fn section(trials: &[(&Mutant, StepsTrial)]) -> String {
     let mut found = String::new();
     let mut others = String::new();

@@ -1,4 +1,5 @@
-//! Bugs of public solutions of the course's lab that no other mutant has; see `other-rafts/results/lab-solutions.md`.
+//! Mutants that reproduce bugs found in public student solutions of the Raft lab, where no other mutant covers them.
+//! See `other-rafts/results/lab-solutions.md`.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
@@ -11,13 +12,14 @@ use super::attacks::write_vote;
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
 
-/// Returns all of them.
+/// Returns the mutants of this module.
 pub(super) fn all() -> Vec<Mutant> {
     let lab = |id, wrong, change: fn(&Moment<'_>, Outcome<'_>), property| {
         bug(id, "students", wrong).with(Change::After(change)).breaks(property).on(&["election-3"])
     };
     vec![
-        // The blank entry of this leader keeps it from voting again. A leader in the lab appends no blank entry.
+        // In raft-core, the leader's no-op entry makes its log too up to date for it to vote again in this term. A
+        // leader in the lab appends no such entry.
         lab("LA-01", "a new leader forgets its vote", leader_forgets, Property::VotesAreFacts),
         lab(
             "LA-02",
@@ -124,7 +126,8 @@ fn heartbeats_go_on(moment: &Moment<'_>, Outcome { node, effects, .. }: Outcome<
     }
 }
 
-/// A leader of raft-core goes back at any hint, so this follower gives none.
+/// Replaces a follower's reply to a term conflict with a reply that has no hint. The bug is injected at the follower
+/// because a raft-core leader lowers `next_index` on any conflict hint.
 fn conflict_tells_nothing(moment: &Moment<'_>, outcome: Outcome<'_>) {
     for effect in outcome.effects {
         if let Effect::Send { message: Message::AppendEntriesReply(reply), .. } = effect

@@ -1,4 +1,4 @@
-//! Bugs that real systems have shipped, by which a cluster or one of its clients waits for ever.
+//! Mutants that reproduce liveness bugs shipped by real systems: the cluster or a client waits forever.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
@@ -11,7 +11,7 @@ use raft_view::properties::Property;
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
 
-/// Returns all of them.
+/// Returns the mutants of this module.
 pub(super) fn all() -> Vec<Mutant> {
     [timers_and_terms(), sole_voters(), replication(), clients()].into_iter().flatten().collect()
 }
@@ -25,7 +25,7 @@ fn stall(
     bug(id, seen_in, wrong).with(Change::After(how))
 }
 
-/// Takes back all that a step has done.
+/// Undoes a step, as if the node had ignored the input.
 fn ignore(moment: &Moment<'_>, outcome: Outcome<'_>) {
     outcome.node.clone_from(moment.before);
     outcome.effects.clear();
@@ -101,7 +101,7 @@ fn sole_voters() -> Vec<Mutant> {
         )
         .breaks(Property::CanRecover)
         .on(&["sole-voter-1"]),
-        // This one is not about liveness, but needs the same cluster.
+        // This is a safety bug, but it is listed here because it also needs a cluster with a single voter.
         bug(
             "RD-20",
             "ratis#730, sofa-jraft#1049",

@@ -1,5 +1,6 @@
-//! The kill matrix, as a document. It contains no times, and nothing that depends on the order of
-//! threads.
+//! Renders the kill matrix, `specs/kill-matrix.md`, which shows the property and configuration that detect each mutant.
+//!
+//! The output is reproducible: it contains no timings, and nothing that depends on thread scheduling.
 
 use std::fmt::Write as _;
 
@@ -29,7 +30,7 @@ that says `any network`, `depth` is that of a run of which no step can be left o
 network is not tried over a bounded one as well, which reaches less.
 ";
 
-/// Writes the tables of one tier.
+/// Renders the section for one tier of configurations, with a table for each origin of mutants.
 pub fn section(title: &str, trials: &[(&Mutant, Trial)]) -> String {
     let mut out = format!("\n## {title}\n");
     let families = [
@@ -77,7 +78,7 @@ fn row(mutant: &Mutant, trial: &Trial) -> String {
     format!("| {name} | {}{seen} | {result} | {any_network} |", mutant.wrong.trim_end_matches('.'))
 }
 
-/// Returns the cells from `first broken` to `named`.
+/// Renders the columns from `first broken` to `named` for a killed mutant.
 fn cells_of_kill(mutant: &Mutant, trial: &Trial, kill: &Kill) -> String {
     let kills = || std::iter::once(kill).chain(&trial.named);
     let rejected = kills().any(|kill| kill.rejected).then_some("rejected");
@@ -116,8 +117,8 @@ fn depth(kill: &Kill) -> String {
     format!("{script}{} ({})", kill.depth, kill.essential)
 }
 
-/// Lists for each property the mutants that it detects first and alone. Without the property they
-/// would be found later or not at all.
+/// Renders a table of the mutants that each property detects before any other property does. Without that property,
+/// these mutants would be detected later or not at all.
 pub fn vacuity(trials: &[(&Mutant, Trial)]) -> String {
     let mut out = "\n## What each property is needed for\n\n\
         The mutants that the property is the first and the only one to see, in the tables above.\n\n\
@@ -130,14 +131,14 @@ pub fn vacuity(trials: &[(&Mutant, Trial)]) -> String {
         let ids: Vec<&str> =
             trials.iter().filter(alone).map(|(mutant, _)| mutant.id.as_str()).collect();
         let ids =
-            if ids.is_empty() { without_its_own(property).to_owned() } else { ids.join(", ") };
+            if ids.is_empty() { reason_for_no_mutant(property).to_owned() } else { ids.join(", ") };
         let _ = writeln!(out, "| {} | {ids} |", property.name());
     }
     out
 }
 
-/// Returns the reason why a property detects no mutant first and alone.
-fn without_its_own(property: Property) -> &'static str {
+/// Explains why a property is never the first and only property to detect a mutant.
+fn reason_for_no_mutant(property: Property) -> &'static str {
     match property {
         Property::ElectionSafety => {
             "none: two leaders of a term need a voter of both or a vote that nobody gave, and \

@@ -1,8 +1,8 @@
-//! Bugs that real systems have shipped in changes of the members of a cluster, by joint consensus.
+//! Mutants that reproduce bugs shipped by real systems in membership changes by joint consensus.
 //!
 //! Four known bugs have no mutant here:
 //!
-//! - R-14 needs configurations that take effect when they are applied. Here they take effect in the log.
+//! - R-14 needs configurations that take effect when applied. In raft-core they take effect when appended to the log.
 //! - R-18 is a reply that moves `match_index` beyond what a follower has, as in RE-06 and RE-09.
 //! - R-19 picks the commit index from unsorted progress, and `quorum.rs` sorts. CO-05 also picks a wrong index.
 //! - R-24 needs addresses, which the transition functions do not know.
@@ -17,7 +17,7 @@ use raft_view::properties::Property;
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
 
-/// Returns all these bugs.
+/// Returns the mutants of this module.
 pub(super) fn all() -> Vec<Mutant> {
     [changes(), majorities(), configurations(), leaders()].into_iter().flatten().collect()
 }
@@ -105,7 +105,7 @@ fn majorities() -> Vec<Mutant> {
     ]
 }
 
-/// Returns whether the votes after a step are a majority of all old and new voters.
+/// Returns whether the votes, including this step's, are a majority of the union of the old and new voters.
 fn elected_by_union(moment: &Moment<'_>) -> bool {
     let Membership { voters, old_voters, .. } = &*moment.before.membership;
     let union: BTreeSet<NodeId> = voters.union(old_voters).copied().collect();
@@ -120,7 +120,7 @@ fn elected_by_union(moment: &Moment<'_>) -> bool {
     2 * votes.len() > union.len()
 }
 
-/// Counts the learners that are known to have the whole log after a step.
+/// Counts the learners that the leader credits with its whole log, including a learner that replies in this step.
 fn learners_with_all(moment: &Moment<'_>) -> u64 {
     let node = moment.before;
     let Role::Leader(leadership) = &node.role else { return 0 };
@@ -148,7 +148,7 @@ fn asks_everybody(moment: &Moment<'_>, outcome: Outcome<'_>) {
     }
 }
 
-/// Counts the votes of servers that do not vote, after a step.
+/// Counts the votes that a candidate has received from non-voters, including this step's vote.
 fn votes_of_others(moment: &Moment<'_>) -> u64 {
     let node = moment.before;
     let Role::Candidate { votes, .. } = &node.role else { return 0 };

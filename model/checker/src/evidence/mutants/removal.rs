@@ -1,12 +1,12 @@
-//! The removal of each rule, as if its line were not in the code.
+//! One mutant for each rule of raft-core, which behaves as if the rule were missing from the code. Killing the mutant
+//! shows that the rule is necessary.
 
 use raft_core::Rule;
 
 use super::{Change, Moment, Mutant, Origin};
 
-/// Returns the change that removes a rule. A rule that permits something then permits everything, a
-/// rule that does something does nothing, and a rule that prescribes a number lets the nearest
-/// naive number through.
+/// Returns the mutation that disables a rule. A guard then always passes, a required action is never taken, and a
+/// computed number is replaced by the most plausible naive value.
 pub(crate) fn of(rule: Rule) -> Change {
     const YES: fn(&Moment<'_>, bool) -> bool = |_, _| true;
     const NO: fn(&Moment<'_>, bool) -> bool = |_, _| false;
@@ -98,7 +98,7 @@ pub(crate) fn of(rule: Rule) -> Change {
     }
 }
 
-/// Returns the removals of all rules.
+/// Returns one removal mutant for each rule.
 pub(super) fn all() -> Vec<Mutant> {
     Rule::ALL.iter().map(|rule| of_rule(*rule)).collect()
 }
@@ -107,8 +107,8 @@ fn of_rule(rule: Rule) -> Mutant {
     let (name, sentence) = (rule.name(), rule.text().sentence);
     let mutant = Mutant::new(Origin::Removal, &name, "", sentence).without(rule);
     let mutant = mutant.on(configs(rule));
-    // A candidate that has asked for pre-votes as well sends more at once than a bounded network holds, and a
-    // snapshot is overtaken only where several are taken.
+    // These two bugs need any network. With pre-vote, a candidate has more messages in flight than the bounded network
+    // allows, and one snapshot can overtake another only if several are taken.
     let needs_any_network = [Rule::PreVoteQuorum, Rule::OwnSnapshotNeverBack].contains(&rule);
     let mutant = if needs_any_network { mutant.over_any_network() } else { mutant };
     match reason_to_survive(rule) {
@@ -117,7 +117,7 @@ fn of_rule(rule: Rule) -> Mutant {
     }
 }
 
-/// Returns the configurations in which the removal of a rule should show.
+/// Returns the configurations that should detect the removal of a rule.
 fn configs(rule: Rule) -> &'static [&'static str] {
     match rule {
         Rule::AppliedIsCommitted | Rule::RestoreFromSnapshot => {

@@ -1,8 +1,7 @@
-//! Bugs that real systems have shipped in what keeps a working leader in office: pre-vote, check quorum and
-//! leadership transfer.
+//! Mutants that reproduce bugs shipped by real systems in the extensions that keep leadership stable: pre-vote, check
+//! quorum and leadership transfer.
 //!
-//! Three known bugs cannot be expressed here. P-14 needs members that change, P-15 reads by lease, and P-17 a
-//! clock.
+//! Three known bugs have no mutant here: P-14 needs membership changes, P-15 needs lease reads, and P-17 needs a clock.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
@@ -12,7 +11,7 @@ use raft_view::properties::Property;
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
 
-/// Returns all these bugs.
+/// Returns the mutants of this module.
 pub(super) fn all() -> Vec<Mutant> {
     [pre_votes(), check_quorum(), transfers()].into_iter().flatten().collect()
 }

@@ -1,4 +1,8 @@
-//! The trial of one mutant on the configurations that should expose it.
+//! Model-checks one mutant on the configurations that should expose its bug, over the bounded network and over any
+//! network.
+//!
+//! A mutant is *killed* when a search finds a property violation. It *survives* a configuration only if that
+//! configuration was explored completely without a violation.
 
 use std::sync::Arc;
 
@@ -18,65 +22,65 @@ use crate::search::bounded_cluster::{
     BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
 };
 
-/// The result of a mutant's trial.
+/// The result of model-checking one mutant.
 #[derive(Clone, Debug, Serialize)]
 pub struct Trial {
-    /// The mutant.
+    /// The mutant's id.
     pub id: String,
     /// The first violation that was found over the bounded network.
     pub killed: Option<Kill>,
-    /// The first violation of the property that the mutant has to break, if that is another one.
+    /// The first violation of the property that the mutant is expected to violate, if another property failed first.
     pub named: Option<Kill>,
-    /// The configurations that it survived over the bounded network, explored to the end, with
-    /// their numbers of states.
+    /// The configurations that were explored completely over the bounded network without a violation, each with its
+    /// number of states.
     pub survived: Vec<(String, u64)>,
     /// The result over any network.
     pub any_network: AnyNetworkTrial,
-    /// Whether a limit cut the trial short.
+    /// Whether the trial was stopped early, for example by a time limit.
     pub cut: bool,
 }
 
-/// The result of a mutant's trial over any network.
+/// The result of model-checking one mutant over any network.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct AnyNetworkTrial {
     /// The first violation that was found.
     pub killed: Option<Kill>,
-    /// The configurations that it survived, explored to the end, with the numbers of states that
-    /// were kept.
+    /// The configurations that were explored completely without a violation, each with the number of states stored.
     pub survived: Vec<(String, u64)>,
 }
 
-/// The number of states that the breadth-first search for a short run expands.
-const SHORT: u64 = 50_000;
+/// The maximum number of states that the initial breadth-first search for a short counterexample expands.
+const MAX_BREADTH_FIRST_STATES: u64 = 50_000;
 
-/// A violation.
+/// A property violation that kills a mutant, with its counterexample.
 #[derive(Clone, Debug, Serialize)]
 pub struct Kill {
     /// The configuration.
     pub config: String,
-    /// The properties that are broken.
+    /// The violated properties.
     pub properties: Vec<Property>,
     /// The number of steps, after the configuration's script.
     pub depth: u64,
-    /// The same number without the steps that another model need not have: writes becoming durable,
-    /// entries being applied, messages being lost.
+    /// Like `depth`, but without syncs, applies and message drops. Other Raft models may lack these steps, so this
+    /// number is more comparable with theirs.
     pub essential: usize,
-    /// The number of steps in the script that the search began with.
+    /// The number of steps in the configuration's script, which runs before the search.
     pub script: usize,
-    /// The number of states in the levels before.
+    /// The number of states visited before the violation. For a breadth-first search, these are the states of the
+    /// earlier levels.
     pub states: u64,
-    /// Whether a server rejected a message within these levels or on the way.
+    /// Whether a server rejected a message in the explored states or in the counterexample.
     pub rejected: bool,
     /// Whether a server halted.
     pub halted: bool,
-    /// The run.
+    /// The counterexample.
     #[serde(skip)]
     pub trace: ClusterTrace,
 }
 
 impl Kill {
-    /// Makes the record of a run. `broken` are the properties that its last step breaks, and `noted`
-    /// those that were broken in all that was explored, as bits.
+    /// Records a counterexample. `broken` is the bit set of properties that its last step violates, and `noted` is the
+    /// bit set of properties violated anywhere in the search.
     fn of(
         mutant: &Mutant,
         config: &BoundedConfig,
@@ -103,7 +107,7 @@ impl Kill {
 }
 
 impl Trial {
-    /// Returns the first violation that was found over the network that the mutant needs.
+    /// Returns the first violation over the network that is needed to expose this mutant's bug.
     pub fn kill(&self, mutant: &Mutant) -> Option<&Kill> {
         match mutant.network {
             Network::Bounded => self.killed.as_ref(),
@@ -111,7 +115,7 @@ impl Trial {
         }
     }
 
-    /// Returns whether it broke the property that it has to break.
+    /// Returns whether the mutant violated its expected property, or any property if it names none.
     pub fn is_killed_as_named(&self, mutant: &Mutant) -> bool {
         let mut kills = self.kill(mutant).into_iter().chain(&self.named);
         match mutant.breaks {
@@ -120,15 +124,16 @@ impl Trial {
         }
     }
 
-    /// Returns whether the result is as the mutant's author says: it dies over both networks, unless
-    /// it needs the one without bounds, or states a reason why it survives.
+    /// Returns whether the trial finished with the result that the mutant declares. A mutant with a reason to survive
+    /// must survive over both networks. Any other mutant must be killed over any network, and also over the bounded
+    /// network exactly if it declares that network.
     pub fn is_explained(&self, mutant: &Mutant) -> bool {
         let dies = mutant.survives.is_none();
         let bounded = self.killed.is_some() == (dies && mutant.network == Network::Bounded);
         !self.cut && bounded && self.any_network.killed.is_some() == dies
     }
 
-    /// Returns the trial of a mutant before its first configuration.
+    /// Creates an empty result, before any configuration has been tried.
     pub fn new(mutant: &Mutant) -> Trial {
         Trial {
             id: mutant.id.clone(),
@@ -140,9 +145,9 @@ impl Trial {
         }
     }
 
-    /// Goes on with more configurations over both networks, in order, until one kills the mutant. If the
-    /// mutant has to break a certain property, the trial over the bounded network goes on until that
-    /// property is broken.
+    /// Continues the trial with `configs`, in order and over both networks, until a configuration kills the mutant. If
+    /// the mutant is expected to violate a specific property, the trial over the bounded network continues until that
+    /// property is violated.
     pub fn go_on(
         &mut self,
         mutant: &Mutant,
@@ -152,7 +157,8 @@ impl Trial {
     ) {
         let was_killed = self.killed.is_some();
         for config in configs {
-            // Any network reaches all that the bounded one reaches, so it is enough for a mutant that has to survive.
+            // Any network reaches every state that the bounded network reaches, so a mutant that is expected to survive
+            // needs only the search over any network.
             let is_covered = mutant.survives.is_some() && config.network == Network::Any;
             if self.killed.is_none() && !is_covered {
                 self.killed = first_violation(self, mutant, config, threads, control);
@@ -172,8 +178,8 @@ impl Trial {
         self.cut = control.stopped().is_some();
     }
 
-    /// Tries a mutant over any network: one that died over the bounded network on the configuration
-    /// that killed it, and any other on all configurations that are explored over any network.
+    /// Continues the trial over any network. A mutant that was killed over the bounded network is tried only on the
+    /// configuration that killed it. Other mutants are tried on every configuration that specifies any network.
     fn go_on_over_any_network(
         &mut self,
         mutant: &Mutant,
@@ -208,7 +214,8 @@ fn first_violation(
     match kill(mutant, config, Goal::Violation, threads, control) {
         Ok(found) => found,
         Err((states, noted)) => {
-            // Rejections and halts do not end a search, but they are violations as well.
+            // Rejected messages and halts do not stop a search, but they are violations too. Search again for a run
+            // that leads to the first such property.
             if let Some(property) = noted.iter().next() {
                 return kill(mutant, config, Goal::Breaks(property.bit()), threads, control)
                     .ok()
@@ -222,8 +229,8 @@ fn first_violation(
     }
 }
 
-/// Explores any network until a property is broken, on one thread, so that the same run is found each
-/// time. A limited breadth-first search comes before the full one, because most runs are short.
+/// Searches over any network until a property is violated. It uses one thread, so that the counterexample is
+/// reproducible. A limited breadth-first search precedes the full search, because most counterexamples are short.
 fn kill_over_any_network(
     survived: &mut Vec<(String, u64)>,
     mutant: &Mutant,
@@ -234,7 +241,7 @@ fn kill_over_any_network(
     let all = Options::default();
     let few = Options {
         order: Order::Breadth,
-        most_expanded: if mutant.survives.is_none() { SHORT } else { 0 },
+        most_expanded: if mutant.survives.is_none() { MAX_BREADTH_FIRST_STATES } else { 0 },
         ..all
     };
     let mut outcome = any_network::search(&system, few, control);
@@ -242,7 +249,8 @@ fn kill_over_any_network(
         outcome = any_network::search(&system, all, control);
     }
     if !outcome.removals_hold {
-        // The mutant uses messages that Raft ignores, so the removal of dead messages is not sound for it.
+        // The mutant reacts to messages that correct Raft ignores, so pruning them as dead is unsound. Search again
+        // without pruning.
         outcome = any_network::search(&system, Options { prune: false, ..all }, control);
     }
     let Some((steps, bit)) = outcome.violation else {
@@ -255,13 +263,13 @@ fn kill_over_any_network(
     Some(Kill::of(mutant, config, &actions, bit, outcome.findings.broken, outcome.kept.states))
 }
 
-/// Whether other models have such a step.
+/// Returns whether an action counts towards [`Kill::essential`]. Other Raft models may lack syncs, applies and drops.
 fn is_essential(action: &Action) -> bool {
     !matches!(action, Action::Sync { .. } | Action::Apply { .. } | Action::Drop(_))
 }
 
-/// Finds a shortest run to the goal. If there is none, returns the number of visited states and the
-/// properties that were noted in them.
+/// Finds a shortest run to the goal. If the search finds no such run, the error contains the number of visited states
+/// and the properties that were violated without stopping the search.
 fn kill(
     mutant: &Mutant,
     config: &BoundedConfig,
