@@ -69,7 +69,7 @@ impl Allowed {
         let count = usize::try_from(applied.0).unwrap_or(usize::MAX);
         let differs = |what: &str, node: String| {
             let model = format!("a prefix of {what} that reaches at least index {base}");
-            Divergence::in_words("the state machine after a crash", model, node)
+            Divergence::from_text("the state machine after a crash", model, node)
         };
         let Some(entries) = known.get(..count).filter(|_| applied >= base) else {
             return Err(differs(&format!("{known:?}"), format!("applied up to {applied}")));
@@ -155,7 +155,7 @@ pub(super) fn try_all(
 
 fn try_one(allowed: &Allowed, setup: &Setup, disk: &Disk) -> Result<(), Divergence> {
     let fails = |failure| {
-        Divergence::in_words("whether the server restarts after a crash", "starts", failure)
+        Divergence::from_text("whether the server restarts after a crash", "starts", failure)
     };
     allowed.admits(&InspectedStart::at(setup, disk).map_err(fails)?)
 }

@@ -20,7 +20,7 @@ use raft_simulation::reference_store::Reference;
 use raft_simulation::server::{Setup, open_log, startup};
 
 /// The most restored snapshots that are cached.
-const REMEMBERED: usize = 256;
+const MAX_CACHED_STORES: usize = 256;
 
 /// The stores that were restored from snapshots, by the snapshot's bytes.
 static RESTORED: LazyLock<Mutex<HashMap<Vec<u8>, LazyStore>>> = LazyLock::new(Mutex::default);
@@ -99,7 +99,7 @@ impl StateMachine for Machine {
         }
         let mut fresh = LazyStore::new(&Disk::default())?;
         fresh.restore(index, &mut bytes.as_slice())?;
-        if restored.len() >= REMEMBERED {
+        if restored.len() >= MAX_CACHED_STORES {
             restored.clear();
         }
         restored.insert(bytes, fresh.clone());

@@ -22,10 +22,10 @@ use crate::lockstep::{Divergence, Lockstep};
 use crate::refinement_mapping::Refinement;
 
 /// One of this many batches is interrupted by crashes.
-const BATCHES: u64 = 16;
+const CRASHED_BATCH_INTERVAL: u64 = 16;
 
 /// The most steps that follow the first one in a long batch.
-const LONGEST: u64 = 5;
+const MAX_FOLLOWING_STEPS: u64 = 5;
 
 /// A difference, and all actions that led to it.
 type Differs = Box<(DivergedIn, Vec<Action>)>;
@@ -169,7 +169,7 @@ impl<'a> Trial<'a> {
             own.done.tried_before += u64::from(!has_new_pairs);
             return Ok(());
         }
-        let longest = 2 + stable_hash((action, number)) % (LONGEST - 1);
+        let longest = 2 + stable_hash((action, number)) % (MAX_FOLLOWING_STEPS - 1);
         let run = self.paths.run(self.settings, step, usize::try_from(longest).unwrap_or(2));
         if run.len() > 1 {
             let actions: Vec<&Action> = std::iter::once(action).chain(&run).collect();
@@ -269,7 +269,7 @@ fn together<'a>(
     let batch = FaultVariant::Batch { steps: actions.len() };
     let differs = |divergence| (divergence, batch);
     let mut lockstep = server.again(at_state, before, actions).map_err(differs)?;
-    if stable_hash((&lockstep.model, actions)).is_multiple_of(BATCHES) {
+    if stable_hash((&lockstep.model, actions)).is_multiple_of(CRASHED_BATCH_INTERVAL) {
         let crashed = server.with_crashes(&mut lockstep, actions)?;
         own.done.crash_points += crashed.moments;
         own.done.disks += crashed.disks;

@@ -28,7 +28,7 @@ const SIZES: [Sizes; 3] = [
 
 /// The most unsynced changes for which all choices of surviving changes are tried. For more
 /// changes, representative choices are tried.
-const CHOICES: u32 = 4;
+const MAX_EXHAUSTIVE_CHANGES: u32 = 4;
 
 /// The server that owns the log.
 const ID: NodeId = NodeId(1);
@@ -245,7 +245,7 @@ type Choice = Box<dyn Fn(u32) -> bool>;
 /// Returns choices of the changes that survive a power loss, out of `count` changes: all choices
 /// except the empty one, or some of them.
 fn choices(count: u32) -> Vec<Choice> {
-    if count <= CHOICES {
+    if count <= MAX_EXHAUSTIVE_CHANGES {
         let choice = |bits: u32| -> Choice { Box::new(move |place| bits >> place & 1 == 1) };
         return (1..1 << count).map(choice).collect();
     }

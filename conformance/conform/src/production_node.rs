@@ -13,7 +13,7 @@ use crate::lockstep::timer_runs;
 use crate::refinement_mapping::Refinement;
 use crate::server_projection::Projected;
 use crate::show;
-use crate::trace::{BadTrace, Effort, Held, followed};
+use crate::trace::{BadTrace, Effort, ReplayCounts, with_model_snapshots};
 
 /// The reason why a run was not replayed to its end. `Display` shows it, with the values of both sides.
 #[derive(Clone, Debug)]
@@ -36,10 +36,10 @@ pub enum ReplayError {
 ///
 /// The first difference of the first server that has one.
 pub fn production_node(run: &ClusterTrace) -> Result<(), ReplayError> {
-    let run = followed(&without_idle_steps(run)).map_err(ReplayError::BadTrace)?;
+    let run = with_model_snapshots(&without_idle_steps(run)).map_err(ReplayError::BadTrace)?;
     let (refinement, control) = (Refinement::default(), Control::default());
     let found = Projected::of(&run).iter().find_map(|server| {
-        server.hold(&refinement, Effort::default(), &control, &mut Held::default())
+        server.replay(&refinement, Effort::default(), &control, &mut ReplayCounts::default())
     });
     found.map_or(Ok(()), |it| Err(ReplayError::Differs(Box::new(it))))
 }

@@ -14,14 +14,14 @@ use super::Found;
 use super::fault_variant::stable_hash;
 use super::server_projection::Projected;
 use super::shrink_trace::shrink;
-use super::trace::{Effort, Held};
+use super::trace::{Effort, ReplayCounts};
 use crate::refinement_mapping::Refinement;
 
 /// The number of runs.
 const RUNS: u64 = 32;
 
 /// The most steps of a run.
-const STEPS: usize = 80;
+const MAX_STEPS: usize = 80;
 
 /// The numbers of runs and steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -54,7 +54,7 @@ pub fn walk(
         for projected in Projected::of(&trace) {
             walks.steps += projected.actions.len() as u64;
             let tried = |projected: &Projected<'_>| {
-                projected.hold(refinement, Effort::default(), control, &mut Held::default())
+                projected.replay(refinement, Effort::default(), control, &mut ReplayCounts::default())
             };
             if let Some(found) = tried(&projected) {
                 return (walks, Some(shrink(&projected, found, 1, tried)));
@@ -69,7 +69,7 @@ pub(crate) fn random(model: &StaterightModel, seed: u64) -> Vec<Action> {
     let mut done = Vec::new();
     let Some(mut state) = model.init_states().pop() else { return done };
     let mut possible = Vec::new();
-    while done.len() < STEPS {
+    while done.len() < MAX_STEPS {
         possible.clear();
         model.actions(&state, &mut possible);
         // The loss of a message is not a step of a server, so most losses are left out.

@@ -14,10 +14,10 @@ use crate::lockstep::{Difference, Divergence};
 const ENDS: (usize, usize) = (3, 13);
 
 /// The most differing parts that are shown.
-const PARTS: usize = 6;
+const MAX_DIFFERENCES: usize = 6;
 
 /// The most lines of a value.
-const LINES: usize = 2;
+const MAX_LINES: usize = 2;
 
 /// Returns the report of a difference, in at most about thirty lines. `again` says how to reproduce
 /// it.
@@ -57,15 +57,15 @@ pub fn transfer(name: &str, scenario: &Scenario) -> String {
 pub fn values(divergence: &Divergence) -> String {
     let mut out = format!("{}\n", wrap(&format!("X differs: {}", divergence.field), ""));
     let differences = divergence.differences();
-    for Difference { path, model, node } in differences.iter().take(PARTS) {
+    for Difference { path, model, node } in differences.iter().take(MAX_DIFFERENCES) {
         if !path.is_empty() {
             let _ = writeln!(out, "{}", clip(&format!("  where   {path}"), WIDTH));
         }
         let _ = writeln!(out, "  model   {}", lines(model.as_deref()));
         let _ = writeln!(out, "  node    {}", lines(node.as_deref()));
     }
-    if differences.len() > PARTS {
-        let _ = writeln!(out, "  and {} more differences", differences.len() - PARTS);
+    if differences.len() > MAX_DIFFERENCES {
+        let _ = writeln!(out, "  and {} more differences", differences.len() - MAX_DIFFERENCES);
     }
     out
 }
@@ -74,7 +74,7 @@ pub fn values(divergence: &Divergence) -> String {
 fn lines(value: Option<&str>) -> String {
     let value = value.filter(|value| !value.is_empty()).unwrap_or("nothing");
     let room = WIDTH - 10;
-    let letters: Vec<char> = clip(value, room * LINES).chars().collect();
+    let letters: Vec<char> = clip(value, room * MAX_LINES).chars().collect();
     let lines = letters.chunks(room).map(|line| line.iter().collect::<String>());
     lines.collect::<Vec<_>>().join("\n          ")
 }

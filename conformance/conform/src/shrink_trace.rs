@@ -13,7 +13,7 @@ use renumber::{Numbers, possible};
 
 /// The most steps of the server that are performed, over all shorter traces that are tried. A step
 /// that is tried with crashes and failing disks counts as several steps.
-const STEPS: usize = 40_000;
+const MAX_STEPS: usize = 40_000;
 
 /// Returns the shortest trace of this server, among those tried, that still leads to a difference
 /// in the same field. The trace need not be a run of a cluster, but it is a run of the server: each
@@ -24,7 +24,7 @@ pub(super) fn shrink(
     cost: usize,
     tried: impl Fn(&Projected<'_>) -> Option<Found>,
 ) -> Found {
-    let mut shrinking = Shrinking { projected, best: found, steps: STEPS / cost.max(1), tried };
+    let mut shrinking = Shrinking { projected, best: found, steps: MAX_STEPS / cost.max(1), tried };
     loop {
         let before = size(&shrinking.best.trace.actions);
         shrinking.leave_out_parts();

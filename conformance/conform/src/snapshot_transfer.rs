@@ -23,12 +23,12 @@ use crate::lockstep::Divergence;
 use crate::refinement_mapping::{Refinement, SnapshotFile};
 
 /// The most parts in which a snapshot is sent.
-const PARTS: usize = 24;
+const MAX_CHUNKS: usize = 24;
 
 /// The most connections that an undisturbed transfer may need. If the received part of the file is
 /// torn, the first connection detects this at its end and removes the file. The second connection
 /// sends everything again.
-const CONNECTIONS: usize = 2;
+const MAX_CONNECTIONS: usize = 2;
 
 /// The number of orders in which two transfers are interleaved.
 const ORDERS: u64 = 8;
@@ -146,7 +146,7 @@ pub fn try_all(snapshots: &[SnapshotFile], control: &Control) -> (Transfers, Opt
 }
 
 fn differs(model: &str, failure: &Failure) -> Divergence {
-    Divergence::in_words("the snapshot transfer", model, failure)
+    Divergence::from_text("the snapshot transfer", model, failure)
 }
 
 fn undisturbed(model: &str, failure: &Failure) -> Wrong {
@@ -179,7 +179,7 @@ impl<'a> Transfer<'a> {
         let file = source.store.open(name)?;
         let mut bytes = vec![0; usize::try_from(name.length)?];
         file.read(0, &mut bytes)?;
-        let part = SMALL_CHUNK.max(bytes.len().div_ceil(PARTS));
+        let part = SMALL_CHUNK.max(bytes.len().div_ceil(MAX_CHUNKS));
         Ok(Transfer { source, offer, bytes, part })
     }
 
@@ -290,9 +290,9 @@ impl<'a> Transfer<'a> {
             let what = format!("operation {}{later} on the receiver's disk fails", operation + 1);
             let stored = outcome.is_ok_and(|stored| stored);
             let restarted = disk.moment().after_power_loss(|| false);
-            let held = self.check(&disk, stored).and_then(|()| self.succeeds(&disk, tried));
-            let held = held.and_then(|()| self.recovers(&restarted, stored, tried));
-            held.map_err(|divergence| (what, divergence))?;
+            let checked = self.check(&disk, stored).and_then(|()| self.succeeds(&disk, tried));
+            let checked = checked.and_then(|()| self.recovers(&restarted, stored, tried));
+            checked.map_err(|divergence| (what, divergence))?;
         }
         Ok(())
     }
@@ -355,7 +355,7 @@ impl<'a> Transfer<'a> {
         for (disk, when) in [(disk, "now"), (&lost, "after a power loss")] {
             let field = format!("the received snapshot file, {when}");
             let wrong =
-                |node| Divergence::in_words(&field, "exactly the bytes that were sent", node);
+                |node| Divergence::from_text(&field, "exactly the bytes that were sent", node);
             match self.file(disk).map_err(|failure| wrong(failure.to_string()))? {
                 None if stored => return Err(wrong("the file is missing".to_owned())),
                 None => {}
@@ -395,15 +395,15 @@ impl<'a> Transfer<'a> {
     /// Checks that the transfer succeeds without disturbance.
     fn succeeds(&self, disk: &Disk, tried: &mut Transfers) -> Result<(), Divergence> {
         let mut last = String::new();
-        for _ in 0..CONNECTIONS {
+        for _ in 0..MAX_CONNECTIONS {
             match self.connect(disk, None, tried) {
                 Ok(true) => return self.check(disk, true),
                 Ok(false) => "the snapshot is incomplete".clone_into(&mut last),
                 Err(failure) => last = failure.to_string(),
             }
         }
-        let model = format!("succeeds within {CONNECTIONS} connections");
-        Err(Divergence::in_words("the retried snapshot transfer", model, last))
+        let model = format!("succeeds within {MAX_CONNECTIONS} connections");
+        Err(Divergence::from_text("the retried snapshot transfer", model, last))
     }
 }
 

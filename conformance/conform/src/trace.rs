@@ -24,6 +24,9 @@ use super::{Found, Progress};
 use crate::lockstep::{Lockstep, timer_runs};
 use crate::refinement_mapping::Refinement;
 
+#[doc(hidden)]
+pub use crate::former_paths::trace::*;
+
 /// The tests that are made in addition to the comparison after each step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effort {
@@ -36,10 +39,10 @@ pub struct Effort {
 
 /// A limit on the steps that are repeated to return to a state where a fault or a batch can be
 /// tried. In traces that would exceed it, only a sample of the states is used.
-const AGAIN: usize = 50_000;
+const MAX_REPEATED_STEPS: usize = 50_000;
 
 /// The number of plain steps that take about as long as one step with crashes and failing disks.
-const COST: usize = 8;
+const FAULT_STEP_COST: usize = 8;
 
 /// The most servers in a trace: more than a real cluster has, and few enough to start all of them.
 const MAX_SERVERS: u64 = 64;
@@ -49,7 +52,7 @@ const MAX_NAME: usize = 256;
 
 /// The numbers of tests that were made with a trace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Held {
+pub struct ReplayCounts {
     /// Steps of servers.
     pub steps: u64,
     /// Inputs for which copies of both servers were tested: whether they accept the input.
@@ -86,36 +89,36 @@ pub enum BadTrace {
 /// # Errors
 ///
 /// The model cannot perform the trace.
-pub fn hold(
+pub fn replay(
     trace: &ClusterTrace,
     control: &Control,
     progress: &Progress,
-) -> Result<(Held, Option<Found>), BadTrace> {
+) -> Result<(ReplayCounts, Option<Found>), BadTrace> {
     use std::sync::atomic::Ordering::Relaxed;
-    let trace = followed(trace)?;
+    let trace = with_model_snapshots(trace)?;
     let refinement =
-        if speaks_service(&trace) { Refinement::of_service() } else { Refinement::default() };
+        if has_service_commands(&trace) { Refinement::of_service() } else { Refinement::default() };
     let effort = Effort { crashes: true, rest: true };
-    let mut held = Held::default();
+    let mut counts = ReplayCounts::default();
     progress.known.fetch_add(trace.actions.len() as u64, Relaxed);
     for projected in Projected::of(&trace) {
-        let before = held.steps;
-        let found = projected.hold(&refinement, effort, control, &mut held);
-        progress.tried.fetch_add(held.steps - before, Relaxed);
+        let before = counts.steps;
+        let found = projected.replay(&refinement, effort, control, &mut counts);
+        progress.tried.fetch_add(counts.steps - before, Relaxed);
         if let Some(found) = found {
             // If the difference needs no crashes and failing disks, shorter traces are tried
             // without them.
             let (effort, cost) = match found.variant {
                 FaultVariant::Plainly => (Effort::default(), 1),
-                _ => (effort, COST),
+                _ => (effort, FAULT_STEP_COST),
             };
             let again = |projected: &Projected<'_>| {
-                projected.hold(&refinement, effort, control, &mut Held::default())
+                projected.replay(&refinement, effort, control, &mut ReplayCounts::default())
             };
-            return Ok((held, Some(shrink(&projected, found, cost, again))));
+            return Ok((counts, Some(shrink(&projected, found, cost, again))));
         }
     }
-    Ok((held, None))
+    Ok((counts, None))
 }
 
 impl<'a> Projected<'a> {
@@ -131,13 +134,13 @@ impl<'a> Projected<'a> {
         servers.collect()
     }
 
-    /// Performs the actions on a production server and compares it with the model. Adds the tests to `held`.
-    pub(super) fn hold(
+    /// Performs the actions on a production server and compares it with the model. Adds the tests to `counts`.
+    pub(super) fn replay(
         &self,
         refinement: &Refinement,
         effort: Effort,
         control: &Control,
-        held: &mut Held,
+        counts: &mut ReplayCounts,
     ) -> Option<Found> {
         let server = ServerUnderTest { settings: self.settings, refinement, id: self.id };
         let plan: Vec<&Action> = self.actions.iter().collect();
@@ -145,8 +148,8 @@ impl<'a> Projected<'a> {
         let mut done = 0;
         let outcome = booted.map_err(plainly).and_then(|mut lockstep| {
             while done < self.actions.len() && control.stopped().is_none() {
-                self.step(server, &mut lockstep, done, effort, held)?;
-                held.steps += 1;
+                self.step(server, &mut lockstep, done, effort, counts)?;
+                counts.steps += 1;
                 done += 1;
             }
             Ok(())
@@ -166,7 +169,7 @@ impl<'a> Projected<'a> {
         lockstep: &mut Lockstep<'w>,
         place: usize,
         effort: Effort,
-        held: &mut Held,
+        counts: &mut ReplayCounts,
     ) -> Result<(), DivergedIn> {
         let (before, action) = (&self.actions[..place], &self.actions[place]);
         if !effort.crashes {
@@ -180,27 +183,27 @@ impl<'a> Projected<'a> {
         let mut copy = None;
         if effort.rest {
             let asked = lockstep.accepts();
-            held.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
+            counts.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
             copy = lockstep.copied().map_err(plainly)?;
         }
         let crashed = server.with_crashes(lockstep, &[action])?;
-        held.crash_points += crashed.moments;
-        held.disks += crashed.disks;
+        counts.crash_points += crashed.moments;
+        counts.disks += crashed.disks;
         if !effort.rest {
             return Ok(());
         }
         let copy = copy.as_ref();
-        let every = (self.actions.len() * self.actions.len() / AGAIN).max(1);
+        let every = (self.actions.len() * self.actions.len() / MAX_REPEATED_STEPS).max(1);
         let sampled = place.is_multiple_of(every);
         let alike =
             copy.filter(|_| ServerUnderTest::operations(copy, action) == Some(crashed.operations));
         for operation in (0..crashed.operations).filter(|_| sampled || alike.is_some()) {
-            held.faults += 1;
+            counts.faults += 1;
             let lockstep = server.again(alike, before, &[action]).map_err(plainly)?;
             server.with_fault(lockstep, action, operation)?;
         }
         if let Some(next) = next.filter(|_| sampled || copy.is_some()) {
-            held.batches += 1;
+            counts.batches += 1;
             let pair = [action, next];
             let in_batch = |divergence| (divergence, FaultVariant::Batch { steps: 2 });
             let mut lockstep = server.again(copy, before, &pair).map_err(in_batch)?;
@@ -211,7 +214,7 @@ impl<'a> Projected<'a> {
 }
 
 /// Returns whether there are commands and all of them are requests of the key-value service.
-fn speaks_service(trace: &ClusterTrace) -> bool {
+fn has_service_commands(trace: &ClusterTrace) -> bool {
     let commands = commands(trace);
     !commands.is_empty()
         && commands.iter().all(|command| Command::decode(command.as_slice()).is_ok())
@@ -237,7 +240,7 @@ fn commands(trace: &ClusterTrace) -> Vec<&Bytes> {
 
 /// Returns the trace with the model's snapshot handles, so that the model can perform it. A
 /// recorded run has names of files as handles.
-pub(super) fn followed(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
+pub(super) fn with_model_snapshots(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
     check(trace)?;
     let mut trace = trace.clone();
     let settings = trace.settings.clone();
@@ -294,7 +297,7 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
         return bad("a limit is 0: batch, window and reads must be at least 1".to_owned());
     }
     let long = commands(trace).into_iter().find(|command| command.as_slice().len() > MAX_NAME);
-    if let Some(command) = long.filter(|_| !speaks_service(trace)) {
+    if let Some(command) = long.filter(|_| !has_service_commands(trace)) {
         let length = command.as_slice().len();
         return bad(format!(
             "a command of {length} bytes is neither a service request nor a model command (at \

@@ -17,7 +17,7 @@ use raft_cli::json::{JsonArgs, JsonFile};
 use raft_cli::options::{ThreadsArgs, positive_duration, shell_word};
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
-use raft_conform::trace::hold;
+use raft_conform::trace::replay;
 use raft_conform::{
     CompletedTests, Found, Progress, conform_sample, first_start, log_store, show,
     snapshot_transfer,
@@ -154,22 +154,22 @@ fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {
     let trace = trace.map_err(|source| Failure::Trace { path: path.to_owned(), source })?;
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
-    let held = watch.run("the trace", |control, progress| hold(&trace, control, progress));
+    let replayed = watch.run("the trace", |control, progress| replay(&trace, control, progress));
     let advice = "nothing was checked; use `raftcheck replay` to run a complete trace on the model";
-    let (held, found) =
-        held.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
+    let (counts, found) =
+        replayed.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
     let stopped = watch.control.stopped();
     let exit = match (&found, stopped) {
         (Some(_), _) => Exit::Diverged,
         (None, Some(_)) => Exit::Incomplete,
         (None, None) => Exit::Fine,
     };
-    let mut text = report::trace(&trace, held, exit, stopped, watch.began.elapsed());
+    let mut text = report::trace(&trace, counts, exit, stopped, watch.began.elapsed());
     if let Some(found) = &found {
         text.push('\n');
         text += &show::divergence(&raft_cli::text::name(path), found, &replay_advice(args));
     }
-    files.finish(found.as_ref(), &report::trace_json(held, found.as_ref(), exit), &text)?;
+    files.finish(found.as_ref(), &report::trace_json(counts, found.as_ref(), exit), &text)?;
     Ok(exit)
 }
 

@@ -7,7 +7,7 @@ use raft_view::protocol::Protocol;
 use serde_json::{Value, json};
 
 /// The most characters of a value.
-const SHOWN: usize = 76;
+const MAX_VALUE_WIDTH: usize = 76;
 
 /// Returns what follows the description of the small step, as pairs of a heading and its lines: the offsets, and the
 /// first field that differs in the effects and in the node.
@@ -41,7 +41,7 @@ fn below_a_power(offset: u64) -> String {
 
 fn first(name: &str, expected: &Value, found: &Value) -> Option<(&'static str, Vec<String>)> {
     let first = differences(name, expected, found).into_iter().next()?;
-    let show = |it: Option<&Value>| it.map_or("nothing".into(), |it| cut(&it.to_string(), SHOWN));
+    let show = |it: Option<&Value>| it.map_or("nothing".into(), |it| cut(&it.to_string(), MAX_VALUE_WIDTH));
     let (expected, found) = (show(first.left), show(first.right));
     Some(("differs", vec![first.path, format!("expected {expected}"), format!("found {found}")]))
 }
@@ -70,8 +70,8 @@ mod tests {
 
     #[test]
     fn the_offsets_and_the_first_field_that_differs_are_named() {
-        let founders = [NodeId(1), NodeId(2)].into();
-        let config = Config::new(NodeId(1), founders, Limits::default(), LeaderStability::off());
+        let initial_members = [NodeId(1), NodeId(2)].into();
+        let config = Config::new(NodeId(1), initial_members, Limits::default(), LeaderStability::off());
         let message = Message::AppendEntries(AppendEntries {
             term: Term(1),
             prev_log: LogPosition::default(),

@@ -161,16 +161,16 @@ impl Steps {
     }
 
     pub fn claim(&self, steps: &str) -> String {
-        let most = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
+        let max = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
         format!(
             "raft-core satisfies the {} obligations for safety and the {} for progress in all {steps} of one server in \
              {}, with up to {} servers, {} entries and {} terms (not all at once)",
             Obligation::ALL.len(),
             ProgressObligation::ALL.len(),
             if self.is_whole { "the slices of `raftcheck steps`" } else { "these slices" },
-            most(|size| size.servers),
-            most(|size| size.entries),
-            most(|size| size.terms),
+            max(|size| size.servers),
+            max(|size| size.entries),
+            max(|size| size.terms),
         )
     }
 

@@ -62,8 +62,8 @@ impl Thresholds {
             if !line.is_empty() && !line.starts_with('#') {
                 match found.declare(line) {
                     Ok(code) => declared.push(tokens(code)),
-                    Err(mistake) => {
-                        found.problems.push(format!("{DECLARATIONS}:{number}: {mistake}"));
+                    Err(problem) => {
+                        found.problems.push(format!("{DECLARATIONS}:{number}: {problem}"));
                     }
                 }
             }
@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_declaration_that_is_false_or_beyond_every_generator_is_refused() {
-        for (declared, mistake) in [
+        for (declared, problem) in [
             ("entries 1000000 take(1_000_000)", "crosses at most 250000 entries"),
             ("entries 10 take(1_000_000)", "but the code has 1000000"),
             ("items 1000000 take(1_000_000)", "the unit is none or one of"),
@@ -242,7 +242,7 @@ mod tests {
             let problems = scan("take(1_000_000)", declared).problems;
             assert!(
                 problems[0].starts_with("specs/thresholds.txt:1: ")
-                    && problems[0].contains(mistake),
+                    && problems[0].contains(problem),
                 "{problems:?}"
             );
         }

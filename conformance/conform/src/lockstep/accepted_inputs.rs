@@ -189,9 +189,9 @@ fn messages(node: &Node) -> Vec<(&'static str, NodeId, Message)> {
         let outcome = AppendOutcome::Matched { match_index };
         Message::AppendEntriesReply(AppendEntriesReply { term, outcome, read_round })
     };
-    let blank = |term| Entry { term, payload: Payload::Noop };
+    let no_op = |term| Entry { term, payload: Payload::Noop };
     let begin = LogPosition::default();
-    let descending = vec![blank(term.next()), blank(term)];
+    let descending = vec![no_op(term.next()), no_op(term)];
     let no_snapshot = InstallSnapshot { term, snapshot: Snapshot::none(), read_round };
     let granted = RequestVoteReply { term: term.next(), granted: true };
     let mut probes = vec![
@@ -209,7 +209,7 @@ fn messages(node: &Node) -> Vec<(&'static str, NodeId, Message)> {
         ("a heartbeat from the leader", leader, append(term, begin, Vec::new())),
         ("an entry that conflicts with a committed entry", leader, {
             let first = node.log.base();
-            append(term.next(), first, vec![blank(term.next())])
+            append(term.next(), first, vec![no_op(term.next())])
         }),
         ("an acknowledgement of an entry that was never sent", peer, answer(last.index.next())),
         ("an acknowledgement of the whole log", peer, answer(last.index)),

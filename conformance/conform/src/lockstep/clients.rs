@@ -34,7 +34,7 @@ impl Proposed {
 
 impl Lockstep<'_> {
     /// Checks answers to clients.
-    pub(super) fn hear_as_client(&mut self, told: Vec<ClientAnswer>) {
+    pub(super) fn check_client_answers(&mut self, told: Vec<ClientAnswer>) {
         for told in told {
             match told {
                 // The compared states show whether a transfer was begun, and how it ended.
@@ -46,9 +46,9 @@ impl Lockstep<'_> {
                 ClientAnswer::Proposal(id, result) => {
                     let proposed = self.clients.proposals.remove(&id);
                     match result {
-                        Ok(answer) => self.hear_done(proposed.as_ref(), &answer),
+                        Ok(answer) => self.check_success(proposed.as_ref(), &answer),
                         Err(ProposeError::NotLeader { .. } | ProposeError::Superseded) => {
-                            self.hear_not_done(proposed.as_ref());
+                            self.check_rejection(proposed.as_ref());
                         }
                         Err(_) => {}
                     }
@@ -58,7 +58,7 @@ impl Lockstep<'_> {
     }
 
     /// Checks that the state machine has just applied a command, and given this answer.
-    fn hear_done(&mut self, proposed: Option<&Proposed>, answer: &Bytes) {
+    fn check_success(&mut self, proposed: Option<&Proposed>, answer: &Bytes) {
         let mut applied = self.last.applied.iter().filter(|(_, given)| given == answer);
         if !applied.any(|(entry, _)| proposed.is_some_and(|proposed| proposed.is_in(entry))) {
             self.wrong_answer = Some(Divergence::of(TOLD, &self.last.applied, proposed));
@@ -68,7 +68,7 @@ impl Lockstep<'_> {
     /// Checks the answer that a command was not applied and never will be: the command must not be
     /// in the log. Recorded runs are not checked, because a client may have proposed the same
     /// command before.
-    fn hear_not_done(&mut self, proposed: Option<&Proposed>) {
+    fn check_rejection(&mut self, proposed: Option<&Proposed>) {
         let process = self.model.process.as_ref().filter(|_| !self.refinement.is_of_service());
         let Some(process) = process else { return };
         let log = &process.node.log;
@@ -76,7 +76,7 @@ impl Lockstep<'_> {
         entries.extend(self.refinement.entries(log.entries()));
         if proposed.is_some_and(|proposed| proposed.is_in_log(&entries)) {
             self.wrong_answer =
-                Some(Divergence::in_words(TOLD, "is in the log", "reported as not done"));
+                Some(Divergence::from_text(TOLD, "is in the log", "reported as not done"));
         }
     }
 }

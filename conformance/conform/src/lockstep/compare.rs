@@ -40,7 +40,7 @@ impl Lockstep<'_> {
             (Some(_), None) | (None, Some(_)) => {
                 let say = |up| if up { "up" } else { "down" };
                 let (model, node) = (expected.process.is_some(), self.running.is_some());
-                Err(Divergence::in_words("whether the server is up", say(model), say(node)))
+                Err(Divergence::from_text("whether the server is up", say(model), say(node)))
             }
             (Some(process), Some(running)) => self.compare_running(&expected, process, running),
         }

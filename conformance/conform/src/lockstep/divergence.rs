@@ -35,15 +35,15 @@ pub struct Difference {
 
 impl Divergence {
     pub(crate) fn of(field: &str, model: impl Serialize, node: impl Serialize) -> Divergence {
-        Divergence::in_words(field, json(model), json(node))
+        Divergence::from_text(field, json(model), json(node))
     }
 
     /// Returns the divergence of a node whose value is none of those that the model allows.
     pub(crate) fn of_several<T: Serialize>(field: &str, allowed: &[T], node: &T) -> Divergence {
-        Divergence::in_words(field, format!("{ONE_OF}{}", json(allowed)), json(node))
+        Divergence::from_text(field, format!("{ONE_OF}{}", json(allowed)), json(node))
     }
 
-    pub(crate) fn in_words(
+    pub(crate) fn from_text(
         field: &str,
         model: impl fmt::Display,
         node: impl fmt::Display,
@@ -53,7 +53,7 @@ impl Divergence {
 
     /// Returns the divergence of a node that fails where the model goes on.
     pub(crate) fn failure(field: &str, failure: impl fmt::Display) -> Divergence {
-        Divergence::in_words(field, "keeps running", failure)
+        Divergence::from_text(field, "keeps running", failure)
     }
 
     /// Returns the parts that differ, and at least one. If the model allows several values, returns the

@@ -28,7 +28,7 @@ impl Lockstep<'_> {
         let right = if watcher.reset { anew } else { fires || after == before };
         let say = |anew| if anew { "is reset" } else { "keeps running" };
         self.timer_set = (!right).then(|| {
-            Divergence::in_words("the election timer", say(watcher.reset), say(!watcher.reset))
+            Divergence::from_text("the election timer", say(watcher.reset), say(!watcher.reset))
         });
         if watcher.reset || fires {
             // Since the reset, time has passed in multiples of `APPLY_DELAY`. So the remainder
@@ -36,7 +36,7 @@ impl Lockstep<'_> {
             let drawn = after.saturating_sub(self.now).as_nanos() % APPLY_DELAY.as_nanos();
             if self.drawn.replace(drawn) == Some(drawn) {
                 let (model, node) = ("is randomized again", "is unchanged");
-                self.timer_set = Some(Divergence::in_words("the election timeout", model, node));
+                self.timer_set = Some(Divergence::from_text("the election timeout", model, node));
             }
         }
     }
@@ -64,11 +64,11 @@ pub(super) fn is_in_contact(server: &Server) -> bool {
 pub(super) fn run_out(replica: &mut Replica, watcher: &Mutex<Watcher>) -> Duration {
     let node = replica.stepper().node();
     let waits = replica.restores() || !node.membership.is_voter(node.id());
-    let most = if waits { 1 + PASSED_OVER } else { 1 };
+    let max_expiries = if waits { 1 + PASSED_OVER } else { 1 };
     let seen = || watcher.lock().unwrap_or_else(PoisonError::into_inner);
     seen().timer = None;
     let mut now = Duration::ZERO;
-    for _ in 0..most {
+    for _ in 0..max_expiries {
         now = replica.timer();
         replica.advance(now, false);
         if seen().timer.is_some() {

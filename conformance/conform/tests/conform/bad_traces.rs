@@ -4,7 +4,7 @@ use raft_conform::trace::BadTrace;
 use raft_core::{Bytes, Index, InstallSnapshot, Message, NodeId, ReadRound, Snapshot, Term};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 
-use crate::support::{held, settings};
+use crate::support::{replayed, settings};
 
 fn trace(settings: Settings, actions: Vec<Action>) -> ClusterTrace {
     ClusterTrace { settings, about: String::new(), actions }
@@ -15,14 +15,14 @@ fn plain() -> Settings {
 }
 
 fn reason(trace: &ClusterTrace) -> String {
-    held(trace).expect_err("it is refused").to_string()
+    replayed(trace).expect_err("it is refused").to_string()
 }
 
 #[test]
 fn a_step_that_is_not_possible_is_named() {
     let actions =
         vec![Action::ElectionTimeout { server: NodeId(1) }, Action::Restart { server: NodeId(2) }];
-    let refused = held(&trace(plain(), actions)).expect_err("n2 is up");
+    let refused = replayed(&trace(plain(), actions)).expect_err("n2 is up");
     assert!(matches!(refused, BadTrace::Impossible { step: 2, .. }), "{refused:?}");
 }
 

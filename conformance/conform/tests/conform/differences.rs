@@ -5,12 +5,12 @@ use raft_core::NodeId;
 use raft_trace::{Action, ClusterTrace};
 use raft_view::notation::describe_action;
 
-use crate::support::{held, too_many_reads};
+use crate::support::{replayed, too_many_reads};
 
 #[test]
 fn a_difference_is_found_and_what_does_not_matter_is_left_out() {
     let trace = too_many_reads();
-    let (_, found) = held(&trace).expect("the model can do it");
+    let (_, found) = replayed(&trace).expect("the model can do it");
     let found = found.expect("production makes the fifth read wait");
     assert_eq!(found.server, NodeId(1));
     let reads = |trace: &ClusterTrace| {
@@ -21,13 +21,13 @@ fn a_difference_is_found_and_what_does_not_matter_is_left_out() {
     let steps: Vec<String> = found.trace.actions.iter().map(describe_action).collect();
     assert!(!found.trace.actions.iter().any(heartbeat), "{steps:#?}");
     // The short trace alone leads to the difference.
-    let (_, again) = held(&found.trace).expect("the model can do it");
+    let (_, again) = replayed(&found.trace).expect("the model can do it");
     assert_eq!(again.map(|again| again.divergence.field), Some(found.divergence.field));
 }
 
 #[test]
 fn what_is_shown_is_short_and_names_field_step_and_both_values() {
-    let (_, found) = held(&too_many_reads()).expect("the model can do it");
+    let (_, found) = replayed(&too_many_reads()).expect("the model can do it");
     let mut found = found.expect("production makes the fifth read wait");
     let text = show::divergence("reads", &found, "Again: do it again");
     for part in ["reads DIVERGED on n1", "\nX ", "X differs: ", "  model   ", "  node    "] {

@@ -14,7 +14,7 @@ fn what_each_server_does_in_a_run_is_what_the_model_does() {
         let length = Length { chaos: Duration::from_secs(3), ..Length::default() };
         let outcome = run(seed, 3, length, true);
         assert_eq!(outcome.broken, None, "seed {seed} with {:?}", outcome.faults);
-        let held = conforms(&trace(&outcome));
-        assert!(held.steps > 200, "{held:?}");
+        let counts = conforms(&trace(&outcome));
+        assert!(counts.steps > 200, "{counts:?}");
     }
 }

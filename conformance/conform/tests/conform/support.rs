@@ -3,7 +3,7 @@
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
-use raft_conform::trace::{BadTrace, Held, hold};
+use raft_conform::trace::{BadTrace, ReplayCounts, replay};
 use raft_conform::{Found, Progress};
 use raft_core::{LeaderStability, Limits, NodeId, Paper};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
@@ -13,14 +13,14 @@ pub(crate) fn config(name: &str) -> BoundedConfig {
     catalog.find(name).expect("it is one of them")
 }
 
-pub(crate) fn held(trace: &ClusterTrace) -> Result<(Held, Option<Found>), BadTrace> {
-    hold(trace, &Control::default(), &Progress::default())
+pub(crate) fn replayed(trace: &ClusterTrace) -> Result<(ReplayCounts, Option<Found>), BadTrace> {
+    replay(trace, &Control::default(), &Progress::default())
 }
 
 /// Checks that the servers of a trace behave like the model.
 #[track_caller]
-pub(crate) fn conforms(trace: &ClusterTrace) -> Held {
-    let (done, found) = held(trace).expect("the model can do it");
+pub(crate) fn conforms(trace: &ClusterTrace) -> ReplayCounts {
+    let (done, found) = replayed(trace).expect("the model can do it");
     assert!(found.is_none(), "{}: {found:#?}", trace.about);
     done
 }

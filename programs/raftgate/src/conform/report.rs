@@ -10,7 +10,7 @@ use raft_conform::first_start::FirstStarts;
 use raft_conform::lockstep::Divergence;
 use raft_conform::log_store::LogStores;
 use raft_conform::snapshot_transfer::Scenario;
-use raft_conform::trace::Held;
+use raft_conform::trace::ReplayCounts;
 use raft_conform::{Conformed, Found, LeftOut, Transfers, show};
 use raft_support::columns::Columns;
 use raft_support::text_width::wrap;
@@ -389,7 +389,7 @@ fn found_json(found: &Found) -> Value {
 /// Returns the report of a trace as text.
 pub(crate) fn trace(
     trace: &ClusterTrace,
-    held: Held,
+    counts: ReplayCounts,
     exit: Exit,
     stopped: Option<StopReason>,
     time: Duration,
@@ -398,13 +398,13 @@ pub(crate) fn trace(
     let _ = writeln!(
         out,
         "{} steps of {} servers: {} crash points, {} disks, {} faults, {} batches, {} probes.",
-        count(held.steps),
+        count(counts.steps),
         trace.settings.servers,
-        count(held.crash_points),
-        count(held.disks),
-        count(held.faults),
-        count(held.batches),
-        count(held.asked),
+        count(counts.crash_points),
+        count(counts.disks),
+        count(counts.faults),
+        count(counts.batches),
+        count(counts.asked),
     );
     let seconds = time.as_secs_f64();
     let _ = match exit {
@@ -421,8 +421,8 @@ pub(crate) fn trace(
 }
 
 /// Returns the report of a trace as JSON.
-pub(crate) fn trace_json(held: Held, found: Option<&Found>, exit: Exit) -> Value {
-    let mut json = json!(held);
+pub(crate) fn trace_json(counts: ReplayCounts, found: Option<&Found>, exit: Exit) -> Value {
+    let mut json = json!(counts);
     json["verdict"] = verdict(exit).into();
     json["exit_code"] = exit.code().into();
     json["divergence"] = found.map(found_json).into();

@@ -10,7 +10,7 @@ use raft_cli::quantity::count;
 use raft_support::text_width::wrap;
 
 /// The most classes of local transitions, or rules, that are shown for a configuration.
-const MOST: usize = 12;
+const MAX_SHOWN: usize = 12;
 
 /// Describes the differences from a baseline, and names the command that accepts them. The baseline of an earlier release
 /// has no signals.
@@ -80,14 +80,14 @@ fn show_configuration(out: &mut String, changes: &Changes) {
     if !transitions.is_empty() {
         let _ = writeln!(out, "  local transitions");
     }
-    for change in transitions.iter().take(MOST) {
+    for change in transitions.iter().take(MAX_SHOWN) {
         let _ = writeln!(out, "{}", wrap(&class(change), "    "));
     }
     show_rest(out, transitions.len(), "classes of local transitions");
     if !rules.is_empty() {
         let _ = writeln!(out, "  how often each rule said yes / said no / changed the outcome");
     }
-    for change in rules.iter().take(MOST) {
+    for change in rules.iter().take(MAX_SHOWN) {
         let [before, now] = [change.before, change.now].map(answers);
         let _ = writeln!(out, "    {:28} {before} -> {now}", change.name);
     }
@@ -117,8 +117,8 @@ fn show_step(out: &mut String, step: &ChangedStep) {
 }
 
 fn show_rest(out: &mut String, all: usize, what: &str) {
-    if all > MOST {
-        let _ = writeln!(out, "    and {} more {what}", all - MOST);
+    if all > MAX_SHOWN {
+        let _ = writeln!(out, "    and {} more {what}", all - MAX_SHOWN);
     }
 }
 

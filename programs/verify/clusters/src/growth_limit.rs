@@ -18,7 +18,7 @@ const MORE_STATES: u64 = 500_000;
 const MORE_TRANSITIONS: u64 = 5_000_000;
 
 /// For a search that gets slower instead of larger. The longest with a baseline takes seconds.
-const MOST_TIME: Duration = Duration::from_mins(5);
+const MAX_TIME: Duration = Duration::from_mins(5);
 
 /// The size of a configuration in the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl GrowthLimit {
     pub fn is_passed(self, progress: &Progress, elapsed: Duration) -> bool {
         progress.distinct.load(Relaxed) > FACTOR * self.states + MORE_STATES
             || progress.transitions.load(Relaxed) > FACTOR * self.transitions + MORE_TRANSITIONS
-            || elapsed > MOST_TIME
+            || elapsed > MAX_TIME
     }
 
     /// Words the reason for INCOMPLETE, if a search has passed the limit.

@@ -21,8 +21,8 @@ use crate::counterexample::{self, Traces};
 use crate::error::Error;
 
 /// The time for one configuration, and for all of them.
-const TIME_FOR_ONE: Duration = Duration::from_secs(8);
-const TIME_FOR_ALL: Duration = Duration::from_secs(24);
+const MAX_TIME_PER_CONFIG: Duration = Duration::from_secs(8);
+const MAX_TOTAL_TIME: Duration = Duration::from_secs(24);
 
 pub struct HarmSearch<'a> {
     pub catalog: &'a Catalog,
@@ -66,14 +66,14 @@ impl HarmSearch<'_> {
         // A folder of the user's need not have these configurations.
         let names = damage::configurations_for(wrong).into_iter();
         for config in names.filter_map(|name| self.catalog.find(name).ok()) {
-            if began.elapsed() >= TIME_FOR_ALL || interrupt.requested() {
+            if began.elapsed() >= MAX_TOTAL_TIME || interrupt.requested() {
                 break;
             }
             let (control, started) = (Control::default(), Instant::now());
             let look = || {
                 if interrupt.requested() {
                     control.stop(StopReason::Interrupted);
-                } else if started.elapsed() >= TIME_FOR_ONE {
+                } else if started.elapsed() >= MAX_TIME_PER_CONFIG {
                     control.stop(StopReason::TimeLimit);
                 }
                 progress.show(

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use itertools::Itertools as _;
 
 /// The time between two looks at other processes. Each look reads a file for every process of the machine.
-const PAUSE: Duration = Duration::from_millis(500);
+const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A gauge of the memory that this process holds.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Memory {
     /// Returns the bytes in use; 0 where the system does not say.
     pub fn in_use(&mut self) -> u64 {
         if self.descendants.is_some_and(|(due, _)| due <= Instant::now()) {
-            self.descendants = Some((Instant::now() + PAUSE, of_descendants()));
+            self.descendants = Some((Instant::now() + SCAN_INTERVAL, of_descendants()));
         }
         let own = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem as u64);
         own + self.descendants.map_or(0, |(_, bytes)| bytes)

@@ -58,7 +58,7 @@ pub struct Watch<'a> {
 }
 
 /// The most samples of a search. Then every other one is dropped.
-const MOST_SAMPLES: usize = 200;
+const MAX_SAMPLES: usize = 200;
 
 impl<'a> Watch<'a> {
     /// Begins to listen for Ctrl-C and SIGTERM, which end the search that runs.
@@ -213,7 +213,7 @@ impl Sampling {
             self.samples.push(Sample { seconds: elapsed.as_secs_f64(), states });
         }
         self.looks += 1;
-        if self.samples.len() == MOST_SAMPLES {
+        if self.samples.len() == MAX_SAMPLES {
             self.samples = self.samples.iter().copied().step_by(2).collect();
             self.halvings += 1;
         }
