@@ -1,4 +1,4 @@
-//! `cargo verify`: see the alias in `.cargo/config.toml`.
+//! The executable behind `cargo verify`, which is an alias defined in `.cargo/config.toml`.
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

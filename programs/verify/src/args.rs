@@ -1,4 +1,5 @@
-//! The command line of `cargo verify`. Both halves get the same arguments.
+//! The command line of `cargo verify`. Both stages, the single-step check and the cluster check, parse the same
+//! arguments.
 
 use std::path::PathBuf;
 
@@ -6,7 +7,7 @@ use clap::{Parser, Subcommand};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::ThreadsArgs;
 
-/// The name of the command in advice.
+/// The name of this command, as printed in usage text and hints.
 pub const PROGRAM: &str = "cargo verify";
 
 const EXIT_CODES: &str = "\
@@ -67,5 +68,6 @@ pub struct KeepArgs {
     pub name: Option<String>,
 }
 
-/// The variable in which the first half names the slice that has a wrong step. It is empty if all steps are right.
+/// The environment variable through which the first stage tells the second which slice of the single-step check
+/// contains a faulty step. It is empty if every step passed.
 pub const WRONG_SLICE: &str = "RAFT_VERIFY_WRONG_SLICE";

@@ -1,4 +1,5 @@
-//! What is proved of raft-core, what is tested, and what is trusted: the first commands print these before their verdict.
+//! The summary of which claims about raft-core are proved, tested or trusted. The introductory commands, such as `cargo
+//! verify`, print it before their verdict.
 
 use raft_support::text_width::wrap;
 
@@ -14,7 +15,8 @@ const TESTED: &str = "Tested, not proved: that the Rust code matches that model 
 const TRUSTED: &str = "Trusted: that messages are not forged and fsync is durable; Lean, the compilers \
     and this checker.";
 
-/// Returns the claims as paragraphs. `missing` are the checks that are not on record for these sources.
+/// Formats the summary. `missing` lists the proof checks that have not passed for the current sources; if there are
+/// any, the summary says that the proof does not cover this code.
 pub fn claims(missing: &[Check]) -> String {
     let not_covered = match missing.first() {
         None => return [PROVED, TESTED, TRUSTED].map(paragraph).concat(),

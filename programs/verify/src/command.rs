@@ -1,4 +1,5 @@
-//! `cargo verify`: checks the steps, and only then lets cargo build and run the model checker.
+//! The entry point of `cargo verify`. It runs the single-step check, and only then has cargo build and run the model
+//! checker, so that the first verdict does not wait for the larger build.
 
 use std::io;
 use std::process::{Command, ExitCode};
@@ -16,7 +17,7 @@ use crate::args::{self, Args, WRONG_SLICE};
 use crate::steps::{Options, Steps};
 use crate::wrong_step;
 
-/// The last words of `bless` if a check fails.
+/// The final message of `bless` when a check fails.
 pub const NOT_BLESSED: &str = "\nNothing was accepted: `bless` needs every check to hold.\n";
 
 pub fn main() -> ExitCode {
@@ -27,12 +28,13 @@ pub fn main() -> ExitCode {
             complain(format_args!("error: cannot run cargo: {error}"));
             Exit::Usage.code()
         }
-        // The panic itself is on stderr already.
+        // The panic hook has already printed the message to stderr.
         Err(_) => Exit::Internal.code(),
     };
     ExitCode::from(code)
 }
 
+/// Runs the single-step check if the subcommand needs it, and then the second stage unless that check ends the run.
 /// Returns the exit code.
 fn run(args: &Args) -> io::Result<u8> {
     let mut wrong_slice = "";
@@ -55,7 +57,7 @@ fn run(args: &Args) -> io::Result<u8> {
     exec(second_half)
 }
 
-/// Becomes the command, so that it gets the signals of this process.
+/// Replaces this process with `command`, so that signals reach the command directly.
 #[cfg(unix)]
 fn exec(mut command: Command) -> io::Result<u8> {
     Err(std::os::unix::process::CommandExt::exec(&mut command))
@@ -67,7 +69,8 @@ fn exec(mut command: Command) -> io::Result<u8> {
     Ok(code.unwrap_or(Exit::Internal.code()))
 }
 
-/// Returns the verdict on the steps. The second half shows a wrong step after it has searched for a run with that.
+/// Formats the verdict of the single-step check. A faulty step is shown in full only if the run ends here (`is_last`).
+/// Otherwise the second stage shows it, after searching for a cluster-level counterexample.
 fn verdict(steps: &Steps, is_last: bool) -> String {
     let line = |text: &str| wrap(text, "") + "\n";
     match steps.failure() {

@@ -1,7 +1,28 @@
-//! The first half of `cargo verify`: it checks single steps of raft-core. It does not depend on the model checker, so
-//! after an edit its verdict comes long before that is compiled. The second half is `raft-verify-clusters`.
+//! The first stage of `cargo verify`: it checks single steps of raft-core against the obligations that the safety proof
+//! assumes, and against progress obligations. This crate does not depend on the model checker, so after an edit its
+//! verdict arrives long before the model checker has compiled. The second stage is `raft-verify-clusters`.
 //!
-//! `raftcheck` and `raftgate` share these modules. They are hidden, because no release keeps them.
+//! # The life of a run
+//!
+//! 1. `command` parses the command line, which `args` defines. `figure-3` and `keep` go straight to the second stage.
+//! 2. `steps` has raft-steps enumerate the states and inputs of one server, and turns the results into a verdict.
+//! 3. If a step is faulty, `--quick` and `bless` stop here, and `wrong_step` explains the step. `moved_step` adds the
+//!    details for a step that fails only with large numbers.
+//! 4. Otherwise `command` replaces this process with `cargo run --example verify-clusters`, which model-checks
+//!    clusters. An environment variable tells it where a faulty step was found.
+//!
+//! # The other modules
+//!
+//! These decide whether the final summary may claim that the Lean proof covers the current code.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `proof_record` | records the source hashes for which the proof and the differential tests last passed |
+//! | `thresholds`, `tokens` | find numeric thresholds in raft-core that differential testing might never cross |
+//! | `claims` | formats the summary of proved, tested and trusted claims |
+//!
+//! The modules are public only so that `raftcheck` and `raftgate` can use them. They are hidden from the documentation
+//! because they are not a stable API.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

@@ -1,4 +1,5 @@
-//! Explains a step that does something else when its numbers are moved far up.
+//! Explains a step that is correct with small numbers, but behaves differently when its indexes, terms, read rounds and
+//! write marks are shifted up by large offsets. The usual cause is a narrowing cast or a threshold.
 
 use raft_steps::{Case, Difference, Offsets};
 use raft_support::difference::differences;
@@ -6,11 +7,11 @@ use raft_support::text_width::cut;
 use raft_view::protocol::Protocol;
 use serde_json::{Value, json};
 
-/// The most characters of a value.
+/// The maximum number of characters printed for a value.
 const MAX_VALUE_WIDTH: usize = 76;
 
-/// Returns what follows the description of the small step, as pairs of a heading and its lines: the offsets, and the
-/// first field that differs in the effects and in the node.
+/// Returns the report sections that follow the description of the unshifted step, each as a heading and its lines: the
+/// offsets, the first differing field of the effects, and the first differing field of the node.
 pub(crate) fn describe(
     case: &Case,
     protocol: &dyn Protocol,
@@ -55,7 +56,7 @@ mod tests {
 
     use super::*;
 
-    /// A follower keeps eight bits of what it may commit.
+    /// An injected bug: a follower truncates its new commit index to eight bits.
     struct EightBits;
 
     impl Rules for EightBits {

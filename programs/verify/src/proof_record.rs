@@ -1,7 +1,8 @@
-//! The record of the sources for which the proof was last shown to cover raft-core.
+//! Tracks whether the Lean proof covers the current sources of raft-core.
 //!
-//! That takes two checks, which both need Lean: raft-core matches the Lean model, and the proof of the model holds.
-//! Each records a hash of its sources. A program without Lean claims the proof only if both hashes are current.
+//! It does if two checks have passed, both of which need Lean: differential testing of raft-core against the Lean
+//! model, and the proof about that model. Each check records a hash of the sources that it read. A program that runs
+//! without Lean may claim the proof only if both recorded hashes match the current sources.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,7 +12,7 @@ use std::{fs, io};
 use raft_cli::file::{Destination, FileError};
 use sha2::{Digest as _, Sha256};
 
-/// The record, below the root of the repository.
+/// The file with the recorded hashes, relative to the repository root.
 pub const RECORD: &str = "specs/checked-sources.txt";
 
 const HEAD: &str = "# Hashes of the sources that last passed the two checks of the proof. Do not edit: see CONTRIBUTING.md.\n";
@@ -19,7 +20,7 @@ const HEAD: &str = "# Hashes of the sources that last passed the two checks of t
 const CORE: &str = "model/core/src";
 const PROOF: &str = "specs/proof";
 
-/// A check that the claim of the proof rests on.
+/// One of the two checks that must pass before the proof can be said to cover raft-core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
     /// Differential testing found raft-core equal to the model.
@@ -31,7 +32,7 @@ pub enum Check {
 impl Check {
     pub const ALL: [Check; 2] = [Check::Compared, Check::Proved];
 
-    /// Returns the command that runs and records it.
+    /// Returns the command that runs this check and records its success.
     pub fn command(self) -> &'static str {
         match self {
             Check::Compared => "raftgate compare --record",
@@ -56,7 +57,8 @@ impl Check {
     }
 }
 
-/// The sources of raft-core and of the proof, and the record. The keys are paths below the root of the repository.
+/// The contents of raft-core's source files, the proof's source files and the record file, keyed by path relative to
+/// the repository root.
 #[derive(Clone, Debug, Default)]
 pub struct Sources(BTreeMap<String, String>);
 
@@ -67,7 +69,7 @@ impl<'a> FromIterator<&'a (&'a str, &'a str)> for Sources {
 }
 
 impl Sources {
-    /// Reads them in a clone. A missing record is an empty one.
+    /// Reads the sources from the repository at `root`. A missing record file is treated as empty.
     pub fn read(root: &Path) -> io::Result<Sources> {
         let (mut files, mut open) = (BTreeMap::new(), vec![CORE.to_owned(), PROOF.to_owned()]);
         while let Some(folder) = open.pop() {
@@ -97,7 +99,7 @@ impl Sources {
             .map(|(path, text)| (&**path, &**text))
     }
 
-    /// Returns the checks that are not on record for these sources.
+    /// Returns the checks whose recorded hash is absent or does not match these sources.
     pub fn missing(&self) -> Vec<Check> {
         let record = self.0.get(RECORD).map_or("", String::as_str);
         let is_missing = |check: &Check| {
@@ -107,7 +109,8 @@ impl Sources {
         Check::ALL.into_iter().filter(is_missing).collect()
     }
 
-    /// Records that a check has passed for these sources. Read them before the check begins.
+    /// Records that `check` has passed for these sources. Read the sources before starting the check, so that an edit
+    /// made while it runs is not recorded as checked.
     pub fn record(&self, check: Check, root: &Path) -> Result<(), FileError> {
         let path = root.join(RECORD);
         let former = fs::read_to_string(&path).unwrap_or_default();
@@ -117,14 +120,15 @@ impl Sources {
         let lines = Check::ALL.map(|it| if it == check { Some(self.line(it)) } else { kept(it) });
         let text =
             lines.into_iter().flatten().fold(HEAD.to_owned(), |text, line| text + &line + "\n");
-        // Programs embed the record, and cargo would rebuild them.
+        // Do not rewrite an unchanged record: some programs embed the file, and cargo would rebuild them.
         if text == former {
             return Ok(());
         }
         Destination::new(&path, path.exists())?.write(text.as_bytes())
     }
 
-    /// Returns the line of a check. Line comments, empty lines and line endings make no difference.
+    /// Returns the record line for `check`: its key and the hash of the sources that it reads. The hash ignores comment
+    /// lines, blank lines and line endings.
     fn line(&self, check: Check) -> String {
         let mut hash = Sha256::new();
         for (path, text) in self.0.iter().filter(|(path, _)| check.reads(path)) {

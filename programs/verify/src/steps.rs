@@ -1,4 +1,8 @@
-//! Holds every step of raft-core, up to a size, to the obligations, and words the verdict.
+//! Runs the single-step check and formats its verdict.
+//!
+//! The check enumerates every step of one raft-core server up to a size bound, and tests it against the safety and
+//! progress obligations. The enumeration is divided into named *slices*, each with its own bounds, and is followed by
+//! random steps. Random steps alone never give the verdict HOLDS.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -17,15 +21,15 @@ use raft_view::obligations::Obligation;
 use raft_view::protocol::Protocol;
 use raft_view::verdict::Verdict;
 
-/// The name of the random steps, beside those of the slices.
+/// The name that selects the random steps, used in the same way as the name of a slice.
 pub const RANDOM: &str = "random";
 
-/// The number of random states, if the user gives none.
+/// The default number of random states.
 pub const RANDOM_STATES: u64 = 50_000;
 
-/// What is checked, and how.
+/// The options of the single-step check.
 pub struct Options {
-    /// The slices; all of them if there are none.
+    /// The names of the slices to check. An empty list selects all slices and the random steps.
     pub names: Vec<String>,
     pub scale: Scale,
     /// The number of random states.
@@ -36,14 +40,15 @@ pub struct Options {
     pub shard: Shard,
 }
 
-/// The results of the slices, up to the first unsafe step.
+/// The results of the single-step check, one row per slice. The check stops at the first step that violates safety.
 pub struct Steps {
     pub rows: Vec<Row>,
-    /// Whether all slices were asked for.
+    /// Whether the options selected all slices instead of naming a subset.
     is_whole: bool,
     pub shard: Shard,
 }
 
+/// The result of one slice, or of the random steps.
 pub struct Row {
     pub name: &'static str,
     pub about: &'static str,
@@ -59,14 +64,14 @@ impl Row {
 }
 
 impl Options {
-    /// Asks for all slices, at their usual size.
+    /// Returns options that select all slices at their default size, and the random steps.
     pub fn all(threads: usize) -> Options {
         let (names, scale, shard) = (Vec::new(), Scale::DEFAULT, Shard::default());
         Options { names, scale, random: RANDOM_STATES, seed: 0, threads, time_limit: None, shard }
     }
 }
 
-/// Returns the slices and the random steps: the name of each, what is in it, and its size.
+/// Returns the name, description and size bounds of every slice, followed by the same for the random steps.
 pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
     let mut all: Vec<_> = slices(scale).iter().map(|it| (it.name, it.about, it.size)).collect();
     all.push((RANDOM, "everything, random", scale.of_sample()));
@@ -74,7 +79,7 @@ pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
 }
 
 impl Steps {
-    /// Enumerates the slices, and then tries random steps.
+    /// Checks the selected slices exhaustively, and then the random steps if they are selected.
     pub fn check(
         options: &Options,
         protocol: &(dyn Protocol + Sync),
@@ -108,7 +113,8 @@ impl Steps {
         Steps { rows, is_whole: names.is_empty(), shard }
     }
 
-    /// Returns the row with an unsafe step, or else the first one with a step that stalls.
+    /// Returns the row with a safety violation if there is one, or else the first row that violates a progress
+    /// obligation.
     fn wrong_row(&self) -> Option<&Row> {
         let is_unsafe = self.rows.last().filter(|row| row.outcome.failure.is_some());
         is_unsafe.or_else(|| self.rows.iter().find(|row| row.failure().is_some()))
@@ -118,7 +124,7 @@ impl Steps {
         self.wrong_row()?.failure()
     }
 
-    /// Returns the name of the slice with the wrong step.
+    /// Returns the name of the slice that contains the reported faulty step, if there is one.
     pub fn wrong_slice(&self) -> Option<&'static str> {
         self.wrong_row().map(|row| row.name)
     }
@@ -150,7 +156,8 @@ impl Steps {
         self.slices().map(|row| of(&row.outcome)).sum()
     }
 
-    /// Says what was enumerated, up to which size, and how much of it was moved.
+    /// Formats the scope of the check: the number of steps enumerated, their size bounds, and how many were repeated
+    /// with large indexes, terms and rounds.
     pub fn enumerated(&self) -> String {
         format!(
             "{}. A sample of {} of them behaves identically with indexes, terms and rounds shifted up as far as \
@@ -174,7 +181,7 @@ impl Steps {
         )
     }
 
-    /// Returns the verdict, as the last words of the output.
+    /// Formats the verdict as the final sentence of the output.
     pub fn sentence(&self) -> String {
         match (self.failure(), self.verdict()) {
             (Some(Failure { fault: Fault::Moved(_), .. }), _) => {

@@ -1,7 +1,8 @@
-//! Finds what may be a threshold in raft-core: a number, a narrow integer type, or a product.
+//! Scans raft-core's source for possible numeric thresholds: number literals, narrow integer types and multiplications.
 //!
-//! Code behind a threshold that no generator crosses is not tested at all, so differential testing would call it equal to
-//! its model. Each therefore has to be declared, with a value that the generators are known to cross.
+//! If no generated test input crosses a threshold, the code behind it never runs, and differential testing wrongly
+//! reports that raft-core matches its Lean model. Every threshold must therefore be declared, with a value that the
+//! input generators are known to exceed.
 
 use std::path::Path;
 use std::{fs, io};
@@ -12,16 +13,17 @@ use raft_support::text_width::{WIDTH, cut};
 use crate::proof_record::Sources;
 use crate::tokens::{Token, tokens};
 
-/// The declarations, below the root of the repository.
+/// The file that declares the thresholds, relative to the repository root.
 pub const DECLARATIONS: &str = "specs/thresholds.txt";
 
-/// What a threshold is compared with, and the highest value that differential testing crosses well.
+/// A quantity that a threshold can limit, such as entries or bytes, with the largest thresholds that differential
+/// testing reliably crosses.
 #[derive(Clone, Copy, Debug)]
 pub struct Unit {
     pub name: &'static str,
-    /// In the sample before a merge.
+    /// The largest threshold crossed by the sampled differential tests that run before a merge.
     pub in_sample: u64,
-    /// With the states of production size.
+    /// The largest threshold crossed when the tests also generate production-sized states.
     pub in_production: u64,
 }
 
@@ -39,12 +41,12 @@ pub const UNITS: [Unit; 6] = [
 pub struct Thresholds {
     /// One line for each threshold that is not declared, and for each declaration that is wrong.
     pub problems: Vec<String>,
-    /// Whether only states of production size cross a declared one.
+    /// Whether some declared threshold is so large that only production-sized states cross it.
     pub needs_production_size: bool,
 }
 
 impl Thresholds {
-    /// Scans the raft-core of a clone.
+    /// Scans the raft-core files in `sources`, using the declarations of the repository at `root`.
     pub fn read(root: &Path, sources: &Sources) -> io::Result<Thresholds> {
         let declarations = match fs::read_to_string(root.join(DECLARATIONS)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -76,7 +78,7 @@ impl Thresholds {
         found
     }
 
-    /// Checks a declaration, and returns its code.
+    /// Validates a declaration of the form `UNIT VALUE CODE`, and returns its `CODE` part.
     fn declare<'l>(&mut self, line: &'l str) -> Result<&'l str, String> {
         let column = |text: &'l str| {
             text.trim_start().split_once(char::is_whitespace).ok_or("expected UNIT VALUE CODE")
@@ -108,7 +110,7 @@ impl Thresholds {
         Ok(code)
     }
 
-    /// Lists the problems, one on each line.
+    /// Formats the problems, one per line.
     pub fn list(&self) -> String {
         self.problems
             .iter()
@@ -117,8 +119,8 @@ impl Thresholds {
     }
 }
 
-/// Returns the number and the text of each line with a threshold that is not declared. A declaration covers one place in the
-/// code, and is then used up.
+/// Returns the line number and text of each source line with an undeclared threshold. A declaration covers a single
+/// occurrence in the code, so it is removed from `declared` once it has matched.
 fn undeclared<'s>(source: &'s str, declared: &mut Vec<Vec<Token<'_>>>) -> Vec<(usize, &'s str)> {
     let (all, mut place, mut lines) = (tokens(source), 0, Vec::new());
     while let Some(token) = all.get(place) {
@@ -147,13 +149,14 @@ fn undeclared<'s>(source: &'s str, declared: &mut Vec<Vec<Token<'_>>>) -> Vec<(u
     lines
 }
 
-/// Judges a token between the code before and after it. The code is formatted, so operators have a space after them.
+/// Returns whether `token` may be part of a threshold, given the source text before and after it. Relies on rustfmt's
+/// layout, in which a binary operator is followed by a space.
 fn may_be_threshold(before: &str, token: &str, after: &str) -> bool {
     const NARROW: [&str; 10] =
         ["u8", "u16", "u32", "i8", "i16", "i32", "i64", "isize", "f32", "f64"];
     const GROWS: [&str; 7] = ["mul", "pow", "shl", "shr", "product", "BITS", "size_of"];
     match token {
-        // Bytes are data.
+        // In `[u8]` or `Vec<u8>`, `u8` is raw data and not a counter that could overflow.
         "u8" if before.ends_with(['[', '<']) && after.starts_with([']', '>']) => false,
         "*" => {
             let doubles =

@@ -1,10 +1,10 @@
-//! Splits Rust into words and punctuation, without its comments, strings and characters.
+//! A minimal Rust tokenizer for the threshold scan. It skips comments, string literals and character literals.
 
-/// A word, a number, or one character of punctuation.
+/// An identifier, a keyword, a number, or a single punctuation character.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Token<'s> {
     pub(crate) text: &'s str,
-    /// Its place in the source, in bytes.
+    /// The token's byte offset in the source.
     pub(crate) place: usize,
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn tokens(source: &str) -> Vec<Token<'_>> {
     all
 }
 
-/// Returns the length of the comment, string or character that a text begins with.
+/// If `text` starts with a comment, a string literal or a character literal, returns the length of that item in bytes.
 fn ignored(text: &str) -> Option<usize> {
     let up_to = |start: usize, end: &str| {
         text[start..].find(end).map_or(text.len(), |it| start + it + end.len())

@@ -1,4 +1,4 @@
-//! Explains a wrong step.
+//! Formats the report on a step that failed the single-step check.
 
 use std::fmt::Write as _;
 
@@ -9,8 +9,8 @@ use raft_view::protocol::Protocol;
 
 use crate::moved_step;
 
-/// Returns the sentence that a step breaks, the step, and the rules that raft-core asked in it. The step is one of
-/// raft-core, or of a mutant.
+/// Formats the violated requirement, the step itself, and the Raft rules that raft-core evaluates during that step. The
+/// step is executed by `mutant` if given, and otherwise by raft-core.
 pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Protocol>) -> String {
     let (title, sentence) = match fault {
         Fault::Broken(obligation, _) => (
@@ -48,7 +48,7 @@ pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Pr
         }
     }
     let rules = Listening::default();
-    // Only the questions matter here.
+    // The step is rerun only to record which rules it evaluates, so its result is ignored.
     let _ = case.judge(&rules);
     let whose =
         if mutant.is_some() { "the unchanged raft-core evaluates" } else { "raft-core evaluated" };

@@ -1,4 +1,4 @@
-//! The second half of `cargo verify`, which the first half builds and starts.
+//! The executable for the second stage of `cargo verify`. The first stage builds and starts it with `cargo run`.
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

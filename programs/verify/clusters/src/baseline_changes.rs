@@ -1,4 +1,4 @@
-//! The differences from a baseline, as text.
+//! Formats the differences between the results of a check and the baseline.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -9,11 +9,12 @@ use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_cli::quantity::count;
 use raft_support::text_width::wrap;
 
-/// The most classes of local transitions, or rules, that are shown for a configuration.
+/// The maximum number of changed transition classes, and of changed rules, to print per configuration.
 const MAX_SHOWN: usize = 12;
 
-/// Describes the differences from a baseline, and names the command that accepts them. The baseline of an earlier release
-/// has no signals.
+/// Formats the differences from the baseline, and names `bless`, the command that accepts them. `compared` is the
+/// number of configurations compared. `has_signals` is false for a baseline from an earlier release, which did not
+/// record timers and replies.
 pub(crate) fn show(
     changes: &[Changes],
     (compared, has_signals): (usize, bool),
@@ -47,7 +48,7 @@ pub(crate) fn show(
     out
 }
 
-/// Describes the differences that became the baseline.
+/// Formats the differences that `bless` has just written into the baseline.
 pub(crate) fn accepted(changes: &[Changes], compared: usize, baseline: &Path) -> String {
     let mut out = String::from("\n");
     for change in changes {

@@ -1,4 +1,7 @@
-//! Explorations whose local transitions are compared with a baseline, or listed.
+//! Model-checks configurations and compares the results with the baseline, to detect a change of behaviour that
+//! violates no property. It can also list every local transition (one action of one server in one state) in a file.
+//!
+//! Only configurations whose verdict is HOLDS are compared, or can become part of a new baseline.
 
 use std::path::PathBuf;
 
@@ -21,20 +24,21 @@ use crate::growth_limit::GrowthLimit;
 use crate::watch::Watch;
 use crate::{baseline_changes, queries, table};
 
-/// What a check is compared with, and what has been found so far.
+/// The baseline to compare with, and the results and differences collected so far.
 pub struct Comparison {
     baseline: Option<(PathBuf, Baseline)>,
     transitions: Option<Destination>,
     lines: Vec<String>,
     changes: Vec<Changes>,
-    /// The new results of the configurations that hold.
+    /// A new baseline entry for each explored configuration whose verdict is HOLDS.
     entries: Vec<Entry>,
-    /// It is built when it is first needed. The error says why there is none.
+    /// The version of raft-core that produced the baseline, compiled on first use, or the reason why it is unavailable.
     blessed_core: Option<Result<BlessedCore, String>>,
 }
 
 impl Comparison {
-    /// `transitions` gets the list of all local transitions.
+    /// Creates a comparison with `baseline`, if given. If `transitions` is given, [`Comparison::write`] lists all local
+    /// transitions in that file.
     pub fn new(
         baseline: Option<(PathBuf, Baseline)>,
         transitions: Option<Destination>,
@@ -43,7 +47,8 @@ impl Comparison {
         Comparison { baseline, transitions, lines, changes, entries, blessed_core: None }
     }
 
-    /// Explores a configuration, and compares it if it holds.
+    /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place`
+    /// labels the progress line.
     pub fn explore(
         &mut self,
         task: &Task<'_>,
@@ -82,8 +87,9 @@ impl Comparison {
         Ok(checked)
     }
 
-    /// Explores configurations as for the baseline, up to the first violation, and prints a row for each as it ends.
-    /// With `limits_growth`, a search ends if it grows far beyond its baseline.
+    /// Model-checks each configuration with the search options of the baseline, and prints its table row when it
+    /// finishes. Stops after the first violation. If `limits_growth` is set, a search that grows far beyond its size in
+    /// the baseline is aborted.
     pub(crate) fn explore_each(
         &mut self,
         chosen: &[QueriedConfig],
@@ -121,8 +127,11 @@ impl Comparison {
         self.baseline.as_ref()?.1.get(&config.name, options.network.unwrap_or(config.network))
     }
 
-    /// The baseline has one example for each class of transitions, which a change seldom affects. If it has affected
-    /// none, the raft-core that the baseline was accepted for takes the transitions of the changed classes again.
+    /// Finds a concrete transition to show before and after the change.
+    ///
+    /// The baseline stores only one example per class of transitions, and a change seldom affects that example. In that
+    /// case, the transitions of the changed classes are run again on the version of raft-core that produced the
+    /// baseline, and the first transition with a different result becomes the example.
     fn find_example(
         &mut self,
         changes: &mut Changes,
@@ -151,7 +160,8 @@ impl Comparison {
         &self.changes
     }
 
-    /// Describes the differences; nothing if there is no baseline. `bless` is the command that accepts them.
+    /// Formats the differences from the baseline, or returns an empty string if there is no baseline. `bless` is the
+    /// command that the user can run to accept them.
     pub fn show(&self, bless: &str) -> String {
         let Some((path, baseline)) = &self.baseline else { return String::new() };
         let accepted = self.entries.iter().filter_map(|it| baseline.get(&it.name, it.network));
@@ -160,7 +170,8 @@ impl Comparison {
             + &baseline_changes::show(&self.changes, (self.entries.len(), has_signals), path, bless)
     }
 
-    /// Says why some changes may lack a transition before and after, if they do.
+    /// Returns a note if the baseline's version of raft-core could not be built or started, because some changes then
+    /// lack a before-and-after example. Otherwise returns an empty string.
     pub(crate) fn excuse(&self) -> String {
         let Some(Err(reason)) = &self.blessed_core else { return String::new() };
         let excuse =
@@ -168,12 +179,12 @@ impl Comparison {
         format!("\n{}\n\n", wrap(&excuse, ""))
     }
 
-    /// Returns the new results.
+    /// Returns the new baseline entries of the configurations whose verdict is HOLDS.
     pub(crate) fn entries(&self) -> &[Entry] {
         &self.entries
     }
 
-    /// Writes the list of the transitions, if it is wanted.
+    /// Writes the list of local transitions, if the user asked for that file.
     pub fn write(&self) -> Result<(), Error> {
         let Some(file) = &self.transitions else { return Ok(()) };
         Ok(file.write(self.lines.concat().as_bytes())?)

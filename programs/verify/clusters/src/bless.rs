@@ -1,4 +1,4 @@
-//! `bless`: accepts what is explored as the baseline.
+//! `cargo verify bless`: model-checks configurations and records the results as the new baseline.
 
 use std::path::Path;
 
@@ -17,16 +17,17 @@ use crate::error::Error;
 use crate::verdict::Total;
 use crate::watch::{SearchArgs, Watch};
 
-/// Which configurations are accepted.
+/// The configurations whose baseline entries are updated.
 pub struct Selection {
     pub chosen: Vec<QueriedConfig>,
-    /// Whether all others that the baseline has are accepted too.
+    /// Whether to also update every other configuration that is already in the baseline.
     pub with_accepted: bool,
-    /// Whether the baseline loses the configurations that the catalog lacks.
+    /// Whether to delete the baseline entries of configurations that are no longer in the catalog.
     pub removes_unknown: bool,
 }
 
-/// Explores configurations and writes their results into the baseline. Writes nothing unless all of them hold.
+/// Model-checks the selected configurations and writes their results to the baseline at `path`. The file is left
+/// unchanged unless every verdict is HOLDS.
 pub fn run(
     catalog: &Catalog,
     selection: Selection,

@@ -1,7 +1,9 @@
-//! The raft-core that a baseline was accepted for, as a child process.
+//! Builds the version of raft-core that produced the baseline, and runs it as a child process, so that a report can
+//! show the same transition before and after a change.
 //!
-//! Its sources are those of the last commit that changed the baseline. Only raft-core is compiled, which takes
-//! seconds. Nodes and inputs travel as JSON, so a new field with a default does not get in the way.
+//! The sources come from the last git commit that changed the baseline file. Only raft-core is compiled, which takes
+//! seconds. Nodes and inputs are exchanged as JSON, so the two versions stay compatible when a field with a default
+//! value is added.
 
 use std::cell::{Cell, RefCell};
 use std::fs;
@@ -20,14 +22,16 @@ use serde::de::DeserializeOwned;
 
 const CORE: &str = "model/core/src";
 
+/// The child process that runs the baseline's version of raft-core.
 pub(crate) struct BlessedCore {
     process: RefCell<(ProcessGroup, BufReader<ChildStdout>)>,
-    /// Whether a call got no answer, for example because it has a message that was added later.
+    /// Whether a call has failed, for example because its input contains a message type that the old version does not
+    /// know.
     has_failed: Cell<bool>,
 }
 
 impl BlessedCore {
-    /// Builds and starts it. The error says why that is not possible.
+    /// Compiles the old raft-core and starts the child process. The error is an explanation for the user.
     pub(crate) fn start(baseline: &Path) -> Result<BlessedCore, String> {
         let project = write_project(baseline)?;
         let mut build = cargo();
@@ -46,7 +50,8 @@ impl BlessedCore {
         Ok(BlessedCore { process: RefCell::new((group, answers)), has_failed: Cell::new(false) })
     }
 
-    /// Returns whether it has answered every call since this was last asked.
+    /// Returns whether the child process has answered every call since the previous call of this method, and resets
+    /// that flag.
     pub(crate) fn has_answered(&self) -> bool {
         !self.has_failed.take()
     }
@@ -66,7 +71,8 @@ impl BlessedCore {
     }
 }
 
-/// A call without an answer does what today's raft-core does, so that the action can end.
+/// If the child process does not answer, the call falls back to the current raft-core, so that the action in progress
+/// can complete. `has_answered` tells the caller that this happened.
 impl Protocol for BlessedCore {
     fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
         match self.call::<(Node, Vec<Effect>)>(&(&*node, &input)) {
@@ -89,7 +95,8 @@ impl Protocol for BlessedCore {
     }
 }
 
-/// Writes a Cargo project with the sources that belong to a baseline, and returns its folder.
+/// Writes a Cargo project with raft-core's sources from the last commit that changed `baseline`, and returns its
+/// directory.
 fn write_project(baseline: &Path) -> Result<PathBuf, String> {
     let unknown = || format!("git has no commit with both {} and raft-core", baseline.display());
     let git = |folder: &Path, arguments: &[&str]| {
@@ -104,7 +111,7 @@ fn write_project(baseline: &Path) -> Result<PathBuf, String> {
     let mut files = vec![
         ("Cargo.toml".to_owned(), include_str!("blessed_core/Cargo.toml.in").to_owned()),
         ("main.rs".to_owned(), include_str!("blessed_core/main.rs.in").to_owned()),
-        // It selects the versions of serde that are downloaded already.
+        // Reusing the lock file selects dependency versions that are already downloaded, so the build works offline.
         (
             "Cargo.lock".to_owned(),
             fs::read_to_string(root.join("Cargo.lock")).map_err(|_| unknown())?,
@@ -121,7 +128,7 @@ fn write_project(baseline: &Path) -> Result<PathBuf, String> {
     Ok(project)
 }
 
-/// Leaves an equal file alone, so that cargo does not compile it again.
+/// Writes a file only if its contents would change, so that cargo does not recompile needlessly.
 fn write_if_new(path: &Path, text: &str) -> io::Result<()> {
     if fs::read_to_string(path).is_ok_and(|it| it == text) {
         return Ok(());

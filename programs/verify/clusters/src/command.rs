@@ -1,4 +1,5 @@
-//! `cargo verify`, after the check of the steps: kept counterexamples, then configurations.
+//! The entry point of the second stage of `cargo verify`. It dispatches the subcommands. Without a subcommand, it
+//! replays the regression corpus, model-checks the configurations, and prints the overall verdict.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -33,7 +34,8 @@ use crate::{figure_3, keep, regenerate};
 
 const BASELINE: &str = "specs/baseline.toml";
 
-/// Elections, a snapshot, the end of Figure 8, and recovery.
+/// The configurations that `--quick` checks. They cover elections, a snapshot, the end of the paper's Figure 8
+/// scenario, and recovery.
 const QUICK: [&str; 5] =
     ["election-2", "election-3", "snapshot-2", "figure-8-end-3", "recover-2-snapshot"];
 
@@ -52,7 +54,7 @@ pub fn main() -> ExitCode {
             complain_with_help(&error.to_string(), help);
             Exit::Usage
         }
-        // The panic itself is on stderr already.
+        // The panic hook has already printed the message to stderr.
         Err(_) => Exit::Internal,
     };
     ExitCode::from(exit.code())
@@ -101,6 +103,7 @@ fn read_sources() -> Result<(Sources, Thresholds), Error> {
     Ok((sources, thresholds))
 }
 
+/// The state of one run of `cargo verify` without a subcommand.
 struct Verification<'a> {
     catalog: Catalog,
     is_quick: bool,
@@ -148,7 +151,8 @@ impl Verification<'_> {
         })
     }
 
-    /// Finds the wrong step again, and reports it. Returns false if other clusters may still show harm.
+    /// Reruns the slice in which the first stage found a faulty step, and reports that step. Returns false if the
+    /// search for a cluster-level counterexample found none, so the regular configurations should still be checked.
     fn report_wrong_step(&mut self, slice: &str) -> Result<bool, Error> {
         let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
         let options = Options { names: vec![slice.to_owned()], ..Options::all(threads) };
@@ -178,7 +182,8 @@ impl Verification<'_> {
         Ok(chosen)
     }
 
-    /// Returns the end of the output if everything holds. Its last line says whether the behaviour has changed.
+    /// Formats the summary of a run in which every check passed. If the behaviour differs from the baseline, that
+    /// notice comes last; otherwise the HOLDS line does.
     fn ending(&self, total: &Total<'_>, comparison: &Comparison, sources: &Sources) -> String {
         let (details, holds) = if self.is_quick {
             let holds = format!(

@@ -1,4 +1,4 @@
-//! Shows a violation, and stores its run as a trace.
+//! Prints counterexamples, and saves them as trace files that `raftcheck replay` can read.
 
 use std::path::{Path, PathBuf};
 
@@ -17,16 +17,17 @@ use raft_view::protocol::Protocol;
 use raft_view::table::table;
 use raft_view::verdict::{Network, Report};
 
-/// The folder in which runs of violations are stored, or the error if there is none.
+/// The directory in which counterexample traces are saved, or the error that makes it unusable.
 pub struct Traces {
     folder: Result<PathBuf, FileError>,
-    /// The command that has the subcommand `keep`.
+    /// The program to name when suggesting the `keep` subcommand: `raftcheck` or `cargo verify`.
     program: &'static str,
 }
 
 impl Traces {
-    /// Checks before the search begins whether runs can be stored. A folder that the user has named
-    /// has to be writable. If the usual folder is not writable, runs are shown but not stored.
+    /// Checks that the trace directory is writable, so that the user learns of a problem before a long search. An
+    /// unwritable directory is an error only if the user chose it. If the default directory is unwritable,
+    /// counterexamples are printed but not saved.
     pub fn open(named: Option<&Path>) -> Result<Traces, FileError> {
         let folder = named.unwrap_or(Path::new(trace_file::FOLDER));
         match probe_folder(folder) {
@@ -37,12 +38,12 @@ impl Traces {
         }
     }
 
-    /// Names another command than `raftcheck` in the advice.
+    /// Makes the printed hints name `program` instead of `raftcheck`.
     pub(crate) fn of_program(self, program: &'static str) -> Traces {
         Traces { program, ..self }
     }
 
-    /// Returns the advice to keep a stored trace.
+    /// Returns a hint with the command that turns the trace at `path` into a regression test.
     pub(crate) fn how_to_keep(&self, path: &str) -> String {
         format!(
             "To keep it as a regression test:\n    {} keep {}\n",
@@ -51,14 +52,15 @@ impl Traces {
         )
     }
 
-    /// Writes the run of a violation to a file of its own. It never overwrites a file.
+    /// Saves the report's counterexample, if it has one, in a new file. Existing files are never overwritten.
     pub fn store(&self, report: &mut Report) -> Result<(), FileError> {
         let Some(violation) = &report.violation else { return Ok(()) };
         let text = trace_file::to_bytes(&violation.trace, Subject::default());
         self.store_text(&report.name.clone(), &text, report)
     }
 
-    /// Stores a counterexample of raft-core or of a mutant. Returns the commands that replay and keep it.
+    /// Saves a counterexample for raft-core or for a mutant. Returns a hint with the commands that replay it and keep
+    /// it as a regression test.
     pub fn store_and_advise(
         &self,
         name: &str,
@@ -77,7 +79,7 @@ impl Traces {
         Ok(replay + &self.how_to_keep(&path))
     }
 
-    /// Writes a text to a file of its own, if runs are stored. Returns the path.
+    /// Writes `text` to a new file in the trace directory and returns its path, or `None` if the directory is unusable.
     pub fn store_file(
         &self,
         name: &str,
@@ -87,18 +89,19 @@ impl Traces {
         self.folder().map(|folder| write_numbered(folder, name, extension, text)).transpose()
     }
 
-    /// Returns the folder, if runs are stored.
+    /// Returns the trace directory, or `None` if it is unusable.
     pub fn folder(&self) -> Option<&Path> {
         self.folder.as_deref().ok()
     }
 
-    /// Returns the reason why no runs are stored, if there is one.
+    /// Returns a message that explains why traces cannot be saved, or `None` if they can.
     pub fn excuse(&self) -> Option<String> {
         let error = self.folder.as_ref().err()?;
         Some(format!("No trace was saved: {error}. Choose a writable directory with --traces."))
     }
 
-    /// Stores a trace under a name and the broken property, and notes its path in the report.
+    /// Saves a serialized trace in a file named after `name` and the violated property, and records the path in the
+    /// report.
     pub fn store_text(
         &self,
         name: &str,
@@ -112,8 +115,8 @@ impl Traces {
     }
 }
 
-/// Shows the shortest of the most serious runs that were found, names the others, and lists the rules that were
-/// never asked: a change may have removed one of them.
+/// Prints one counterexample in full: the shortest among the most severe violations. Then lists the other violations,
+/// and the Raft rules that no explored step evaluated, because the change under test may have deleted such a rule.
 pub fn print(
     out: &mut Output,
     reports: &[Report],
@@ -145,8 +148,8 @@ pub fn print(
     print_never_asked(out, reports);
 }
 
-/// Ranks a violation; the lowest is shown. The properties of Figure 3 come first, then the invariants that they rest
-/// on, then the failures to recover.
+/// Ranks a violated property; a lower number is more severe. The safety properties of the paper's Figure 3 come first,
+/// then the invariants that support them, then the recovery properties.
 fn severity(property: Property) -> u8 {
     match property {
         Property::ElectionSafety
@@ -216,16 +219,17 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     }
 }
 
-/// The settings of a run, and the raft-core or mutant that took it.
+/// The cluster settings of a run, and the implementation (raft-core or a mutant) that its servers execute.
 pub type Servers<'a> = (&'a Settings, &'a dyn Protocol);
 
-/// Shows a run with its violation, if it has one, in a table of at most this width.
+/// Prints a run as a table of at most `width` columns, followed by an explanation of its violation, if any, and the
+/// Raft rules that were evaluated.
 pub fn show(out: &mut Output, replay: &Replay, servers: Servers<'_>, width: usize) {
     show_without_rules(out, replay, servers, width);
     out.print(&explanation::explain_asked_rules(replay, width));
 }
 
-/// Does what [`show`] does, without the rules that were asked.
+/// Like [`show`], but omits the list of evaluated Raft rules.
 pub fn show_without_rules(
     out: &mut Output,
     replay: &Replay,

@@ -1,4 +1,5 @@
-//! The reasons to stop that are not a verdict.
+//! Errors that prevent a check from running or from reporting its result. A violated property is a verdict, not an
+//! error.
 
 use std::path::PathBuf;
 
@@ -31,7 +32,7 @@ impl From<ConfigErrors> for Error {
 }
 
 impl Error {
-    /// Returns the error for a file, or a named run, whose content cannot be used.
+    /// Creates the error for an unusable input. `path` is the input's file, or a name if it has no file.
     pub(crate) fn unusable(path: impl Into<PathBuf>, reason: &impl ToString) -> Error {
         Error::Unusable { path: path.into(), reason: reason.to_string() }
     }

@@ -1,5 +1,5 @@
-//! `cargo verify figure-3`: explores one configuration under stateright. It prints what `raftcheck check figure-3`
-//! does, but needs only half of that program's build.
+//! `cargo verify figure-3`: model-checks one small cluster with stateright, for the five safety properties of the Raft
+//! paper's Figure 3. The output is the same as that of `raftcheck check figure-3`, but the build is only half as large.
 
 use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
@@ -26,7 +26,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> 
     let (mut out, json) = args.json.open()?;
     let traces = Traces::open(None)?.of_program(PROGRAM);
     let limits = SearchArgs { threads: args.threads, ..SearchArgs::default() };
-    // A bug in raft-core can make the search endless.
+    // A bug in raft-core can make the state space infinite, so the search always has a memory limit.
     let mut watch = Watch::new(&limits).with_memory_limit();
     let strategy = Strategy::Stateright(stateright::Strategy::Dfs);
     let options = Options { strategy, threads: watch.threads(), symmetry: true, network: None };

@@ -1,7 +1,7 @@
-//! The limit of a built-in configuration that grows far beyond its baseline.
+//! Aborts the search of a built-in configuration when it grows far beyond the size recorded in the baseline.
 //!
-//! A wrong line in raft-core can make a search endless without breaking a property. Then that configuration is
-//! INCOMPLETE, and the others still run.
+//! A bug in raft-core can make the state space infinite without violating any property. With this limit, that
+//! configuration is reported as INCOMPLETE and the remaining configurations still run.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -11,16 +11,18 @@ use raft_checker::evidence::baseline::Entry;
 use raft_cli::quantity::count;
 use raft_view::verdict::Report;
 
-/// How many times its baseline a search may have, and how many states and transitions besides. A search counts
-/// states that it drops later, and after a violation it searches again for a shortest run.
+/// A search may reach `FACTOR` times the baseline's counts, plus `MORE_STATES` states and `MORE_TRANSITIONS`
+/// transitions. The margin is needed because the progress counters include states that the search later discards, and
+/// because a violation triggers a second search for the shortest counterexample.
 const FACTOR: u64 = 4;
 const MORE_STATES: u64 = 500_000;
 const MORE_TRANSITIONS: u64 = 5_000_000;
 
-/// For a search that gets slower instead of larger. The longest with a baseline takes seconds.
+/// The time limit, which catches a search that becomes slower instead of larger. The slowest configuration in the
+/// baseline normally takes seconds.
 const MAX_TIME: Duration = Duration::from_mins(5);
 
-/// The size of a configuration in the baseline.
+/// The numbers of states and transitions that the baseline records for a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrowthLimit {
     pub states: u64,
@@ -28,27 +30,28 @@ pub struct GrowthLimit {
 }
 
 impl GrowthLimit {
-    /// Returns the limit for an entry of a baseline.
+    /// Returns the limit for a baseline entry, or `None` if the entry lacks either count.
     pub(crate) fn of(entry: &Entry) -> Option<GrowthLimit> {
         let count = |name| entry.counts.get(name).copied();
         Some(GrowthLimit { states: count("states")?, transitions: count("transitions")? })
     }
 
-    /// Returns whether a search has passed the limit.
+    /// Returns whether a search has exceeded the limit on states, transitions or time.
     pub fn is_passed(self, progress: &Progress, elapsed: Duration) -> bool {
         progress.distinct.load(Relaxed) > FACTOR * self.states + MORE_STATES
             || progress.transitions.load(Relaxed) > FACTOR * self.transitions + MORE_TRANSITIONS
             || elapsed > MAX_TIME
     }
 
-    /// Words the reason for INCOMPLETE, if a search has passed the limit.
+    /// If the search was stopped with the memory-limit reason, which is also how this limit stops it, replaces the
+    /// report's reason for INCOMPLETE with a message about the baseline.
     pub fn explain(self, report: &mut Report) {
         if report.incomplete_because == Some(StopReason::MemoryLimit.sentence()) {
             let sentence = format!(
                 "the search grew far beyond its baseline of {} states; `raftcheck check` with --time-limit lifts this cap",
                 count(self.states)
             );
-            // Reports hold static texts, so this one is leaked, once for a check.
+            // The report's field is a `&'static str`, so the message is leaked. That happens at most once per check.
             report.incomplete_because = Some(sentence.leak());
         }
     }

@@ -1,4 +1,7 @@
-//! Searches for a run of a cluster in which a wrong step does harm, and reports both.
+//! Follows up on a failure of the single-step check by searching for a cluster-level counterexample.
+//!
+//! The single-step check also covers unreachable states, so a step that violates a proof obligation is not necessarily
+//! a bug. A run of a whole cluster from empty disks that ends in a violation shows that it is.
 
 use std::time::{Duration, Instant};
 
@@ -20,10 +23,11 @@ use raft_view::protocol::Protocol;
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
 
-/// The time for one configuration, and for all of them.
+/// The time limits of the search: per configuration, and for starting any further configuration.
 const MAX_TIME_PER_CONFIG: Duration = Duration::from_secs(8);
 const MAX_TOTAL_TIME: Duration = Duration::from_secs(24);
 
+/// The inputs of a search for a cluster-level counterexample. Without a `mutant`, the servers run raft-core.
 pub struct HarmSearch<'a> {
     pub catalog: &'a Catalog,
     pub traces: &'a Traces,
@@ -32,14 +36,15 @@ pub struct HarmSearch<'a> {
     pub interrupt: &'a Interrupt,
 }
 
-/// Explains a wrong step of raft-core, or of a mutant.
+/// Formats the report on a faulty step of raft-core, or of `mutant` if given.
 pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>) -> String {
     wrong_step::explain(wrong, mutant.map(|it| it as &dyn Protocol))
 }
 
 impl HarmSearch<'_> {
-    /// Shows a wrong step, and a run in which it does harm. If it finds none, it says that before the step: the change
-    /// may be right. Returns false if other clusters may still show harm.
+    /// Prints a faulty step, and a cluster-level counterexample if the search finds one. If it finds none, a notice
+    /// precedes the step, because the code may be correct and the obligation too strict. Returns false in that case:
+    /// other configurations may still yield a counterexample.
     pub fn report(&self, out: &mut Output, wrong: &WrongStep) -> Result<bool, Error> {
         let step = explain(wrong, self.mutant);
         if let Fault::Moved(_) = wrong.fault {
@@ -59,11 +64,12 @@ impl HarmSearch<'_> {
         }
     }
 
-    /// Returns a configuration and its run, or else the configurations that were tried.
+    /// Searches the configurations that suit this fault. Returns the first counterexample with the name of its
+    /// configuration, or else the names of all configurations searched.
     fn search(&self, wrong: &WrongStep) -> Result<(String, ClusterTrace), Vec<String>> {
         let interrupt = self.interrupt;
         let (began, mut progress, mut tried) = (Instant::now(), Progress::new(), Vec::new());
-        // A folder of the user's need not have these configurations.
+        // A user-supplied catalog may lack some of these built-in configurations; they are skipped.
         let names = damage::configurations_for(wrong).into_iter();
         for config in names.filter_map(|name| self.catalog.find(name).ok()) {
             if began.elapsed() >= MAX_TOTAL_TIME || interrupt.requested() {

@@ -1,4 +1,5 @@
-//! `keep`: adds a counterexample to the regression corpus, and replays what that has.
+//! The regression corpus of saved counterexamples: `cargo verify keep` adds a trace to it, and `cargo verify` replays
+//! all its traces.
 
 use std::path::Path;
 
@@ -19,7 +20,8 @@ use crate::counterexample::show_without_rules;
 use crate::error::Error;
 use crate::queries::violating;
 
-/// Copies a trace into the corpus of the clone in the current directory, and says whether it fails now.
+/// Copies a trace into the regression corpus of the repository in the current directory, and reports whether the
+/// current raft-core still fails on it.
 pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     let folder = Path::new(FOLDER);
     if !folder.is_dir() {
@@ -61,7 +63,8 @@ pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     Ok(Exit::Fine)
 }
 
-/// Replays the kept counterexamples, and shows the first that fails. Returns whether all pass.
+/// Replays every trace in the regression corpus, stopping at and printing the first failure. Returns whether all traces
+/// pass.
 pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
     let paths =
         corpus::paths(Path::new(FOLDER)).map_err(|error| Error::unusable(FOLDER, &error))?;

@@ -1,7 +1,34 @@
-//! The second half of `cargo verify`: it model-checks clusters of raft-core, compares them with the baseline, and
-//! reports the results. It depends on nothing that checks other Rafts or the server.
+//! The second stage of `cargo verify`: it model-checks clusters of raft-core, compares the results with the baseline,
+//! and prints the verdict. The first stage, `raft-verify`, checks single steps and then starts this program. To keep
+//! the build short, this crate depends on none of the code that tests other Raft implementations or the production
+//! server.
 //!
-//! `raftcheck` shares these modules. They are hidden, because no release keeps them.
+//! # The life of a run
+//!
+//! `cargo verify figure-3` is the shortest path. `command` dispatches to `figure_3`, which passes one configuration to
+//! raft-checker's `check_task`, and prints the report with `overview` and `verdict`.
+//!
+//! `cargo verify` without a subcommand does the following, in `command`:
+//!
+//! 1. `keep` replays the regression corpus of saved counterexamples.
+//! 2. If the first stage found a faulty step, `harm` searches for a cluster-level counterexample. Finding one ends the
+//!    run.
+//! 3. `baseline_comparison` model-checks each configuration, and compares the result with `specs/baseline.toml`.
+//!    Meanwhile `watch` shows progress and enforces the limits.
+//! 4. `counterexample` saves and prints any violation.
+//! 5. `verdict` combines the reports into one verdict and an exit code.
+//!
+//! # The other modules
+//!
+//! | purpose | modules |
+//! | --- | --- |
+//! | updating the baseline and the generated files | `bless`, `regenerate` |
+//! | showing how behaviour has changed | `baseline_changes`, `blessed_core` |
+//! | limiting and scheduling searches | `growth_limit`, `memory`, `side_by_side` |
+//! | formatting results and errors | `table`, `queries`, `error` |
+//!
+//! The modules are public only so that `raftcheck` can use them. They are hidden from the documentation because they
+//! are not a stable API.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

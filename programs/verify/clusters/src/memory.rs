@@ -1,4 +1,4 @@
-//! The memory that a search takes.
+//! Measures the memory use of a search, and computes default memory limits from the machine, its cgroup and `ulimit`.
 
 use std::collections::HashMap;
 use std::fs;
@@ -6,13 +6,15 @@ use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
 
-/// The time between two looks at other processes. Each look reads a file for every process of the machine.
+/// The minimum time between two measurements of descendant processes. Each measurement is expensive: it reads a file in
+/// `/proc` for every process on the machine.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A gauge of the memory that this process holds.
+/// Measures the resident memory of this process and, optionally, of its descendants.
 #[derive(Default)]
 pub struct Memory {
-    /// If descendants count: the time for the next look at them, and their bytes at the last one.
+    /// When the descendant processes are next measured, and their total bytes at the last measurement. `None` if
+    /// descendants are not counted.
     descendants: Option<(Instant, u64)>,
 }
 
@@ -22,7 +24,7 @@ impl Memory {
         Memory { descendants: Some((Instant::now(), 0)) }
     }
 
-    /// Returns the bytes in use; 0 where the system does not say.
+    /// Returns the resident memory in bytes, or 0 if the operating system does not report it.
     pub fn in_use(&mut self) -> u64 {
         if self.descendants.is_some_and(|(due, _)| due <= Instant::now()) {
             self.descendants = Some((Instant::now() + SCAN_INTERVAL, of_descendants()));
@@ -32,7 +34,8 @@ impl Memory {
     }
 }
 
-/// Returns the default limit in bytes: half of what the machine or its container has, or 4 GB where that is unknown.
+/// Returns the default memory limit in bytes: half of the memory of the machine or of its container, whichever is
+/// smaller, or 4 GB if neither is known.
 pub fn default_limit() -> u64 {
     let read = |path, name| field(&fs::read_to_string(path).ok()?, name);
     let sizes = [
@@ -43,7 +46,8 @@ pub fn default_limit() -> u64 {
     sizes.into_iter().flatten().min().map_or(4_000_000_000, |it| it / 2)
 }
 
-/// The caps of `ulimit -v` and `ulimit -d`, in bytes. Beyond them an allocation fails, which aborts the program.
+/// The limits set by `ulimit -v` and `ulimit -d`, in bytes. An allocation that exceeds them aborts the program, so a
+/// search must stop earlier.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Ulimit {
     address_space: Option<u64>,
@@ -59,15 +63,16 @@ impl Ulimit {
         }
     }
 
-    /// Returns the limit in bytes that the caps leave for the memory in use now, if one of them is set. A table that
-    /// doubles needs three times its size for a moment.
+    /// Returns the memory use at which a search must stop, or `None` if neither `ulimit` is set. It is a third of the
+    /// available memory, because a hash table that doubles its capacity briefly needs three times its old size.
     pub(crate) fn memory_limit(self) -> Option<u64> {
         let for_data = self.address_space.map(|cap| cap.saturating_sub(reserved().unwrap_or(0)));
         for_data.into_iter().chain(self.data).min().map(|cap| cap / 3)
     }
 }
 
-/// Returns the bytes of address space that hold no data. The C library reserves 64 MiB for each thread.
+/// Returns the bytes of address space that are mapped but contain no data. They count towards `ulimit -v`, and the C
+/// library reserves 64 MiB per thread.
 fn reserved() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     Some(field(&status, "VmSize:")?.saturating_sub(field(&status, "VmData:")?) * 1024)

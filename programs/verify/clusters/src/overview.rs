@@ -1,4 +1,5 @@
-//! The short form of a check that holds: the cluster in a sentence, and the five properties of the paper's Figure 3.
+//! Formats the short report of a successful check: one sentence that describes the cluster, and a table of the five
+//! safety properties of the Raft paper's Figure 3.
 
 use raft_checker::config::BoundedConfig;
 use raft_checker::config::claim::claim;
@@ -9,7 +10,8 @@ use raft_support::text_width::wrap;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::verdict::{Network, Report};
 
-/// The properties of Figure 3. Each has its name in the paper, and its witness in words.
+/// The properties of Figure 3, each with its name in the paper and a description of its witness: the situation that the
+/// search must reach for the property to be tested non-vacuously.
 pub(crate) const FIGURE_3: [(Property, &str, &str); 5] = [
     (Property::ElectionSafety, "Election Safety", "two servers lead at once, in different terms"),
     (
@@ -30,7 +32,8 @@ pub(crate) const FIGURE_3: [(Property, &str, &str); 5] = [
     ),
 ];
 
-/// Describes a cluster and its bounds, and a complete search of it with the default engine for its network.
+/// Describes a cluster, its bounds, and the size and duration of its search. Assumes that the search was exhaustive and
+/// used the default engine for its network.
 pub fn cluster(config: &BoundedConfig, report: &Report) -> String {
     let servers = counted(config.settings.servers, "server");
     let start = if config.script.is_empty() { "" } else { " that starts from a scripted state" };
@@ -45,7 +48,8 @@ pub fn cluster(config: &BoundedConfig, report: &Report) -> String {
     )
 }
 
-/// Returns a row for each property of Figure 3, and a line that counts the others. Use it only if none is violated.
+/// Formats a table with a row for each property of Figure 3, and a line that counts the other properties. Every tested
+/// property is shown as HOLDS, so call this only if there was no violation.
 pub(crate) fn properties(tested: PropertySet) -> String {
     let rows = FIGURE_3.map(|(property, name, witness)| {
         if tested.contains(property) {

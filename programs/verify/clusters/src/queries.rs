@@ -1,4 +1,4 @@
-//! Shows the results of queries, and stores their runs.
+//! Prints the results of user-defined queries (invariants, liveness and reachability), and saves their traces.
 
 use raft_checker::check::{Checked, QueryReport};
 use raft_checker::evidence::mutants::Mutant;
@@ -20,7 +20,7 @@ use raft_view::verdict::Verdict;
 use crate::counterexample::Traces;
 use crate::error::Error;
 
-/// Writes the run of a query to a file of its own, and notes the path.
+/// Saves the query's counterexample or example, if it has one, in a new trace file, and records the path in the report.
 pub fn store(
     report: &mut QueryReport,
     mutant: Option<&Mutant>,
@@ -39,7 +39,8 @@ pub fn store(
     Ok(())
 }
 
-/// Prints each query with its verdict. A counterexample is shown, and an example is only named.
+/// Prints each query with its verdict. A counterexample is printed step by step; for an example of a reachable state,
+/// only the final values and the replay command are printed.
 pub fn print(
     out: &mut Output,
     reports: &[QueryReport],
@@ -97,7 +98,8 @@ pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport
     format!("{config}: {subject} {result}{reason}.")
 }
 
-/// Explains the first no-op entry at the end of a run, which looks like a negative number.
+/// Returns a legend for the first no-op entry in the final logs of a run, or an empty string if there is none. The
+/// notation for a no-op entry could be mistaken for a negative number.
 pub fn no_op_legend(replay: &Replay) -> String {
     let servers = &replay.steps.last().map_or(&replay.start, |it| &it.after).servers;
     let mut entries = servers.iter().flat_map(|it| it.view().log.entries.into_owned());
@@ -106,7 +108,7 @@ pub fn no_op_legend(replay: &Replay) -> String {
     })
 }
 
-/// Describes the values at the end of a run.
+/// Formats the values of a query's expressions in the final state of a run.
 pub fn values(replay: &Replay, values: &[String]) -> String {
     let moment = match replay.steps.len() {
         0 => "In the initial state".to_owned(),
@@ -123,7 +125,7 @@ pub fn replay(trace: &ClusterTrace, mutant: Option<&Mutant>) -> Result<Replay, R
     }
 }
 
-/// Returns a run whose last step is marked as the violation.
+/// Converts a replay into a run whose last step is marked as the violation, for printing as a table.
 pub fn violating(replay: &Replay) -> Run {
     let mut run = Run::from(replay);
     run.violation = run.steps.len().checked_sub(1).map(|last| (last, PropertySet::default()));
@@ -139,7 +141,8 @@ fn kind(query: &Query) -> &'static str {
     }
 }
 
-/// Returns a line for each action that the bounds of a configuration ask for in vain.
+/// Returns a VACUOUS message for each action that the configuration's bounds allow but that never occurred in the
+/// search.
 pub fn idle_actions(
     Checked { report, idle_actions, .. }: &Checked,
 ) -> impl Iterator<Item = String> {

@@ -1,4 +1,5 @@
-//! The second part of `cargo verify bless`: rewrites the files that pin raft-core's behaviour, and says what is left.
+//! The last phase of `cargo verify bless`: regenerates the golden files and other generated files that depend on
+//! raft-core's behaviour, and lists the tasks that the developer must still do by hand.
 
 use std::process::Stdio;
 
@@ -11,7 +12,8 @@ use raft_view::exit_code::Exit;
 
 use crate::error::Error;
 
-/// What each cargo command rewrites, and its arguments. They share the build of `cargo test`.
+/// The cargo commands to run: a description of the files that each regenerates, and its arguments. Both reuse the build
+/// artifacts of `cargo test`.
 const COMMANDS: [(&str, &str); 2] = [
     (
         "golden files, pinned counts, stored traces, diagrams, and the counts in the manual",
@@ -22,14 +24,16 @@ const COMMANDS: [(&str, &str); 2] = [
     ("the rule map", "run --locked --bin raftcheck -- coverage --write specs/rules.md"),
 ];
 
-/// `missing` are the checks of the proof that are not on record. Ends with INCOMPLETE if a command cannot do its work.
+/// Regenerates the files and prints the remaining manual tasks. `missing` lists the proof checks that have not passed
+/// for the current sources. Returns INCOMPLETE if a command fails for a reason other than a failed test.
 pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Error> {
     let (mut out, mut left) = (Output::stdout(), Vec::new());
     for (files, arguments) in COMMANDS {
         writeln!(out, "\nUpdating {files}.");
         let mut command = cargo();
         command.args(arguments.split(' ')).env("BLESS", "1");
-        // Cargo shows its progress on stderr. What the tests print matters only if one fails.
+        // Pass cargo's progress on stderr through to the user. Capture the tests' stdout, which is needed only if a
+        // test fails.
         let done = command
             .stderr(Stdio::inherit())
             .output()
@@ -55,7 +59,8 @@ pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Er
     Ok(Exit::Fine)
 }
 
-/// Returns the name of each test that has failed, and its reason. A script fails if its next command is no longer possible.
+/// Parses the output of `cargo test` into the name of each failed test and the first line of its error. Even in bless
+/// mode, a golden script fails if the change has made one of its commands impossible.
 fn failed_tests(printed: &str) -> Vec<(&str, &str)> {
     let failures = printed.split("\n---- ").skip(1).filter_map(|it| it.split_once(" stdout ----"));
     let is_reason = |line: &&str| !line.is_empty() && !line.starts_with("thread '");

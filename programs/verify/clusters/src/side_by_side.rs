@@ -1,4 +1,4 @@
-//! Runs jobs on several threads, and hands out their results in the order of the jobs.
+//! Runs jobs in parallel on a fixed number of threads, and delivers their results in job order.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,8 +7,9 @@ use std::thread::{self, ScopedJoinHandle};
 
 use raft_cli::progress::INTERVAL;
 
-/// Runs the jobs `0..jobs`. `look` is called after each job and at least every [`INTERVAL`]. It gets
-/// the results that are next in order, and returns whether further jobs may begin.
+/// Runs `job` for each index in `0..jobs`. The calling thread invokes `look` after each job and at least every
+/// [`INTERVAL`], with any results that are ready to be delivered in order. Once `look` returns false, no further job
+/// starts.
 pub fn run<T: Send>(
     jobs: usize,
     threads: usize,
@@ -35,7 +36,7 @@ pub fn run<T: Send>(
             }
             let due: Vec<T> = (taken..jobs).map_while(|place| finished.remove(&place)).collect();
             taken += due.len();
-            // While jobs wait, a thread ends only if its job panics.
+            // While jobs are still queued, a worker exits only if its job panicked. Start no further jobs in that case.
             if !look(due) || workers.iter().any(ScopedJoinHandle::is_finished) {
                 next.store(jobs, Ordering::Relaxed);
             }

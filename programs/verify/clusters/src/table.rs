@@ -1,4 +1,4 @@
-//! The tables of explored configurations: at most 100 columns wide, without colour.
+//! Formats the result tables of a check. They are at most 100 columns wide and use no colour.
 
 use raft_checker::check::Strategy;
 use raft_cli::quantity::count;
@@ -25,18 +25,19 @@ pub fn rate(transitions: u64, seconds: f64) -> String {
     if rate < 1.0 { format!("{:.1} k/s", rate * 1e3) } else { format!("{rate:.1} M/s") }
 }
 
-/// Returns the table of what was explored, with a line for each configuration. `strategy` is that
-/// of the searches over a bounded network.
+/// Formats the results as a table with one row per configuration. `strategy` is the search strategy used for the
+/// configurations with a bounded network.
 pub fn results(reports: &[Report], strategy: Strategy) -> String {
     table(&HEADER, reports.iter().map(|report| cells(report, strategy)), 4..)
 }
 
-/// Returns the header of a table whose rows are printed as they come.
+/// Returns the header of the results table with fixed column widths, which allows each row to be printed as soon as its
+/// search finishes.
 pub(crate) fn header() -> String {
     fixed_columns().row(" ", &HEADER)
 }
 
-/// Returns a row of that table.
+/// Returns one row of the fixed-width results table.
 pub(crate) fn row(report: &Report, strategy: Strategy) -> String {
     fixed_columns().row(" ", &cells(report, strategy))
 }
@@ -64,8 +65,8 @@ fn cells(report: &Report, strategy: Strategy) -> [String; 9] {
     ]
 }
 
-/// Returns the table of the properties, with the witness of each and the configurations that
-/// reached it.
+/// Formats a table of all properties, each with its witness (the situation that tests it non-vacuously) and the
+/// configurations that reached that witness.
 pub(crate) fn witnesses(reports: &[Report]) -> String {
     let rows = Property::ALL.map(|property| {
         let witness = property.witness();

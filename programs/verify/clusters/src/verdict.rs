@@ -1,5 +1,6 @@
-//! The joint verdict of several configurations: the properties that were tested, and whether they
-//! hold.
+//! Combines the reports of several configurations into one verdict, an exit code, a text summary and a JSON report.
+//!
+//! The combined verdict is HOLDS only if every configuration was started and its own verdict is HOLDS.
 
 use std::fmt::Write as _;
 
@@ -16,20 +17,21 @@ use serde::Serialize;
 
 use crate::{overview, table};
 
-/// The total of all reports.
+/// The combined result of all configurations in a run.
 pub struct Total<'a> {
     pub reports: &'a [Report],
-    /// The configurations that were not begun, because the program was interrupted.
+    /// The configurations that never started because the run ended early, for example after Ctrl-C.
     pub not_begun: Vec<&'a str>,
     tested: PropertySet,
     missed: PropertySet,
     /// The differences from the baseline.
     pub changes: &'a [Changes],
     pub queries: &'a [QueryReport],
-    /// Whether the user has defined the check, so that the built-in properties are not its main subject.
+    /// Whether the user supplied queries or overrode the configuration. The summary then mentions the built-in
+    /// properties only briefly.
     is_brief: bool,
     is_simulation: bool,
-    /// Whether to list every property, and not only those of Figure 3.
+    /// Whether to list every property, instead of only the five properties of the paper's Figure 3.
     is_verbose: bool,
 }
 
@@ -49,7 +51,7 @@ pub struct Json<'a> {
 }
 
 impl<'a> Total<'a> {
-    /// Makes the total. `reports` are those of the first configurations.
+    /// Combines the reports. `reports[i]` belongs to `configs[i]`; any remaining configurations count as not started.
     pub fn new(
         reports: &'a [Report],
         configs: &'a [BoundedConfig],
@@ -82,7 +84,7 @@ impl<'a> Total<'a> {
         Total { is_verbose, ..self }
     }
 
-    /// Returns the worst of the verdicts.
+    /// Returns the worst verdict of any configuration: VIOLATED, then INCOMPLETE, then VACUOUS, then HOLDS.
     pub fn verdict(&self) -> Verdict {
         let any = |verdict| self.reports.iter().any(|report| report.verdict == verdict);
         if any(Verdict::Violated) {
@@ -119,7 +121,8 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Returns the properties with their witnesses, where they matter. `next` says what to try if they hold.
+    /// Formats the table of properties and their witnesses, or returns an empty string if the table would not help to
+    /// explain the verdict. `next` is a suggested next command, appended if the verdict is HOLDS.
     pub fn properties(&self, next: &str) -> String {
         let all = || table::witnesses(self.reports) + "\n";
         match self.verdict() {
@@ -269,7 +272,8 @@ pub fn exit(verdict: Verdict) -> Exit {
     }
 }
 
-/// Returns one line with the worse of the verdicts on the steps and on the clusters, and the result of each.
+/// Formats the final line of `cargo verify`: the worse of the single-step verdict and the cluster verdict, followed by
+/// the outcome of each check. `clusters` is `None` if the cluster check was skipped.
 pub fn overall(steps: Verdict, clusters: Option<Verdict>) -> String {
     let worst = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous]
         .into_iter()

@@ -1,4 +1,5 @@
-//! Watches searches: progress, limits, signals, and peak memory.
+//! Supervises running searches: shows their progress, enforces time and memory limits, handles signals, and measures
+//! peak memory.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,16 +35,16 @@ pub struct SearchArgs {
     pub memory_limit: Option<ByteSize>,
 }
 
-/// The progress of a search at some time.
+/// One data point of a search's progress over time.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Sample {
-    /// Since the search began.
+    /// The time since the search started.
     pub seconds: f64,
     /// The number of distinct states.
     pub states: u64,
 }
 
-/// A watcher of searches.
+/// Runs searches, polling them periodically to show progress and to stop them at a limit or on a signal.
 pub struct Watch<'a> {
     limits: &'a SearchArgs,
     interrupt: Interrupt,
@@ -51,17 +52,17 @@ pub struct Watch<'a> {
     memory: Memory,
     ulimit: Ulimit,
     samples: Vec<Sample>,
-    /// The limit of the next search, beside those of the user.
+    /// A limit on the size of the next search, applied in addition to the user's limits.
     pub growth_limit: Option<GrowthLimit>,
-    /// The memory limit of the next search in bytes, unless the user sets one.
+    /// The memory limit of the next search in bytes. `--memory-limit` overrides it.
     pub default_memory_limit: Option<u64>,
 }
 
-/// The most samples of a search. Then every other one is dropped.
+/// The maximum number of progress samples per search. On reaching it, every second sample is dropped.
 const MAX_SAMPLES: usize = 200;
 
 impl<'a> Watch<'a> {
-    /// Begins to listen for Ctrl-C and SIGTERM, which end the search that runs.
+    /// Creates a watcher and installs handlers for Ctrl-C and SIGTERM, which stop the running search.
     pub fn new(limits: &'a SearchArgs) -> Watch<'a> {
         Watch {
             limits,
@@ -75,13 +76,13 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Counts the memory of drivers as well.
+    /// Also counts the memory of child processes, such as the drivers that run other Raft implementations.
     pub fn with_drivers(self) -> Watch<'a> {
-        // Each process has a `ulimit` of its own.
+        // A `ulimit` applies to each process separately, so it cannot be compared with the sum over all processes.
         Watch { memory: Memory::with_descendants(), ulimit: Ulimit::default(), ..self }
     }
 
-    /// Limits the memory also if the user does not.
+    /// Applies the default memory limit when the user has not set a limit.
     pub fn with_memory_limit(self) -> Watch<'a> {
         Watch { default_memory_limit: Some(memory::default_limit()), ..self }
     }
@@ -90,23 +91,24 @@ impl<'a> Watch<'a> {
         self.limits.threads.number()
     }
 
-    /// Returns whether the user wants the program to end.
+    /// Returns whether Ctrl-C or SIGTERM has been received.
     pub fn is_interrupted(&self) -> bool {
         self.interrupt.requested()
     }
 
-    /// Returns the listener for Ctrl-C and SIGTERM. A second one would end the program at the first signal.
+    /// Returns the listener for Ctrl-C and SIGTERM. Use it instead of creating a second listener, which would terminate
+    /// the program on the first signal.
     pub fn interrupt(&self) -> &Interrupt {
         &self.interrupt
     }
 
-    /// Returns the progress of the last search, at equal distances.
+    /// Returns progress samples of the most recent search, evenly spaced in time.
     pub fn samples(&self) -> &[Sample] {
         &self.samples
     }
 
-    /// Runs a search and watches it. Returns its result and the peak of the process' memory, in
-    /// bytes.
+    /// Runs one search under the limits, showing its progress as `name`. Returns the search's result and the peak
+    /// memory use of the process in bytes.
     pub fn run<T>(&mut self, name: &str, search: impl FnOnce(&Control) -> T) -> (T, u64) {
         let (control, started) = (&Control::default(), Instant::now());
         let (mut peak, mut sampling) = (self.memory.in_use(), Sampling::default());
@@ -123,9 +125,9 @@ impl<'a> Watch<'a> {
         (result, peak.max(self.memory.in_use()))
     }
 
-    /// Runs a search for each item, as many side by side as there are threads, and watches them. `search`
-    /// also gets the number of its own threads. `take` gets the results in the order of the items, and
-    /// returns whether the others are still wanted.
+    /// Runs a search for each item under the limits, with at most one concurrent search per thread. `search` receives
+    /// the item and the number of threads that it may use. `take` receives the results in item order, and can return
+    /// false to cancel the remaining searches.
     pub fn run_each<I: Sync, T: Send>(
         &mut self,
         items: &[I],
@@ -157,7 +159,8 @@ impl<'a> Watch<'a> {
         self.progress.clear();
     }
 
-    /// Stops searches that have reached a limit or are not wanted, and shows the progress of the first.
+    /// Stops every running search that has reached a limit, or all of them if `wanted` is false. Shows the progress of
+    /// the earliest running search.
     fn look<'n>(
         &mut self,
         running: &BTreeMap<usize, (Instant, Arc<Control>)>,
@@ -197,11 +200,11 @@ impl<'a> Watch<'a> {
     }
 }
 
-/// Samples of a search at equal distances.
+/// Collects evenly spaced progress samples of a search in bounded memory.
 #[derive(Default)]
 struct Sampling {
     samples: Vec<Sample>,
-    /// How often every other sample was dropped. Each time doubles the looks for a sample.
+    /// How many times the samples have been thinned out by half. One sample is taken every `2^halvings` polls.
     halvings: u32,
     looks: usize,
 }
