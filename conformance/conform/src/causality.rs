@@ -1,14 +1,15 @@
-//! Decides whether the other servers can cause a sequence of one server's inputs.
+//! Decides whether the other servers of a cluster could really send one server a given sequence of inputs.
 //!
-//! The tests join local transitions at equal states of the model. Each transition occurs in some run of the cluster, but
-//! the joined sequence may occur in none: an input can contradict one on the path to its state. Production remembers
-//! more than the model, and may notice. For example, it repairs a follower that denies what it has acknowledged.
+//! The tests join local transitions wherever their model states are equal. Each transition occurs in some run of the
+//! cluster, but the joined sequence may occur in none, because an input can contradict an earlier input on the path.
+//! Production keeps more history than the model and may notice. For example, a production leader repairs a follower
+//! that rejects entries which it has already acknowledged.
 //!
-//! A sequence is *refuted* if some peer has no run that sends all of its messages in the sequence in time: each before
-//! the peer needs a message that the server can only send later. The argument uses the checker's local transitions
-//! alone, and knows no kind of message. Any doubt counts for the sequence: the network may delay and repeat
-//! everything, third servers send whatever the peer needs, and the server has sent what it sends on any path to its
-//! state.
+//! A sequence is *refuted* if some peer has no run that sends its messages in time, that is, before the peer would need
+//! a message that the server sends only later in the sequence. The analysis uses only the checker's local transitions
+//! and is independent of message types. It is conservative, so that it never refutes a possible sequence: the network
+//! may delay and duplicate any message, third servers send any message that the peer needs, and the server is assumed
+//! to have sent the messages of every path to its state.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -18,7 +19,7 @@ use raft_trace::{Action, Envelope, Settings};
 
 use crate::transition_paths::Paths;
 
-/// A local transition, between the numbers of two states.
+/// A local transition, as an edge between two state indexes.
 struct Edge {
     from: usize,
     action: Action,
@@ -32,21 +33,22 @@ impl Edge {
     }
 }
 
-/// The numbers of the edges at a state.
+/// The indexes of the edges that enter and leave a state.
 #[derive(Default)]
 struct State {
     incoming: Vec<usize>,
     outgoing: Vec<usize>,
 }
 
-/// The local transitions of a configuration, for every server under its own id.
+/// The graph of a configuration's local transitions, with symmetry reduction undone: each server appears under its own
+/// id.
 #[derive(Default)]
 pub(crate) struct Causality {
     numbers: HashMap<Server, usize>,
     states: Vec<State>,
     edges: Vec<Edge>,
     first_starts: HashMap<NodeId, usize>,
-    /// The messages that some edge sends. Nothing follows from others.
+    /// Every message that some edge sends. Other messages are never used to refute a sequence.
     sent: HashSet<Envelope>,
 }
 
@@ -102,8 +104,8 @@ impl Causality {
         self.states[state].incoming.iter().map(|edge| &self.edges[*edge])
     }
 
-    /// Returns a path to the state after `path`, on which the actions `next` are not refuted. It is `path` itself if
-    /// that will do.
+    /// Returns a path to the same state as `path`, after which the actions `next` are not refuted, or `None` if the
+    /// search finds no such path. Prefers `path` itself.
     pub(crate) fn path_for(
         &self,
         id: NodeId,
@@ -112,7 +114,8 @@ impl Causality {
     ) -> Option<Vec<Action>> {
         let run = self.follow(id, path.iter().chain(next.iter().copied()));
         let Some(run) = run.filter(|run| self.refutes(id, run)) else { return Some(path.to_vec()) };
-        // Backwards, because a run with a refuted end is refuted. The first end that is not represents its state.
+        // Search backwards, because a run is refuted whenever one of its suffixes is. For each state, only the first
+        // unrefuted suffix is extended.
         let (mut ends, mut seen) = (VecDeque::from([run[path.len()..].to_vec()]), HashSet::new());
         while let Some(end) = ends.pop_front() {
             let state = end.first()?.from;
@@ -129,7 +132,7 @@ impl Causality {
         None
     }
 
-    /// Returns the edges of a server's actions from its first start on, if all are known.
+    /// Returns the edges that a server's actions follow from its first start, or `None` if an edge is not in the graph.
     fn follow<'a>(
         &self,
         id: NodeId,
@@ -148,7 +151,7 @@ impl Causality {
         peers.any(|peer| !self.can_supply(*peer, id, run, &earliest))
     }
 
-    /// Returns the messages that a server may have sent, each with the first step of the run before which it may have.
+    /// Maps each message that the server may have sent to the earliest step of `run` by which it may have been sent.
     fn earliest_sends(&self, run: &[&Edge]) -> HashMap<&Envelope, usize> {
         let (mut earliest, mut seen) = (HashMap::new(), HashSet::new());
         for (step, edge) in run.iter().enumerate() {
@@ -168,7 +171,7 @@ impl Causality {
         earliest
     }
 
-    /// Returns whether `peer` has a run that sends in time what the server `id` gets from it in `run`.
+    /// Returns whether `peer` has a run that sends, in time, every message that server `id` receives from it in `run`.
     fn can_supply(
         &self,
         peer: NodeId,

@@ -1,4 +1,5 @@
-//! Checks that a crash inside a step leaves only what the model allows.
+//! Checks crash recovery: after a crash at any point within a step, the production server must restart in a state that
+//! a crash could also leave in the model.
 
 use raft_checker::cluster::server::Server;
 use raft_core::{Entry, Paper, PersistentState, Write};
@@ -19,12 +20,12 @@ pub(super) struct Allowed {
     disks: Vec<PersistentState>,
     /// The entries in each disk's snapshot.
     bases: Vec<Vec<Entry>>,
-    /// The longest state of the state machine before, during and after the step.
+    /// The longest sequence of applied entries that the state machine has before, during or after the step.
     state_machine: Vec<Entry>,
 }
 
-/// The number of random ways to tear unsynced data that are tried for each moment, in addition to
-/// keeping all of it and none of it.
+/// The number of random torn-write patterns to test at each crash point, in addition to keeping all unsynced data and
+/// losing all of it.
 const TEARS: usize = 2;
 
 /// The directory of the state machine's files.
@@ -83,9 +84,9 @@ impl Allowed {
     }
 }
 
-/// Returns the writes that are pending at some time during a step, in order, and the longest state
-/// of the state machine. Actions that take no time in these settings are performed one after the
-/// other.
+/// Returns, in order, every write that is pending at some point during `actions`, and the longest sequence of applied
+/// entries. Syncs and applies that these settings make instantaneous are run as separate actions, to expose the
+/// intermediate states.
 fn unfolded(settings: &Settings, before: &Server, actions: &[&Action]) -> (Vec<Write>, Vec<Entry>) {
     let slow = one_by_one(settings);
     let mut server = before.clone();
@@ -110,9 +111,9 @@ fn unfolded(settings: &Settings, before: &Server, actions: &[&Action]) -> (Vec<W
     (writes, longest)
 }
 
-/// Simulates a power loss and a kill of the process at each moment, and starts again from each disk
-/// that is left. `before` is the contents of the disk before the step. Returns the number of different
-/// disks, or a difference with the position of its moment.
+/// Simulates a power loss and a process kill at each of `moments`, and checks a restart from each resulting disk image.
+/// `before` is the disk before the step. Returns the number of distinct disk images, or a divergence with the index of
+/// its moment.
 pub(super) fn try_all(
     allowed: &Allowed,
     setup: &Setup,

@@ -1,4 +1,5 @@
-//! The ways in which a step is tried on production.
+//! Runs a step on the production server under different conditions: with crashes, with disk errors, or in a batch with
+//! other steps.
 
 use std::fmt;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
@@ -12,13 +13,13 @@ use crate::lockstep::{Divergence, Lockstep, one_by_one, timer_runs};
 use crate::refinement_mapping::Refinement;
 use raft_simulation::disk::Fault;
 
-/// The way in which the step was tried in which production differs.
+/// The condition under which a step diverged from the model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FaultVariant {
     /// Without crash, fault or batch.
     #[default]
     Plainly,
-    /// Copies were tested for the inputs that they accept in the state before the step.
+    /// Before the step, copies of both servers were probed for the inputs that they accept.
     Asked,
     /// A power loss, or a kill of the process, was simulated inside the step.
     Crash {
@@ -53,7 +54,7 @@ pub enum FaultVariant {
 }
 
 impl FaultVariant {
-    /// Returns the number of steps at the end of the trace that are concerned.
+    /// Returns how many steps at the end of the trace were involved in the divergence.
     pub fn steps(self) -> usize {
         match self {
             FaultVariant::Batch { steps } | FaultVariant::BatchCrash { steps, .. } => steps,
@@ -91,19 +92,19 @@ impl fmt::Display for FaultVariant {
     }
 }
 
-/// A difference, and the way in which the step was tried.
+/// A divergence, and the condition under which it occurred.
 pub(super) type DivergedIn = (Divergence, FaultVariant);
 
 pub(super) fn plainly(divergence: Divergence) -> DivergedIn {
     (divergence, FaultVariant::Plainly)
 }
 
-/// Returns a hash for random choices. Equal values have the same hash in each run.
+/// Returns a hash that is the same in every run, for making pseudo-random choices reproducibly.
 pub(super) fn stable_hash(of: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(of)
 }
 
-/// One server, with everything that is needed to perform actions on it and on its model.
+/// A server's id, with the settings and the refinement mapping needed to start it in lockstep with its model.
 #[derive(Clone, Copy)]
 pub(super) struct ServerUnderTest<'a> {
     pub(super) settings: &'a Settings,
@@ -116,9 +117,9 @@ pub(super) struct ServerUnderTest<'a> {
 pub(super) struct Crashed {
     /// The number of disk operations in the step.
     pub(super) operations: u64,
-    /// Moments at which a crash was simulated.
+    /// The number of points at which a crash was simulated.
     pub(super) moments: u64,
-    /// Different disks after these crashes, each followed by a start.
+    /// The number of distinct disk images that those crashes left. A server was restarted from each.
     pub(super) disks: u64,
 }
 
@@ -138,8 +139,8 @@ impl<'a> ServerUnderTest<'a> {
         Ok(lockstep)
     }
 
-    /// Returns both servers after some actions once more: a copy of `at_state`, or if a copy cannot be
-    /// used, new servers that perform the actions again.
+    /// Returns a fresh lockstep pair in the state after `actions`. Copies `at_state` if possible. If there is no copy,
+    /// or `next` needs the real key-value store, starts new servers and replays `actions`.
     pub(super) fn again(
         &self,
         at_state: Option<&Lockstep<'a>>,
@@ -189,9 +190,8 @@ impl<'a> ServerUnderTest<'a> {
         Ok(Crashed { operations: of, moments: of + 1, disks })
     }
 
-    /// Performs a step in which one disk operation fails. If the node stops, the disk must be in a
-    /// state that a crash may leave. If the node goes on, everything must be as if nothing had
-    /// failed.
+    /// Performs a step in which one disk operation fails. If the node stops, its disk must be in a state that a crash
+    /// may leave. If it continues, it must match the model as if nothing had failed.
     pub(super) fn with_fault(
         &self,
         mut lockstep: Lockstep<'a>,
@@ -239,8 +239,8 @@ fn needs_store(action: &Action) -> bool {
 
 /// Returns whether the model can take actions as one batch, given that it can take them one after the other.
 ///
-/// No write ends within a batch. So a server that becomes a candidate in it has no vote of its own yet, and sends no
-/// heartbeats as a leader.
+/// No disk write completes within a batch. A server that becomes a candidate during the batch therefore cannot count
+/// its own vote yet, and cannot send heartbeats as a leader.
 pub(super) fn is_possible_batch<'a>(
     settings: &Settings,
     server: &Server,

@@ -1,9 +1,8 @@
-//! A start whose result is only inspected: production's code from a disk to a running node, and
-//! nothing after that.
+//! Runs production's startup code on a disk image and returns the recovered state, without running the server.
 //!
-//! Many thousands of disks are inspected. Restoring the state machine from a snapshot takes longer
-//! than all the rest, and the result depends only on the snapshot's bytes. So equal bytes are
-//! restored only once. The restarts inside a server's run restore them each time.
+//! The crash tests inspect many thousands of disk images. Restoring the state machine from a snapshot takes longer than
+//! the rest of the startup, and its result depends only on the snapshot's bytes, so restored stores are cached by those
+//! bytes. Restarts that are actions of a trace do not use this cache.
 
 use std::collections::HashMap;
 use std::io::Read;
@@ -19,13 +18,13 @@ use raft_simulation::lazily_opened_store::LazyStore;
 use raft_simulation::reference_store::Reference;
 use raft_simulation::server::{Setup, open_log, startup};
 
-/// The most restored snapshots that are cached.
+/// The maximum number of restored stores in the cache. A full cache is cleared.
 const MAX_CACHED_STORES: usize = 256;
 
 /// The stores that were restored from snapshots, by the snapshot's bytes.
 static RESTORED: LazyLock<Mutex<HashMap<Vec<u8>, LazyStore>>> = LazyLock::new(Mutex::default);
 
-/// The state that a start has read.
+/// The state that a server recovered at startup.
 pub(super) struct InspectedStart {
     /// Term, vote and log.
     pub(super) state: PersistentState,

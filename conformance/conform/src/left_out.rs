@@ -1,20 +1,21 @@
-//! The counts of what the test of a configuration has not done.
+//! Counts the tests that were skipped for a configuration, so that a report can state its coverage exactly.
 
-/// What was not tried, or not in the usual way.
+/// Counts of the tests that were skipped or run in a reduced form.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct LeftOut {
     /// Transitions that are not in the sample.
     pub not_sampled: u64,
-    /// Pairs of steps whose second leaves the server as it is.
+    /// Pairs of steps that were skipped because the second step does not change the server.
     pub idle_pairs: u64,
     /// Batches that were tried, but without crashes inside.
     pub batches_without_crashes: u64,
     /// Pairs that the model cannot take as a batch. They were tried one after the other.
     pub impossible_batches: u64,
-    /// Tests that differ after a path which no cluster can cause. They were repeated after another path.
+    /// Tests that diverged after a path that no cluster can produce, and were repeated after another path.
     pub impossible_paths: u64,
-    /// Pairs and batches of that kind for which no other path was found.
+    /// Pairs and batches that diverged after a path that no cluster can produce, and were skipped because no other path
+    /// was found.
     pub impossible_sequences: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Tries all local transitions of one configuration on production servers.
+//! Tests every local transition of one configuration on production servers: alone, with faults, and together with the
+//! steps that can follow it. Worker threads share the states between them, and all stop at the first divergence.
 
 use std::cell::OnceCell;
 use std::num::NonZeroU64;
@@ -21,10 +22,10 @@ use super::{Conformed, Found, Progress};
 use crate::lockstep::{Divergence, Lockstep};
 use crate::refinement_mapping::Refinement;
 
-/// One of this many batches is interrupted by crashes.
+/// One in this many batches is also tested with crashes.
 const CRASHED_BATCH_INTERVAL: u64 = 16;
 
-/// The most steps that follow the first one in a long batch.
+/// The maximum number of steps that follow the first step of a batch.
 const MAX_FOLLOWING_STEPS: u64 = 5;
 
 /// A difference, and all actions that led to it.
@@ -44,15 +45,15 @@ pub(super) struct Tally {
     pub(super) left_out: LeftOut,
 }
 
-/// All transitions of a configuration, which several threads try.
+/// The work that the threads share: all local transitions of a configuration, and the index of the next state to test.
 pub(super) struct Trial<'a> {
     settings: &'a Settings,
     refinement: &'a Refinement,
     paths: &'a Paths,
     tried: &'a CompletedTests,
-    /// One of this many transitions is tried.
+    /// One in this many transitions is tested.
     sample: NonZeroU64,
-    /// Only a difference needs it.
+    /// Built lazily, because it is needed only after a divergence.
     causality: OnceLock<Causality>,
     next: AtomicUsize,
     stop: AtomicBool,
@@ -90,7 +91,7 @@ impl<'a> Trial<'a> {
         own
     }
 
-    /// Tries one transition, and notes the result.
+    /// Tests one transition, unless sampling skips it, and records the result in `own`.
     fn cover(&self, number: usize, before: &Before<'a>, own: &mut Tally) {
         let step = &self.paths.steps()[number];
         if !(number as u64).is_multiple_of(self.sample.get()) {
@@ -120,13 +121,13 @@ impl<'a> Trial<'a> {
         self.paths.renamings().iter().map(hash).collect()
     }
 
-    /// Returns a hash of a step and the one that follows it, which no renaming changes.
+    /// Returns a hash of a step and its successor that is invariant under renaming of the servers.
     fn pair_hash(&self, step: &[u64], next: &Action) -> Option<u64> {
         let renamed = self.paths.renamings().iter().map(|by| by.action(next));
         step.iter().zip(renamed).map(stable_hash).min()
     }
 
-    /// Tries one transition in every way in which no earlier configuration has tried it.
+    /// Runs every test of one transition that an earlier configuration has not already run.
     fn step(
         &self,
         server: ServerUnderTest<'a>,
@@ -147,7 +148,8 @@ impl<'a> Trial<'a> {
         }
         let first_way = self.paths.is_first_way(number);
         own.done.second_ways += u64::from(!first_way);
-        // Any other pair is a transition of the next state, on its shortest path.
+        // Other pairs need no test here: their second step is tested as a transition of the next state, after the same
+        // shortest path.
         let is_pair = |next: &Action| !first_way || is_batch(action, next);
         own.left_out.idle_pairs += self.paths.following(step, false).filter(is_pair).count() as u64;
         let mut has_new_pairs = false;
@@ -178,8 +180,9 @@ impl<'a> Trial<'a> {
         Ok(())
     }
 
-    /// Runs a test of `actions` after the shortest path to their state. If it finds a difference that no cluster can
-    /// cause, the test after another path decides. Returns false if there is no such path.
+    /// Runs `test` on `actions` after the shortest path to their state. If it diverges but no cluster can produce that
+    /// sequence, the test is repeated after another path, and that result counts. Returns false if the test was skipped
+    /// because there is no other path.
     fn judge(
         &self,
         (server, shortest, reached): (ServerUnderTest<'a>, &[Action], &Before<'a>),
@@ -202,7 +205,8 @@ impl<'a> Trial<'a> {
                 own.left_out.impossible_paths += 1;
                 test_after(&path, &Before::default(), own).map(|()| true)
             }
-            // A single transition is never excused: the checker has seen it in a cluster.
+            // Only sequences may be skipped. The checker has seen each single transition in a cluster, so its
+            // divergence is always reported.
             None if actions.len() > 1 => {
                 own.left_out.impossible_sequences += 1;
                 Ok(false)
@@ -221,8 +225,8 @@ impl<'a> Trial<'a> {
         (before, at_state): Start<'_, 'a>,
         own: &mut Conformed,
     ) -> Result<(), DivergedIn> {
-        // A copy has the files of the key-value store, but not the open store. So it takes the place of the
-        // servers unless the step changes the store.
+        // A copy has the key-value store's files but not the open store, so it can be used only if the step does not
+        // change the store.
         let copy = at_state.filter(|_| !self.paths.changes_state_machine(number));
         let mut lockstep = server.again(copy, before, &[action]).map_err(plainly)?;
         if self.paths.is_first_of_its_state(number) {

@@ -1,10 +1,11 @@
-//! A test of the log store alone. The store changes over from one file to the other while a disk
-//! operation fails or the process ends. The next start is disturbed as well. More transactions
-//! follow, and at the end a power loss.
+//! Tests the log store's crash recovery in isolation. A disk operation fails, or the process crashes, while the store
+//! switches between its two files. The restart also suffers faults. More transactions follow, and finally a power loss.
 //!
-//! The test checks three claims about every disk that is left. A start succeeds. It reads all
-//! acknowledged transactions, with or without the transaction that failed. After a start has
-//! succeeded, no power loss removes anything that it has read.
+//! Three invariants are checked on every resulting disk image:
+//!
+//! - The store opens.
+//! - It recovers all acknowledged transactions, with or without the transaction that failed.
+//! - Once it has opened, no power loss removes anything that it recovered.
 
 use raft_checker::control::Control;
 use raft_core::{
@@ -26,8 +27,8 @@ const SIZES: [Sizes; 3] = [
     Sizes { growth: (8 << 10, 16 << 10), part: 16 << 10, worthwhile: 4 << 10 },
 ];
 
-/// The most unsynced changes for which all choices of surviving changes are tried. For more
-/// changes, representative choices are tried.
+/// The maximum number of unsynced changes for which every subset of surviving changes is tested. Above it,
+/// representative subsets are tested.
 const MAX_EXHAUSTIVE_CHANGES: u32 = 4;
 
 /// The server that owns the log.
@@ -38,7 +39,7 @@ const ID: NodeId = NodeId(1);
 pub struct LogStores {
     /// Disk operations of the first process that failed, or before which the process ended.
     pub operations: u64,
-    /// Disks after that, each followed by a start.
+    /// The number of disk images that those faults left. The store was reopened from each.
     pub disks: u64,
     /// Starts in which a disk operation failed.
     pub failed_starts: u64,
@@ -242,8 +243,8 @@ fn all_left(moment: &Moment) -> Vec<(String, Disk)> {
 
 type Choice = Box<dyn Fn(u32) -> bool>;
 
-/// Returns choices of the changes that survive a power loss, out of `count` changes: all choices
-/// except the empty one, or some of them.
+/// Returns subsets of `count` unsynced changes that survive a power loss: every non-empty subset if `count` is small,
+/// and otherwise representative subsets.
 fn choices(count: u32) -> Vec<Choice> {
     if count <= MAX_EXHAUSTIVE_CHANGES {
         let choice = |bits: u32| -> Choice { Box::new(move |place| bits >> place & 1 == 1) };

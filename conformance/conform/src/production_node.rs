@@ -1,4 +1,4 @@
-//! The production server as an engine for the runs of a property test.
+//! Replays the runs of a property test on the production node, without injecting faults.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,15 +26,16 @@ pub enum ReplayError {
 }
 
 /// Replays a run of the model on production servers with simulated disks, in lockstep. After each step, their state and
-/// their messages must be those of the model. This is the argument of raft-proptest's `Runs::replay_on`.
+/// messages must match the model's. Pass this function to raft-proptest's `Runs::replay_on`.
 ///
-/// Two kinds of step that the model ignores are left out. One is the timer of another role, which production does not
-/// have. The other is a late rejection of entries that follows another: after five, a production leader suspects that its
-/// follower has lost data, and checks that with a round of heartbeats.
+/// Two kinds of step that have no effect in the model are skipped. The first is a timer that does not run in the
+/// server's role, which production cannot fire. The second is a stale rejection of entries that follows another
+/// rejection: after five, a production leader suspects that the follower has lost data, and checks with a round of
+/// heartbeats.
 ///
 /// # Errors
 ///
-/// The first difference of the first server that has one.
+/// The first divergence of the first server that diverges, or the reason why the model cannot perform the run.
 pub fn production_node(run: &ClusterTrace) -> Result<(), ReplayError> {
     let run = with_model_snapshots(&without_idle_steps(run)).map_err(ReplayError::BadTrace)?;
     let (refinement, control) = (Refinement::default(), Control::default());
@@ -51,7 +52,7 @@ fn without_idle_steps(run: &ClusterTrace) -> ClusterTrace {
     kept.actions.retain(|action| {
         let server = |cluster: &Cluster| cluster.server(action.server()?).cloned();
         let before = server(&cluster);
-        // The replay explains an impossible step.
+        // An impossible step is kept, so that the replay reports it.
         let is_silent =
             cluster.act(&run.settings, &Paper, action).is_ok_and(|it| it.sent.is_empty());
         let is_idle = is_silent && before == server(&cluster);

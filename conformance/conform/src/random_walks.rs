@@ -20,7 +20,7 @@ use crate::refinement_mapping::Refinement;
 /// The number of runs.
 const RUNS: u64 = 32;
 
-/// The most steps of a run.
+/// The maximum number of steps in a run.
 const MAX_STEPS: usize = 80;
 
 /// The numbers of runs and steps.

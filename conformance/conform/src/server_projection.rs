@@ -1,4 +1,4 @@
-//! The part of a cluster's trace that concerns one server.
+//! The projection of a cluster's trace onto one server. The `trace` module creates and replays projections.
 
 use raft_core::NodeId;
 use raft_trace::{Action, Settings};

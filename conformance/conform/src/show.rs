@@ -1,5 +1,5 @@
-//! Reports of differences between production and the model, as text: the trace, the step, the way
-//! in which it was tried, and the parts that differ. Plain ASCII, at most 100 columns.
+//! Formats divergences between production and the model: the trace, the diverging step, the injected fault, and the
+//! fields that differ. The output is plain ASCII, at most 100 columns wide.
 
 use std::fmt::Write as _;
 
@@ -13,10 +13,10 @@ use crate::lockstep::{Difference, Divergence};
 /// The number of steps that are shown from the beginning of a long trace, and from its end.
 const ENDS: (usize, usize) = (3, 13);
 
-/// The most differing parts that are shown.
+/// The maximum number of differing fields to print.
 const MAX_DIFFERENCES: usize = 6;
 
-/// The most lines of a value.
+/// The maximum number of lines to print for one value.
 const MAX_LINES: usize = 2;
 
 /// Returns the report of a difference, in at most about thirty lines. `again` says how to reproduce

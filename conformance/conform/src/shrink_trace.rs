@@ -11,8 +11,8 @@ use super::Found;
 use super::server_projection::Projected;
 use renumber::{Numbers, possible};
 
-/// The most steps of the server that are performed, over all shorter traces that are tried. A step
-/// that is tried with crashes and failing disks counts as several steps.
+/// The budget for shrinking: the total number of steps replayed over all candidate traces. A step that is tested with
+/// crashes and disk errors counts as several steps.
 const MAX_STEPS: usize = 40_000;
 
 /// Returns the shortest trace of this server, among those tried, that still leads to a difference
@@ -45,7 +45,7 @@ struct Shrinking<'p, 'a, T> {
 
 impl<T: Fn(&Projected<'_>) -> Option<Found>> Shrinking<'_, '_, T> {
     fn leave_out_parts(&mut self) {
-        // The steps may be used up. The caller sees that as well.
+        // An error only means that the step budget is exhausted, which the caller checks too.
         let _ = delta_debug(self.best.trace.actions.len(), |range| {
             if self.steps == 0 {
                 return Err(());

@@ -1,10 +1,11 @@
 //! Tests of snapshot transfers, with connections that break and a receiver whose disk fails or
 //! loses power.
 //!
-//! Both sides are production code, without the connection: the frames of one side are encoded,
-//! decoded and given to the other side. After any disturbance of a transfer, two claims must hold.
-//! A file with a snapshot's name has exactly the bytes of this snapshot, also after a power loss.
-//! The next transfer without disturbance succeeds.
+//! The sender and the receiver are production code, without a socket: the frames of one side are encoded, decoded and
+//! passed to the other. Two invariants must hold after any fault in a transfer:
+//!
+//! - A file with a snapshot's name contains exactly that snapshot's bytes, even after a power loss.
+//! - The next fault-free transfer succeeds.
 
 use raft_checker::control::Control;
 use raft_core::{Bytes, Entry, InstallSnapshot, Payload, ReadRound, Snapshot, Term};
@@ -22,12 +23,11 @@ use crate::crash_states::left;
 use crate::lockstep::Divergence;
 use crate::refinement_mapping::{Refinement, SnapshotFile};
 
-/// The most parts in which a snapshot is sent.
+/// The maximum number of chunks in which a snapshot is sent.
 const MAX_CHUNKS: usize = 24;
 
-/// The most connections that an undisturbed transfer may need. If the received part of the file is
-/// torn, the first connection detects this at its end and removes the file. The second connection
-/// sends everything again.
+/// The maximum number of connections that a fault-free transfer may need. If a partially received file is torn, the
+/// first connection detects that at its end and deletes the file, and the second sends everything again.
 const MAX_CONNECTIONS: usize = 2;
 
 /// The number of orders in which two transfers are interleaved.
@@ -40,7 +40,7 @@ pub struct Transfers {
     pub snapshots: u64,
     /// Disturbed transfers, each followed by an undisturbed one.
     pub disturbed: u64,
-    /// Connections in all.
+    /// The total number of connections.
     pub connections: u64,
     /// Connections that the receiver ended because of wrong data or a failed disk operation.
     pub refused: u64,

@@ -1,9 +1,11 @@
-//! Performs a trace of a cluster on production servers.
+//! Replays a model trace on the production node. Start at [`replay`].
 //!
-//! The behaviour of a server depends only on its own state and its own inputs. So a trace is split
-//! into one run for each server, and each run is compared with the model separately. A trace need
-//! not be the run of a cluster: a trace that leads one server to a difference contains only the
-//! inputs of that server.
+//! A server's behaviour depends only on its own state and inputs. A trace is therefore split into the actions of each
+//! server, and each server is replayed separately, in a [`Lockstep`] with its model. The trace need not be a run of a
+//! whole cluster: a shrunk trace contains only the inputs of the server that diverges.
+//!
+//! The whole trace is first run on the model alone, so an invalid trace is reported as a [`BadTrace`] and not as a
+//! divergence.
 
 use std::collections::BTreeMap;
 
@@ -27,39 +29,40 @@ use crate::refinement_mapping::Refinement;
 #[doc(hidden)]
 pub use crate::former_paths::trace::*;
 
-/// The tests that are made in addition to the comparison after each step.
+/// Selects the tests to run in addition to the comparison after each step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effort {
-    /// Crashes inside each step.
+    /// Whether to simulate crashes within each step.
     pub crashes: bool,
-    /// Failing disk operations, batches, and tests of the inputs that copies accept. Without effect
-    /// unless `crashes` is set.
+    /// Whether to also inject disk errors, batch steps, and probe which inputs the servers accept. Ignored unless
+    /// `crashes` is set.
     pub rest: bool,
 }
 
-/// A limit on the steps that are repeated to return to a state where a fault or a batch can be
-/// tried. In traces that would exceed it, only a sample of the states is used.
+/// The budget of steps for re-executing a trace's prefix, which is how a disk error or a batch is tested in a state
+/// that cannot be copied. If a trace would exceed the budget, only a sample of those states is tested.
 const MAX_REPEATED_STEPS: usize = 50_000;
 
 /// The number of plain steps that take about as long as one step with crashes and failing disks.
 const FAULT_STEP_COST: usize = 8;
 
-/// The most servers in a trace: more than a real cluster has, and few enough to start all of them.
+/// The maximum number of servers in a trace: more than a real cluster has, but few enough to start them all.
 const MAX_SERVERS: u64 = 64;
 
-/// The longest command in a trace of the model, in bytes. The command becomes part of a value.
+/// The maximum length of a model command in bytes. The limit exists because each command is appended to a value in the
+/// key-value store.
 const MAX_NAME: usize = 256;
 
-/// The numbers of tests that were made with a trace.
+/// Counts of the tests performed while replaying a trace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct ReplayCounts {
-    /// Steps of servers.
+    /// The number of steps replayed, summed over all servers.
     pub steps: u64,
-    /// Inputs for which copies of both servers were tested: whether they accept the input.
+    /// The number of inputs used to probe whether both servers accept and reject the same inputs.
     pub asked: u64,
-    /// Moments inside steps at which a crash was simulated.
+    /// The number of points within steps at which a crash was simulated.
     pub crash_points: u64,
-    /// Different disks after these crashes, each followed by a start.
+    /// The number of distinct disk images that those crashes left. A server was restarted from each.
     pub disks: u64,
     /// Disk operations that were made to fail.
     pub faults: u64,
@@ -83,8 +86,9 @@ pub enum BadTrace {
     },
 }
 
-/// Performs a trace on production servers and compares them with the model. Returns a difference
-/// with a short trace that leads to it.
+/// Replays a model trace on production servers, and compares each server with the model after every step. Steps are
+/// also tested with crashes, disk errors and batching. Returns the counts of these tests and the first divergence, if
+/// any, with a shrunk trace that reproduces it.
 ///
 /// # Errors
 ///
@@ -106,8 +110,7 @@ pub fn replay(
         let found = projected.replay(&refinement, effort, control, &mut counts);
         progress.tried.fetch_add(counts.steps - before, Relaxed);
         if let Some(found) = found {
-            // If the difference needs no crashes and failing disks, shorter traces are tried
-            // without them.
+            // If the divergence occurred without faults, shrink without them too, which is much faster.
             let (effort, cost) = match found.variant {
                 FaultVariant::Plainly => (Effort::default(), 1),
                 _ => (effort, FAULT_STEP_COST),
@@ -122,7 +125,7 @@ pub fn replay(
 }
 
 impl<'a> Projected<'a> {
-    /// Returns the actions of each server.
+    /// Splits a cluster's trace into the actions of each server.
     pub(super) fn of(trace: &'a ClusterTrace) -> Vec<Projected<'a>> {
         let own = |id| trace.actions.iter().filter(move |action| action.server() == Some(id));
         let ids = (1..=trace.settings.servers).map(NodeId);
@@ -134,7 +137,8 @@ impl<'a> Projected<'a> {
         servers.collect()
     }
 
-    /// Performs the actions on a production server and compares it with the model. Adds the tests to `counts`.
+    /// Replays this server's actions on a production server in lockstep with the model, and returns the first
+    /// divergence. Adds the tests performed to `counts`.
     pub(super) fn replay(
         &self,
         refinement: &Refinement,
@@ -163,6 +167,8 @@ impl<'a> Projected<'a> {
         })
     }
 
+    /// Replays the action at index `place` and compares the two servers, with the additional tests that `effort`
+    /// selects.
     fn step<'w>(
         &self,
         server: ServerUnderTest<'w>,
@@ -238,8 +244,8 @@ fn commands(trace: &ClusterTrace) -> Vec<&Bytes> {
     commands
 }
 
-/// Returns the trace with the model's snapshot handles, so that the model can perform it. A
-/// recorded run has names of files as handles.
+/// Validates a trace by running it on the model, and returns a copy in which every snapshot has the model's handle. A
+/// run recorded from production uses file names as handles, which the model cannot read.
 pub(super) fn with_model_snapshots(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
     check(trace)?;
     let mut trace = trace.clone();

@@ -52,7 +52,7 @@ pub struct LocalTransition {
     to: Option<(usize, Renaming)>,
 }
 
-/// One of this many idle steps is tried after another step.
+/// One in this many idle steps (steps that do not change the server) is tested as the successor of another step.
 const IDLE_STEPS: u64 = 8;
 
 impl LocalTransition {
@@ -62,7 +62,7 @@ impl LocalTransition {
     }
 }
 
-/// The states of servers up to renaming, by their canonical form.
+/// The equivalence classes of server states under renaming of the servers, keyed by canonical form.
 struct Classes {
     renamings: Vec<Renaming>,
     /// The state of each canonical form, and the number of the renaming from its representative to that form.
@@ -78,9 +78,8 @@ impl Classes {
         least.map_or_else(|| (server.clone(), 0), |(place, server)| (server, place))
     }
 
-    /// Returns the canonical form of a server and of its action. The transition that the checker
-    /// has kept, out of several equivalent ones, depends on its threads. The canonical form does
-    /// not.
+    /// Returns the canonical form of a server and of its action. Which of several symmetric transitions the checker
+    /// keeps depends on thread scheduling; the canonical form does not.
     fn canonical_step(&self, server: &Server, action: &Action) -> (Server, Action) {
         let renamed = self.renamings.iter().map(|by| (by.server(server), by.action(action)));
         let least =
@@ -252,13 +251,14 @@ impl Paths {
         (self.states[step.state].server.id, actions)
     }
 
-    /// Returns the actions to try after a step: those that can follow it. Most of them are messages that the
-    /// server only answers. Some of these represent all.
+    /// Returns the actions to test after a step. All successors that change the server are included. Most successors
+    /// are messages that the server only replies to, and these are sampled.
     pub fn next(&self, step: &LocalTransition) -> impl Iterator<Item = Action> + '_ {
         self.following(step, true)
     }
 
-    /// Returns the actions that can follow a step: those that are `tried`, or the others.
+    /// Returns the successors of a step that are selected for testing if `tried` is true, and the skipped successors
+    /// otherwise.
     pub(crate) fn following(
         &self,
         step: &LocalTransition,
@@ -307,7 +307,7 @@ impl Paths {
     }
 }
 
-/// Returns the servers at the beginning of a configuration, each with its actions before.
+/// Returns each server in the initial state of a configuration, with the scripted actions that led it there.
 fn beginnings(config: &BoundedConfig) -> Vec<(Server, Vec<Action>)> {
     let prefix = script(config);
     let mut cluster = Cluster::boot(&config.settings, &Paper);

@@ -121,7 +121,8 @@ impl Lockstep<'_> {
 /// Returns the input that the model's node gets when the time of its next heartbeat or election has come.
 fn timer_input(node: &Node) -> Option<Input> {
     let Role::Leader(leadership) = &node.role else { return Some(Input::ElectionTimeout) };
-    // Here a transfer ends before the next heartbeat, and a leader that was removed steps down then.
+    // With these timeouts, a leadership transfer expires before the next heartbeat, and a leader that was removed from
+    // the cluster steps down at that point.
     let mut later = node.clone();
     if leadership.transfer.is_some() {
         step(&Paper, &mut later, Input::EndTransfer, &mut Vec::new());
@@ -166,7 +167,7 @@ impl Copy {
     }
 }
 
-/// Returns messages that validation just accepts or just refuses, each with a name for reports and
+/// Returns probe messages on either side of the boundaries of input validation, each with a description for reports and
 /// its sender.
 fn messages(node: &Node) -> Vec<(&'static str, NodeId, Message)> {
     let own = node.id();

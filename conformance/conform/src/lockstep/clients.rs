@@ -1,4 +1,5 @@
-//! The check of the answers to clients.
+//! Checks production's responses to clients: a command reported as successful must just have been applied, and a
+//! command reported as not executed must not be in the log.
 
 use raft_core::{Bytes, Entry, Index, Node, Payload};
 use raft_node::ProposeError;
@@ -11,15 +12,15 @@ use super::{Lockstep, Proposed};
 const TOLD: &str = "the command outcome reported to a client";
 
 impl Proposed {
-    /// Returns a command that a node has just got.
+    /// Records a command that has just been proposed to `node`.
     pub(super) fn to(node: &Node, command: Bytes) -> Proposed {
         let proposed = Proposed { term: node.current_term, command, index: None };
         let is_appended = node.log.entries().last().is_some_and(|entry| proposed.is_in(entry));
         Proposed { index: is_appended.then(|| node.log.last_index()), ..proposed }
     }
 
-    /// Returns whether a whole log has its entry. The inputs of a server may come from different runs of the cluster,
-    /// so an equal entry at another index is that of another client.
+    /// Returns whether `log`, which starts at index 1, contains this proposal's entry. A server's inputs may come from
+    /// different runs of the cluster, so an equal entry at another index belongs to another client.
     fn is_in_log(&self, log: &[Entry]) -> bool {
         let is_place = |index| self.index.is_none_or(|own| own == Index(index));
         (1..).zip(log).any(|(index, entry)| is_place(index) && self.is_in(entry))

@@ -1,4 +1,5 @@
-//! The comparison after each step.
+//! Compares the production server with the model server after a step: first their outputs, then the durable state, the
+//! volatile state and the state machine.
 
 use std::sync::PoisonError;
 
@@ -66,7 +67,7 @@ impl Lockstep<'_> {
         compare_state(&expected.state_machine, running)
     }
 
-    /// Returns production's process in the form of the model.
+    /// Converts production's volatile state into the model's representation.
     fn process(&self, expected: &Process, running: &Running) -> Process {
         let stepper = running.replica.stepper();
         let mut node = stepper.node().clone();

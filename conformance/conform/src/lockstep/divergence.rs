@@ -1,4 +1,4 @@
-//! A state or an answer in which production is not what the model says.
+//! Describes a divergence: a state or a response of the production server that differs from the model's.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use raft_support::difference::differences;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// The beginning of the model's side if the model allows several values.
+/// The prefix of `Divergence::model` when the model allows several values.
 const ONE_OF: &str = "one of ";
 
 /// A difference between the model and production. Each side is a value in JSON, or else a few words.
@@ -38,7 +38,7 @@ impl Divergence {
         Divergence::from_text(field, json(model), json(node))
     }
 
-    /// Returns the divergence of a node whose value is none of those that the model allows.
+    /// Creates a divergence for a production value that is not among the values that the model allows.
     pub(crate) fn of_several<T: Serialize>(field: &str, allowed: &[T], node: &T) -> Divergence {
         Divergence::from_text(field, format!("{ONE_OF}{}", json(allowed)), json(node))
     }
@@ -51,13 +51,13 @@ impl Divergence {
         Divergence { field: field.to_owned(), model: model.to_string(), node: node.to_string() }
     }
 
-    /// Returns the divergence of a node that fails where the model goes on.
+    /// Creates a divergence for a production server that fails where the model continues.
     pub(crate) fn failure(field: &str, failure: impl fmt::Display) -> Divergence {
         Divergence::from_text(field, "keeps running", failure)
     }
 
-    /// Returns the parts that differ, and at least one. If the model allows several values, returns the
-    /// parts of the value that differs in the fewest parts.
+    /// Returns the differing parts; the list is never empty. If the model allows several values, production is compared
+    /// with the closest of them.
     pub fn differences(&self) -> Vec<Difference> {
         let is_name = self.field.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
         let name = if is_name { &self.field } else { "" };
@@ -67,7 +67,7 @@ impl Divergence {
         })
     }
 
-    /// Returns `None` unless both sides are values.
+    /// Compares the two sides structurally. Returns `None` unless both are JSON.
     fn parts(&self, name: &str) -> Option<Vec<Difference>> {
         let allowed = match self.model.strip_prefix(ONE_OF) {
             Some(list) => serde_json::from_str(list).ok()?,

@@ -1,4 +1,4 @@
-//! The timer that starts elections and sends heartbeats: when it runs, when it is reset, and what it is for.
+//! Fires and checks production's timer, which triggers heartbeats on a leader and elections on any other server.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -42,9 +42,9 @@ impl Lockstep<'_> {
     }
 }
 
-/// Returns false if an action is the timer of another role: only leaders send heartbeats, and only
-/// the other servers start elections. The model ignores such a timer, and production has only one
-/// timer.
+/// Returns false if `action` fires a timer that does not run in the server's role: only leaders send heartbeats, and
+/// only other servers start elections. The model ignores such an action, and production cannot perform it because it
+/// has a single timer.
 pub(crate) fn timer_runs(server: &Server, action: &Action) -> bool {
     let leads = server.process.as_ref().map(|process| process.node.is_leader());
     match action {
@@ -59,8 +59,9 @@ pub(super) fn is_in_contact(server: &Server) -> bool {
     matches!(role, Some(Role::Follower { in_contact: true, .. }))
 }
 
-/// Lets the timer of a server run out until it starts an election or sends heartbeats. Returns the time. A
-/// server that does not vote or restores a snapshot leaves the first elections to others.
+/// Advances the clock until the server's timer triggers an election or a heartbeat, and returns the new time. A
+/// non-voter, or a server that is restoring a snapshot, skips its first few elections, so its timer may have to expire
+/// several times.
 pub(super) fn run_out(replica: &mut Replica, watcher: &Mutex<Watcher>) -> Duration {
     let node = replica.stepper().node();
     let waits = replica.restores() || !node.membership.is_voter(node.id());

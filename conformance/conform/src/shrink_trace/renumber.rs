@@ -15,8 +15,8 @@ use raft_trace::{Action, Settings};
 use raft_view::properties::PropertySet;
 use raft_view::snapshot_data::{decode, encode};
 
-/// Returns those of the actions that the model's server can perform without breaking a property. A
-/// sync takes at most as many writes as there are.
+/// Keeps only the actions that the model server can perform without violating a property. Each sync is capped at the
+/// number of pending writes.
 pub(super) fn possible(settings: &Settings, id: NodeId, actions: Vec<Action>) -> Vec<Action> {
     let mut server = Server::boot(settings, &Paper, id);
     let mut done = Vec::with_capacity(actions.len());
