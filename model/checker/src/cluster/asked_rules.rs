@@ -1,4 +1,6 @@
-//! The paper's rules, with a record of what was asked: in one step, or in a whole search.
+//! Wrappers around the paper's rules that record which rules the node consulted: [`Listening`] for a single step, and
+//! [`Noting`] for a whole search. A mutant changes the answer of a [`Rule`], so it can make a difference only where
+//! that rule is consulted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,12 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use raft_core::{Paper, Rule, Rules};
 pub use raft_view::asked_rules::{Answer, Listening};
 
-/// The paper's rules, which record the rules that were ever asked.
+/// A [`Rules`] implementation that answers like [`Paper`], and records every rule that the node consults.
 ///
 /// Clones share the record.
 #[derive(Clone, Debug)]
 pub struct Noting {
-    /// A flag for each rule, in the order of [`Rule::ALL`].
+    /// One flag per rule, in the order of [`Rule::ALL`]. It is set when the rule is first consulted.
     asked: Arc<[AtomicBool; Rule::ALL.len()]>,
 }
 
@@ -22,14 +24,14 @@ impl Default for Noting {
 }
 
 impl Noting {
-    /// Returns the rules that were asked in some step.
+    /// Returns the rules that the node has consulted in at least one step.
     pub fn asked(&self) -> Vec<Rule> {
         let all = Rule::ALL.iter().zip(&*self.asked);
         all.filter(|(_, asked)| asked.load(Ordering::Relaxed)).map(|(rule, _)| *rule).collect()
     }
 
     fn note(&self, rule: Rule) {
-        // Most rules are asked again and again, by all threads.
+        // All threads consult the same rules constantly. Reading before writing avoids contention on the cache line.
         let asked = &self.asked[rule as usize];
         if !asked.load(Ordering::Relaxed) {
             asked.store(true, Ordering::Relaxed);

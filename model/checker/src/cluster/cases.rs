@@ -1,4 +1,5 @@
-//! The steps of the node inside an action of a server, as cases of [`raft_steps`].
+//! Records the steps that the node takes during one action of a server, as test cases of [`raft_steps`]. One action can
+//! comprise several steps, for example a delivery followed by the completion of its write.
 
 use std::cell::RefCell;
 
@@ -10,7 +11,8 @@ use raft_view::protocol::{Memory, Protocol};
 use super::server::Server;
 
 impl Server {
-    /// Returns the steps that the node takes in an action, in order; none if the action is impossible.
+    /// Returns the steps that the node takes during an action, in order. The list is empty if the action is not
+    /// enabled.
     pub fn cases(
         &self,
         settings: &Settings,
@@ -23,7 +25,7 @@ impl Server {
     }
 }
 
-/// A protocol that notes what it is asked to do.
+/// A [`Protocol`] that delegates to another, and records each step and restart as a [`Case`].
 struct Recorder<'p> {
     protocol: &'p dyn Protocol,
     cases: RefCell<Vec<Case>>,
@@ -41,7 +43,7 @@ impl Protocol for Recorder<'_> {
         disk: PersistentState,
         applied: Index,
     ) -> Result<Node, HaltReason> {
-        // The case of a restart has the disk as a node, and the state machine as its commit index.
+        // A restart case encodes the disk contents as a node, and the applied index as that node's commit index.
         if let Ok(node) = Node::restart(&Paper, config.clone(), disk.clone(), applied) {
             let server = LoneServer::of(Node { commit_index: applied, ..node });
             self.cases.borrow_mut().push(Case::new(server, Stimulus::Restart));

@@ -1,8 +1,8 @@
-//! Hashes that do not change from one start of a program to the next.
+//! Fingerprints: hashes that are the same in every execution of a program, so that searches are reproducible.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
-/// Returns a hash of 64 bits, made with fixed keys.
+/// Returns the 64-bit hash of a value, computed with fixed keys.
 pub(crate) fn fingerprint(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }

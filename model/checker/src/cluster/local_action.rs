@@ -1,4 +1,5 @@
-//! The actions that a server can do by itself, and which of them are enabled in a state.
+//! The local actions of a server, which are all its actions except receiving a message, and the guards that enable
+//! them.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,8 @@ use raft_trace::Settings;
 
 use super::server::Server;
 
-/// An action of one server, without the details that its cluster fills in. It is small and `Copy`.
+/// A compact, `Copy` form of a server's action. It omits the server's id, the proposed command and the read id, which
+/// `Used::complete` fills in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LocalAction {
     ElectionTimeout,
@@ -27,8 +29,8 @@ pub(crate) enum LocalAction {
     Restart,
 }
 
-/// Returns the enabled actions of a server in a fixed order, except for changes of the members. Leaves out those that
-/// cannot change anything, and those that lead beyond `max_term`.
+/// Returns the enabled local actions of a server in a fixed order, except for membership changes, which depend on the
+/// bounds. Omits timeouts that the server's role ignores, and actions that would start a term above `max_term`.
 pub(super) fn enabled(server: &Server, settings: &Settings, max_term: Term) -> Vec<LocalAction> {
     let Some(process) = &server.process else { return vec![LocalAction::Restart] };
     let node = &process.node;
@@ -64,7 +66,7 @@ pub(super) fn enabled(server: &Server, settings: &Settings, max_term: Term) -> V
     actions
 }
 
-/// A set of the servers n1 to n16, one bit for each.
+/// A bit set of the servers n1 to n16. Unlike a `BTreeSet`, it lets [`LocalAction`] be `Copy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ServerSet(u16);
 

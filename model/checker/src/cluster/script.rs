@@ -1,9 +1,9 @@
-//! The start of a search: the first start of the cluster, or the end of a script.
+//! Scripts: fixed sequences of actions that lead from a freshly booted cluster to the initial state of a search.
 //!
-//! Some known situations are too deep for a search, like the second half of Figure 8 or those that
-//! need five servers. A script leads to such a situation, and the search explores everything from
-//! there on. A line of a script is a text from the action column of a run's table, or the beginning
-//! of such a text. So the first steps of any run can be used as a script.
+//! Some known situations are too deep for a search to reach, such as the second half of Figure 8 or situations that
+//! need five servers. A script leads to such a situation, and the search explores everything from there. Each line of a
+//! script is the description of an action, as printed in the action column of a run's table, or a prefix of that
+//! description. So the first steps of any printed run can be used as a script.
 
 use raft_core::Paper;
 use raft_trace::{Action, Settings};
@@ -14,31 +14,31 @@ use raft_view::protocol::Protocol;
 use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Bounds, Used};
 
-/// A cluster from which a search begins.
+/// The initial state of a search, and a record of the script that led to it.
 pub(crate) struct Start {
     pub(crate) cluster: Cluster,
-    /// The part of each budget that was used on the way.
+    /// The budgets that the script has used.
     pub(crate) used: Used,
-    /// The actions on the way.
+    /// The actions that the script executed.
     pub(crate) actions: Vec<Action>,
-    /// The properties that were broken on the way.
+    /// The violations during the script, limited to the properties whose violation ends a search.
     pub(crate) broken: PropertySet,
-    /// The witnesses that were reached on the way.
+    /// The witnesses that were reached during the script.
     pub(crate) witnessed: WitnessSet,
 }
 
-/// A line of a script that names no action which is possible there.
+/// A script line that matches no enabled action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BadLine {
-    /// Its place, counted from 1.
+    /// The line number, counted from 1.
     pub(crate) step: usize,
-    /// The line.
+    /// The text of the line.
     pub(crate) line: String,
-    /// The actions that are possible there.
+    /// The descriptions of the actions that are enabled at that point.
     pub(crate) possible: Vec<String>,
 }
 
-/// The way from a cluster, usually at its first start, to the start of a search.
+/// The lines of a script, with the settings and bounds under which they are executed.
 #[derive(Clone, Copy)]
 pub(crate) struct Script<'a> {
     pub(crate) settings: &'a Settings,
@@ -47,13 +47,13 @@ pub(crate) struct Script<'a> {
 }
 
 impl Script<'_> {
-    /// Returns the start to which the script leads. Under a mutant, lines that it has made
-    /// impossible are skipped.
+    /// Runs the script on a freshly booted cluster. Lines that match no enabled action are skipped, because a mutant
+    /// may have disabled them.
     pub(crate) fn start(self, protocol: &dyn Protocol) -> Start {
         self.start_from(&Cluster::boot(self.settings, protocol), protocol)
     }
 
-    /// Returns the start to which the script leads from a cluster.
+    /// Runs the script like [`Script::start`], but from the given cluster.
     pub(crate) fn start_from(self, cluster: &Cluster, protocol: &dyn Protocol) -> Start {
         let mut start = before(cluster);
         for line in self.lines {
@@ -64,7 +64,7 @@ impl Script<'_> {
         start
     }
 
-    /// Checks whether every line is possible under the paper's rules, beginning with a cluster.
+    /// Checks that every line matches an enabled action when the script runs from `cluster` under the paper's rules.
     pub(crate) fn check(self, cluster: &Cluster) -> Result<(), BadLine> {
         let mut start = before(cluster);
         for (place, line) in self.lines.iter().enumerate() {
@@ -75,7 +75,8 @@ impl Script<'_> {
         Ok(())
     }
 
-    /// Returns the first possible action whose description is the line, or begins with it.
+    /// Returns the enabled action whose description equals the line, or else the first whose description starts with
+    /// it. The error lists the descriptions of all enabled actions.
     fn find(
         self,
         start: &Start,
@@ -83,7 +84,7 @@ impl Script<'_> {
         line: &str,
     ) -> Result<Action, Vec<String>> {
         let mut possible = budget::possible(&start.cluster, self.settings, self.bounds, start.used);
-        // A leader refuses some changes of the members.
+        // A leader refuses some membership changes, which shows only when the action is tried.
         possible
             .retain(|action| start.cluster.clone().act(self.settings, protocol, action).is_ok());
         let texts: Vec<String> = possible.iter().map(describe_action).collect();
@@ -102,7 +103,7 @@ impl Script<'_> {
     }
 }
 
-/// Returns the start before the first line.
+/// Returns the `Start` of an empty script.
 fn before(cluster: &Cluster) -> Start {
     let (used, actions, broken, witnessed) = Default::default();
     Start { cluster: cluster.clone(), used, actions, broken, witnessed }

@@ -1,4 +1,5 @@
-//! What an observer sees of a server of the model: its view, and what only raft-core has, in words.
+//! Presents a [`Server`] to observers: as a [`View`] for properties and diagrams, and as text for the state that is
+//! specific to raft-core. [`server`](super::server) explains how the types that stand for a server relate.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -27,8 +28,8 @@ impl Viewed for Server {
     }
 }
 
-/// Describes a server like [`describe_server`], with the state that only its role has, its disk if this
-/// differs from the process, and the messages that wait for writes.
+/// Describes a server like [`describe_server`], and adds its role-specific state, its disk if writes are pending, the
+/// length of its apply queue, and the messages in its outbox.
 ///
 /// A candidate shows `votes n2 n3`, and a pre-candidate `pre-votes n2`. A leader shows the progress of each follower:
 /// `n2 1<3` is match index 1 and next index 3, and `n2 1<3?` the same while the leader probes.
@@ -96,7 +97,7 @@ fn details(server: &Server, process: &Process) -> Vec<String> {
     details
 }
 
-/// Says what the disk has, while writes are on their way to it.
+/// Describes the durable state. It is shown while writes are pending, when it differs from the node's state.
 fn of_disk(disk: &PersistentState) -> String {
     let vote = disk.voted_for.map(|candidate| format!(", voted for {candidate}"));
     let last = match disk.log.last() {
@@ -106,7 +107,7 @@ fn of_disk(disk: &PersistentState) -> String {
     format!("on its disk: term {}{}, {last}", disk.current_term, vote.unwrap_or_default())
 }
 
-/// Says what only a server of this role knows.
+/// Describes the role-specific state: a follower's leader, a candidate's votes, or a leader's replication progress.
 fn of_role(role: &Role) -> Vec<String> {
     let some = |what: &str, servers: &BTreeSet<NodeId>| {
         (!servers.is_empty()).then(|| format!("{what} {}", servers.iter().join(" ")))

@@ -1,4 +1,4 @@
-//! The configurations that the program carries, or those of a directory.
+//! The catalog of named configurations: either embedded in the binary, or read from a directory.
 
 use std::path::Path;
 
@@ -11,15 +11,15 @@ use super::file::{ConfigErrors, QueriedConfig};
 use crate::config::embedded::embedded;
 use crate::query::Query;
 
-/// Configurations to choose from.
+/// A set of configurations, sorted by tier and then by name.
 pub struct Catalog {
     configs: Vec<BoundedConfig>,
-    /// Those of each configuration.
+    /// The queries of each configuration, in the same order as `configs`.
     queries: Vec<Vec<Query>>,
 }
 
 impl Catalog {
-    /// Opens the configurations in a folder, or those that the program carries.
+    /// Reads the configurations in a folder, or returns the embedded configurations if no folder is given.
     ///
     /// # Errors
     ///
@@ -33,7 +33,7 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// [`ConfigError`] of the first one that cannot be used.
+    /// The [`ConfigError`] of the first invalid configuration.
     #[inline]
     pub fn embedded() -> Result<Catalog, ConfigError> {
         let parse = |(name, text): &(&str, &str)| {
@@ -93,7 +93,7 @@ impl Catalog {
         &self.configs
     }
 
-    /// Returns the same with their queries.
+    /// Returns all configurations together with their queries.
     #[doc(hidden)]
     pub fn all_with_queries(&self) -> Vec<QueriedConfig> {
         self.matching(|_| true)
@@ -104,9 +104,9 @@ impl Catalog {
         self.configs.iter().filter(|config| config.tier == tier).cloned().collect()
     }
 
-    /// Returns the configurations with these names and those of a tier, each once. Without names
-    /// and without a tier, returns the default configurations. A configuration whose `any_network_in` is the
-    /// tier is returned with any network.
+    /// Returns the named configurations and all configurations of a tier, without duplicates. With neither names nor a
+    /// tier, returns the default tier. A configuration whose `any_network_in` equals the tier is also returned, with
+    /// its network set to [`Network::Any`].
     ///
     /// # Errors
     ///
@@ -121,11 +121,11 @@ impl Catalog {
         Ok(chosen.into_iter().map(|it| it.config).collect())
     }
 
-    /// Does what [`choose`](Catalog::choose) does, and keeps the queries.
+    /// Selects configurations like [`choose`](Catalog::choose), and returns them with their queries.
     ///
     /// # Errors
     ///
-    /// The same, with all errors of a named file.
+    /// As for [`choose`](Catalog::choose), but with all errors of a named file instead of only the first.
     #[inline]
     pub fn choose_with_queries(
         &self,
@@ -154,7 +154,7 @@ impl Catalog {
         Ok(once)
     }
 
-    /// Returns the configuration with that name, or the one in that file.
+    /// Returns the configuration with this name. If `name` is the path of a file, reads that file instead.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! What a configuration claims when it holds, in one sentence.
+//! Formats the scope of a successful check as one sentence, so that a verdict states its bounds.
 
 use raft_support::quantity::counted;
 use raft_view::bounds::{self, Budget};
@@ -7,7 +7,7 @@ use raft_view::verdict::Network;
 use crate::cluster::budget::Bounds;
 use crate::config::BoundedConfig;
 
-/// Returns the claim: what may happen any number of times, and then what is bounded.
+/// Describes the scope of a configuration: first the unbounded kinds of events, then the bounds. For example:
 ///
 /// `any network, any number of crashes; up to 2 terms and 1 command`
 pub fn claim(config: &BoundedConfig) -> String {
@@ -23,12 +23,12 @@ pub fn claim(config: &BoundedConfig) -> String {
     claim_over(&network, &config.bounds)
 }
 
-/// Returns the claim for some bounds, and a network that is given in words.
+/// Describes the scope like [`claim`], given the bounds and a description of the network.
 pub fn claim_over(network: &str, bounds: &Bounds) -> String {
     bounds::claim(network, bounds.max_term, &budgets(bounds))
 }
 
-/// Returns the bounds on what happens beside terms and messages.
+/// Returns the budgets for commands, reads, crashes, snapshots, leadership transfers and membership changes.
 pub(crate) fn budgets(bounds: &Bounds) -> [(Budget, u8); 6] {
     [
         (Budget::Commands, bounds.proposals),

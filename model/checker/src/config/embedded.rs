@@ -1,4 +1,4 @@
-//! Files of the repository that the program carries.
+//! Embeds files of the repository in the binary at compile time.
 
 /// Pairs each name with the text of its file. The folder needs a link in `packaged`: see `build.rs`.
 macro_rules! embedded {

@@ -1,7 +1,7 @@
-//! Which configurations have which features of Raft together.
+//! The pairwise coverage of Raft's features by the configurations, and the page `specs/features.md` that reports it.
 //!
-//! A mistake often needs two features at once: a snapshot and a change of the members, a read and a transfer. A
-//! configuration finds it only if its cluster has both.
+//! A bug often needs two features at once, such as a snapshot and a membership change, or a read and a leadership
+//! transfer. A configuration can find such a bug only if it enables both.
 
 use std::fmt::Write as _;
 
@@ -12,7 +12,7 @@ use crate::config::BoundedConfig;
 
 macro_rules! features {
     ($($(#[$about:meta])+ $feature:ident $name:literal $is_in:expr;)+) => {
-        /// A part of Raft, or of what surrounds it, that a configuration has or lacks.
+        /// A feature of Raft or of its environment that a configuration can enable.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Feature {
             $($(#[$about])+ $feature,)+
@@ -22,12 +22,12 @@ macro_rules! features {
             /// All features, in the order of the page.
             pub const ALL: [Feature; [$($name),+].len()] = [$(Feature::$feature),+];
 
-            /// Returns its name on the page.
+            /// Returns the feature's name in `specs/features.md`.
             pub const fn name(self) -> &'static str {
                 match self { $(Feature::$feature => $name,)+ }
             }
 
-            /// Returns whether a configuration has it.
+            /// Returns whether a configuration enables this feature.
             pub fn is_in(self, config: &BoundedConfig) -> bool {
                 let is_in: fn(&BoundedConfig) -> bool = match self { $(Feature::$feature => $is_in,)+ };
                 is_in(config)
@@ -39,7 +39,7 @@ macro_rules! features {
 features! {
     /// More than one term.
     Elections "several terms" |it| it.bounds.max_term > 1;
-    /// Commands of clients.
+    /// Client commands.
     Commands "commands" |it| it.bounds.proposals > 0;
     /// Crashes and restarts.
     Crashes "crashes" |it| it.bounds.crashes > 0;
@@ -47,9 +47,9 @@ features! {
     Snapshots "snapshots" |it| it.bounds.snapshots > 0;
     /// Linearizable reads.
     Reads "reads" |it| it.bounds.reads > 0;
-    /// Transfers of the leadership.
+    /// Leadership transfers.
     Transfers "transfers" |it| it.bounds.transfers > 0;
-    /// Changes of the members.
+    /// Membership changes.
     Members "changes of members" |it| it.bounds.changes > 0;
     /// Writes that wait for the disk.
     QueuedDisk "a queued disk" |it| it.settings.disk == DiskMode::Queued;
@@ -73,7 +73,8 @@ pub fn pairs(configs: &[BoundedConfig]) -> Vec<([Feature; 2], Vec<&BoundedConfig
     pairs.map(with_both).collect()
 }
 
-/// Returns the text of the page `specs/features.md`. The configurations come in the order of their tiers.
+/// Returns the text of the page `specs/features.md`. `configs` must be sorted by tier, because the page names the first
+/// configuration that covers each pair.
 pub fn page(configs: &[BoundedConfig]) -> String {
     let mut page = PREFACE.to_owned();
     for ([one, other], have) in pairs(configs) {

@@ -1,7 +1,20 @@
-//! Bounded configurations: small TOML files that define the cluster to explore, and what to ask about it.
+//! Bounded configurations: small TOML files that define the cluster to explore, and the queries to check on it.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `bounded_config` | [`BoundedConfig`] and its validation |
+//! | `file` | the TOML format, and [`QueriedConfig`], which adds the queries |
+//! | `recovering_toml` | a TOML reader that continues after an error |
+//! | `catalog`, `embedded` | [`Catalog`]: finds configurations by name or tier, in the binary or in a directory |
+//! | [`claim`] | the sentence that states the scope of a verdict |
+//! | [`features`] | which pairs of Raft's features the configurations cover |
+//! | `trivial_queries` | detects settings that can make a query hold trivially |
+//!
+//! A configuration is validated when it is parsed. Its fields are public, so code that modifies them should call
+//! [`QueriedConfig::validate`].
 
-// The functions that lead to a TOML parser are `#[inline]`. So its many instances are compiled in the
-// programs, which are not optimised, and not in this crate.
+// Every function that calls the TOML parser, directly or not, is `#[inline]`. The parser's many generic instantiations
+// are then compiled in the calling programs, which are built without optimisation, instead of in this crate.
 
 mod bounded_config;
 mod catalog;

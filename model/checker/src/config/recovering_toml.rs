@@ -1,4 +1,4 @@
-//! Reads a TOML document past its errors, so that all of them can be reported at once.
+//! A TOML reader with error recovery, so that all errors in a file can be reported at once.
 
 use std::ops::Range;
 
@@ -9,14 +9,15 @@ use toml::de::{DeTable, DeValue, Deserializer};
 
 use crate::query::text_error::Mistake;
 
-/// The most errors that are reported for a file.
-pub(super) const MOST_ERRORS: usize = 20;
+/// The maximum number of errors that are reported for one file.
+pub(super) const MAX_ERRORS: usize = 20;
 
-/// Returns the value without the keys that are wrong, and the first error of each line. All keys of `T` must be optional.
+/// Deserializes `text`, dropping each invalid key and trying again. Returns the value and the first error of each line.
+/// All keys of `T` must be optional.
 pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake>) {
     let blanks = with_plain_spaces(text);
     let (mut table, mut errors) = DeTable::parse_recoverable(&blanks);
-    errors.truncate(MOST_ERRORS);
+    errors.truncate(MAX_ERRORS);
     let value = loop {
         let error = match T::deserialize(Deserializer::from(table.clone())) {
             Ok(value) => break value,
@@ -24,7 +25,7 @@ pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake
         };
         let is_removed = error.span().is_some_and(|it| remove(table.get_mut(), it.start));
         errors.push(error);
-        if !is_removed || errors.len() >= MOST_ERRORS {
+        if !is_removed || errors.len() >= MAX_ERRORS {
             break T::default();
         }
     };
@@ -39,7 +40,8 @@ pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake
     (value, mistakes.unique_by(|it| text[..it.span.start].rfind('\n')).collect())
 }
 
-/// Replaces the non-breaking and other spaces that text from a web page has. A blank for each byte keeps all offsets.
+/// Replaces non-ASCII whitespace, such as the non-breaking spaces in text pasted from a web page, with plain spaces.
+/// Each byte becomes one space, so that all byte offsets stay valid.
 pub(crate) fn with_plain_spaces(text: &str) -> String {
     let plain = |it: char| match it {
         _ if it.is_whitespace() && !it.is_ascii() => std::iter::repeat_n(' ', it.len_utf8()),
@@ -48,7 +50,7 @@ pub(crate) fn with_plain_spaces(text: &str) -> String {
     text.chars().flat_map(plain).collect()
 }
 
-/// Removes the innermost key whose name or value contains a byte. Returns whether there was one.
+/// Removes the innermost key whose name or value covers the byte offset `at`. Returns whether a key was removed.
 fn remove(table: &mut DeTable<'_>, at: usize) -> bool {
     for (_, value) in table.iter_mut() {
         if let DeValue::Table(inner) = value.get_mut()
@@ -61,7 +63,8 @@ fn remove(table: &mut DeTable<'_>, at: usize) -> bool {
     found.map(|(key, _)| key.clone()).and_then(|key| table.remove(&key)).is_some()
 }
 
-/// The span of a table with a header covers only that header.
+/// Returns whether a value covers the byte offset `at`. It has to recurse, because the span of a table with a
+/// `[header]` covers only that header.
 fn contains(value: &Spanned<DeValue<'_>>, at: usize) -> bool {
     let is_inside = match value.get_ref() {
         DeValue::Array(items) => items.iter().any(|it| contains(it, at)),
@@ -73,7 +76,7 @@ fn contains(value: &Spanned<DeValue<'_>>, at: usize) -> bool {
     is_inside || (value.span().start..=value.span().end).contains(&at)
 }
 
-/// Returns the place of a key, at the top or in a table.
+/// Returns the byte range of a key, either at the top level or in a top-level table.
 #[inline]
 pub(super) fn place_of(text: &str, name: &str) -> Option<Range<usize>> {
     let top = DeTable::parse_recoverable(text).0.into_inner();

@@ -1,4 +1,5 @@
-//! The settings that fix something which a query reads. They can make it hold for no good reason.
+//! Detects settings that can make a query hold trivially, because they keep constant a part of the state that the query
+//! reads. For example, a query about crashed servers tests nothing if the bounds allow no crash.
 
 use raft_core::{Index, Log, Payload};
 use raft_trace::{ApplyMode, DiskMode, Settings};
@@ -8,16 +9,17 @@ use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
 use crate::query::formula::{Aspect, Footprint};
 
-/// Something that cannot vary, and how to let it.
+/// A part of the state that the configuration keeps constant, and the setting that lets it vary.
 pub(crate) struct Fixed {
     pub(crate) what: &'static str,
-    /// For `raftcheck check`.
+    /// The setting as a flag of `raftcheck check`.
     pub(crate) flag: &'static str,
-    /// For a scenario, which has no flags.
+    /// The setting as a TOML key, for scenarios, which have no flags.
     pub(crate) key: &'static str,
 }
 
-/// `start` is the cluster before its script.
+/// Returns the parts of the state that a query reads and that the configuration keeps constant. `start` is the cluster
+/// before the script runs.
 pub(crate) fn fixed_by_settings(
     query: &Footprint,
     config: &BoundedConfig,

@@ -2,28 +2,31 @@
 //! the cluster can elect a leader and make progress.
 //!
 //! This is bounded liveness, checked in every state under one fair schedule. Exactly: start from the state, lift all
-//! bounds, and do the following for *every* majority, with the other servers down.
+//! bounds, and do the following for *every* majority, with the other servers down. The majority's servers are called
+//! *live*.
 //!
 //! 1. Restart the majority's servers.
 //! 2. In each round, end leadership transfers, let leaders send heartbeats, finish all writes, deliver every message,
 //!    and let leaders check their quorum.
-//! 3. If no live leader made progress, one election timer runs out. The servers take turns: first the voters, from the
-//!    least up-to-date log on. A server misses its turn if its timer was reset since the turns began.
-//! 4. When nothing else waits, begin a new read, and after that propose a new command.
+//! 3. If no live leader made progress, one election timer fires. The servers take turns, voters first, starting with
+//!    the least up-to-date log. A server loses its turn if its timer was reset since the turns began.
+//! 4. When no other work is outstanding, start a new read, and after that propose a new command.
 //!
-//! Within [`rounds`] such rounds and one for the read, nothing waits any more:
+//! Within [`rounds`] such rounds, plus one for the read, no work is outstanding:
 //!
 //! - one of the live members leads, and has no transfer or membership change in progress;
 //! - all live members, learners too, have the same log, and have committed and applied all of it;
 //! - every read that they had accepted is served or refused;
 //! - the new read is served, and the new command is applied.
 //!
-//! A live leader of the newest term among the live servers makes progress in every round, without another election.
+//! A live leader with the highest term among the live servers must make progress in every round, without another
+//! election.
 //!
-//! If the members of the cluster change, a majority is a set of servers with a majority of each configuration that
-//! may be in force: the latest committed one, and all later ones in some log or in a message that may still reach one.
+//! With membership changes, a majority is a set of servers that contains a majority of every configuration that may be
+//! in force: the latest committed configuration, and every later configuration in a log or in a message that may still
+//! be accepted.
 //!
-//! Witness: a majority recovered from a state in which none of its servers led.
+//! Witness: a majority recovered from a state in which none of its servers was a leader.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -41,13 +44,13 @@ use crate::cluster::Cluster;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Server, leadership};
 use crate::node_properties::fair_schedule::{FairSchedule, Recorded};
-use crate::node_properties::stall::{MORE_ROUNDS, Stall};
+use crate::node_properties::stall::{STALL_ROUNDS, Stall};
 use crate::node_properties::unfolded_server::UnfoldedServer;
 
-/// The command that shows that the cluster commits again.
+/// The command that is proposed to show that the cluster commits again.
 const COMMAND: &str = "recovered";
 
-/// The read that shows that it serves reads again. Those of a search begin at 1.
+/// The id of the read that shows that the cluster serves reads again. A search numbers its own reads from 1.
 const READ: ReadId = ReadId(0);
 
 /// A majority that does not recover.
@@ -57,10 +60,10 @@ pub struct Stuck {
     pub majority: Vec<NodeId>,
 }
 
-/// The recoveries that are known to succeed, under one protocol and its settings.
+/// A cache of the recoveries that have succeeded. It is valid for one protocol and one set of settings.
 ///
-/// Once every message has arrived, the servers of many states are the same, and so is the rest of their
-/// recovery. They are kept as 64-bit hashes, like the states of a bounded network.
+/// Many states lead to the same servers once all messages are delivered, and from there the recovery is identical. The
+/// cache stores 64-bit fingerprints, as the search of a bounded network does for its states.
 #[derive(Debug, Default)]
 pub struct KnownRecoveries(Mutex<HashSet<u64>>);
 
@@ -74,7 +77,8 @@ impl KnownRecoveries {
     }
 }
 
-/// Tries every majority. Returns whether one of them had to elect a leader first.
+/// Checks that every majority recovers from a state. Returns whether the witness was reached: some majority had to
+/// elect a leader first.
 ///
 /// # Errors
 ///
@@ -87,7 +91,7 @@ pub fn check(
     check_unknown(settings, protocol, cluster, &KnownRecoveries::default())
 }
 
-/// Does the same as [`check`], and leaves out what is known.
+/// Checks a state like [`check`], but skips the recoveries that are cached in `known`, and adds new successes to it.
 ///
 /// # Errors
 ///
@@ -117,7 +121,8 @@ pub fn check_unknown(
     Ok(elected)
 }
 
-/// Runs the recovery of a majority again, and goes on after it has failed.
+/// Builds the counterexample for a majority that does not recover: reruns its recovery for [`STALL_ROUNDS`] rounds, and
+/// records the steps.
 pub(crate) fn stall(
     settings: &Settings,
     protocol: &dyn Protocol,
@@ -128,22 +133,22 @@ pub(crate) fn stall(
         Recovery::begin(settings, protocol, cluster, majority, &may_be_in_force(cluster));
     recovery.schedule.record();
     let mut is_endless = !recovery.schedule.settle();
-    for _ in 0..MORE_ROUNDS {
+    for _ in 0..STALL_ROUNDS {
         is_endless = is_endless || recovery.round() == Round::Endless;
     }
     let waiting = if is_endless { Some(Waiting::Rest) } else { recovery.waiting() };
     Stall { waiting: waiting.map(|it| it.to_string()), steps: recovery.schedule.take_recorded() }
 }
 
-/// Restarts all servers, and runs the schedule of a recovery without its new read and command, until `is_done` accepts
-/// a step. Returns the steps if it accepts none.
+/// Restarts all servers and runs the recovery schedule, without the new read and command, until `is_done` returns true
+/// for a step. Returns `None` in that case, and the recorded steps if the rounds run out first.
 pub(crate) fn without_faults(
     settings: &Settings,
     protocol: &dyn Protocol,
     servers: Vec<Server>,
     mut is_done: impl FnMut(&Recorded) -> bool,
 ) -> Option<Vec<Recorded>> {
-    let most_rounds = rounds(servers.len()) + MORE_ROUNDS;
+    let max_rounds = rounds(servers.len()) + STALL_ROUNDS;
     let mut schedule = FairSchedule::new(settings, protocol, servers);
     schedule.record();
     schedule.all(|server| Action::Restart { server });
@@ -151,7 +156,7 @@ pub(crate) fn without_faults(
     let mut recovery =
         Recovery { schedule, turns, attempts: 2, needs_read: false, needs_command: false };
     let mut is_endless = !recovery.schedule.settle();
-    for _ in 0..most_rounds {
+    for _ in 0..max_rounds {
         let new = recovery.schedule.take_recorded();
         if new.iter().any(&mut is_done) {
             return None;
@@ -162,8 +167,9 @@ pub(crate) fn without_faults(
     Some(steps)
 }
 
-/// Returns the latest committed configuration, and all later ones in the logs of servers and disks and in
-/// messages: a leader sends an entry before its own disk has it, so a crash may leave it in a message alone.
+/// Returns the latest committed configuration, and every later configuration in a log, on a disk or in a message in
+/// flight. Messages count because a leader sends an entry before it is durable, so after a crash the entry may exist
+/// only in a message.
 fn may_be_in_force(cluster: &Cluster) -> Vec<Arc<Membership>> {
     let History { founders, decided, .. } = &cluster.history;
     let founders = if founders.is_empty() {
@@ -183,7 +189,7 @@ fn may_be_in_force(cluster: &Cluster) -> Vec<Arc<Membership>> {
     all
 }
 
-/// The first thing that a recovery still waits for.
+/// The first condition of a successful recovery that is not met yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Waiting {
     Election,
@@ -228,23 +234,24 @@ impl fmt::Display for Waiting {
     }
 }
 
-/// How a round has ended.
+/// The outcome of one round of the schedule.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     GoesOn,
-    /// The leader of the newest term has made no progress.
-    InVain,
-    /// The servers do not stop sending messages.
+    /// The leader with the highest term made no progress.
+    NoProgress,
+    /// The servers never stop sending messages: a livelock.
     Endless,
 }
 
+/// The recovery of one majority, in progress.
 struct Recovery<'a> {
     schedule: FairSchedule<'a>,
-    /// The servers that have not had their turn to time out, the next one last.
+    /// The servers whose election timer has yet to fire, as a stack: the next server is last.
     turns: Vec<NodeId>,
-    /// The number of election timeouts that a server gets in its turn, unless it wins. While the members change, a
-    /// candidate may not know that another server has become a voter, and so does not tell it the new term. The new
-    /// voter then needs a second attempt to get beyond that term.
+    /// The number of election timeouts that a server gets in its turn, unless it wins earlier. During a membership
+    /// change, a candidate may not know that another server has become a voter, and so never tells it the new term. The
+    /// new voter then needs a second attempt to get past that term.
     attempts: usize,
     needs_read: bool,
     needs_command: bool,
@@ -268,7 +275,7 @@ impl<'a> Recovery<'a> {
 
     fn succeeds(&mut self, known: &KnownRecoveries) -> bool {
         self.schedule.settle();
-        // These decide how the recovery goes on.
+        // The rest of the recovery depends only on these values, so they form the cache key.
         let Recovery { schedule, attempts, .. } = &*self;
         let recovery = fingerprint((&schedule.servers, &schedule.network, attempts));
         let succeeds = known.contains(recovery) || self.ends_in_time();
@@ -295,7 +302,8 @@ impl<'a> Recovery<'a> {
         self.schedule.heard_leader.clear();
         self.schedule.served = None;
         self.schedule.all(|server| Action::EndTransfer { server });
-        // These come last, and the read first: a leader needs no command to commit or to serve reads (section 8).
+        // The new read and command wait until all other work is done, and the read goes first. This checks that a
+        // leader needs no client command in order to commit or to serve reads (section 8).
         match (self.waiting(), self.leader().map(|leader| leader.id)) {
             (Some(Waiting::NewCommand), Some(server)) => {
                 self.schedule.act(&Action::Propose { server, command: Bytes::from(COMMAND) });
@@ -315,18 +323,19 @@ impl<'a> Recovery<'a> {
         if serves_read || self.progress() != before || self.waiting().is_none() {
             Round::GoesOn
         } else if self.leads_newest_term() {
-            Round::InVain
+            Round::NoProgress
         } else {
             self.time_out()
         }
     }
 
-    /// Lets the election timer of the next server run out.
+    /// Fires the election timer of the server whose turn is next.
     fn time_out(&mut self) -> Round {
         let heard = self.schedule.heard_leader.clone();
         let mut silent = self.live().iter().filter(|it| !heard.contains(&it.id)).collect_vec();
-        // A voter that cannot win goes first, because it must not keep the others from their turn. One that does not vote
-        // goes last: it may win and step down again, and only the chance of real timers ends that.
+        // Voters with stale logs go first, to check that a voter that cannot win does not keep the others from their
+        // turn. Non-voters go last: a non-voter may win and step down repeatedly, and only randomized timeouts end
+        // that.
         let votes =
             |server: &Server| server.node().is_some_and(|it| it.membership.is_voter(server.id));
         silent.sort_by_key(|server| (!votes(server), server.log().last(), server.id));
@@ -360,15 +369,15 @@ impl<'a> Recovery<'a> {
         self.live().iter().filter(|server| server.is_leader()).max_by_key(|it| it.current_term())
     }
 
-    /// Returns whether a live leader has the newest term among the live servers. Such a leader has
-    /// to succeed without another election.
+    /// Returns whether a live leader has the highest term among the live servers. Such a leader must complete the
+    /// recovery without another election.
     fn leads_newest_term(&self) -> bool {
         let terms = self.live().iter().filter_map(Server::node).map(|node| node.current_term);
         self.leader().is_some_and(|leader| Some(leader.current_term()) >= terms.max())
     }
 
-    /// Returns the values that change when a leader makes progress: its term, and the commit index, the last index
-    /// and the number of waiting reads of every live server.
+    /// Returns the values that change when a leader makes progress: its term, and the commit index, last index and
+    /// number of pending reads of every live server. Returns `None` if there is no leader.
     fn progress(&self) -> Option<impl PartialEq + use<'a>> {
         let reached = self.live().iter().filter_map(|server| {
             let node = server.node()?;
@@ -377,7 +386,8 @@ impl<'a> Recovery<'a> {
         Some((self.leader()?.current_term(), reached.collect_vec()))
     }
 
-    /// Returns what the live leader of the highest term, or a live member of its configuration, still waits for.
+    /// Returns the first unmet condition of the recovery, or `None` if it is complete. The conditions concern the live
+    /// leader with the highest term, and the live members of its configuration.
     fn waiting(&self) -> Option<Waiting> {
         let Some((leader, node)) = self.leader().and_then(|it| Some((it, it.node()?))) else {
             return Some(Waiting::Election);

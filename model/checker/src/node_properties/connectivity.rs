@@ -1,4 +1,4 @@
-//! Connectivity graphs: which servers can send messages to which.
+//! Connectivity graphs, which model partial network partitions: they say which servers can send messages to which.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,21 +7,21 @@ use itertools::Itertools;
 use raft_core::NodeId;
 use raft_core::quorum::majority;
 
-/// The most servers of a graph: eight times eight links have a bit each.
-const MOST_SERVERS: u64 = 8;
+/// The maximum number of servers in a graph, so that its adjacency matrix fits into a `u64`.
+const MAX_SERVERS: u64 = 8;
 
-/// A graph of servers. A link leads from a server to another one that its messages reach. The servers
-/// are n1, n2 and so on, at most eight.
+/// A directed graph over the servers n1, n2 and so on, at most eight. A link from one server to another means that
+/// messages in that direction are delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Connectivity {
     servers: u64,
     links: u64,
 }
 
-/// Returns the bit of a link; none if there is no such server.
+/// Returns the bit of a link in the adjacency matrix, or 0 if either id is out of range.
 fn bit(from: NodeId, to: NodeId) -> u64 {
-    let is_server = |id: NodeId| (1..=MOST_SERVERS).contains(&id.0);
-    if is_server(from) && is_server(to) { 1 << ((from.0 - 1) * MOST_SERVERS + to.0 - 1) } else { 0 }
+    let is_server = |id: NodeId| (1..=MAX_SERVERS).contains(&id.0);
+    if is_server(from) && is_server(to) { 1 << ((from.0 - 1) * MAX_SERVERS + to.0 - 1) } else { 0 }
 }
 
 impl Connectivity {
@@ -41,13 +41,13 @@ impl Connectivity {
         Connectivity { links: self.links | bit(NodeId(from), NodeId(to)), ..self }
     }
 
-    /// Returns all graphs with links in both directions.
+    /// Returns all undirected graphs, in which every link works in both directions.
     pub fn all(servers: u64) -> impl Iterator<Item = Connectivity> {
         let graphs = pairs(servers).into_iter().powerset();
         graphs.map(move |chosen| Connectivity::between(servers, &chosen))
     }
 
-    /// Returns one graph of each class of graphs that are equal up to renaming the servers.
+    /// Returns one undirected graph from each isomorphism class.
     pub fn up_to_renaming(servers: u64) -> Vec<Connectivity> {
         let mut seen = BTreeSet::new();
         let mut one_of_each: Vec<Connectivity> = Connectivity::all(servers).collect();
@@ -62,7 +62,7 @@ impl Connectivity {
         one_of_each
     }
 
-    /// Returns the graph after its servers got these names.
+    /// Returns the graph with its servers permuted: n1 becomes `names[0]`, and so on.
     fn renamed(self, names: &[NodeId]) -> Connectivity {
         let links = self.ids().cartesian_product(self.ids());
         let kept = links.filter(|(from, to)| self.reaches(*from, *to));
@@ -81,14 +81,14 @@ impl Connectivity {
         self.reaches(a, b) && self.reaches(b, a)
     }
 
-    /// Returns whether some majority of the servers is mutually connected: each two of them are linked.
+    /// Returns whether some majority of the servers is mutually connected, that is, forms a clique.
     pub fn has_connected_majority(self) -> bool {
         self.ids()
             .combinations(majority(self.ids().count()))
             .any(|members| members.iter().array_combinations().all(|[a, b]| self.linked(*a, *b)))
     }
 
-    /// Returns whether some server is linked to as many others as make a majority with it.
+    /// Returns whether some server forms a majority together with its direct neighbours.
     pub fn has_hub(self) -> bool {
         self.ids().any(|hub| {
             let neighbours = self.ids().filter(|other| self.linked(hub, *other)).count();
@@ -96,8 +96,7 @@ impl Connectivity {
         })
     }
 
-    /// Returns the servers that can influence a server: those from which links lead to it over any
-    /// number of servers, and the server itself.
+    /// Returns the servers that can influence the server `of`: itself, and every server with a path to it.
     pub fn component(self, of: NodeId) -> Vec<NodeId> {
         let mut found = vec![of];
         let mut next = 0;
@@ -121,7 +120,7 @@ fn pairs(servers: u64) -> Vec<(u64, u64)> {
     (1..=servers).array_combinations().map(|[a, b]| (a, b)).collect()
 }
 
-/// Writes the links: `n1-n2, n3>n1`.
+/// Formats the links as `n1-n2, n3>n1`, where `-` is a two-way link and `>` a one-way link.
 impl fmt::Display for Connectivity {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |(from, to): (NodeId, NodeId)| {

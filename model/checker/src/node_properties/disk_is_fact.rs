@@ -1,18 +1,18 @@
-//! **The disk is a fact** (paper, Figure 2, "Persistent state on all servers"): a server knows the
-//! contents of its disk, and all persistent state is there or on its way.
+//! **The disk is a fact** (paper, Figure 2, "Persistent state on all servers"): a server knows the contents of its
+//! disk, and all its persistent state is either on the disk or in a pending write.
 //!
-//! Exactly, for a server that runs: the contents of its disk, together with the waiting writes, are
-//! the node's current term, vote and log. And up to the index that the node takes for durable, the
-//! log on the disk is the node's. The second half fails if an acknowledged write counts for entries
-//! that have overwritten its own (ABA).
+//! Exactly, for a server that is up: applying the pending writes to the disk yields the node's current term, vote and
+//! log. Also, the log on disk matches the node's log up to the index that the node considers durable. The second clause
+//! fails if the node credits a completed write to entries that have since overwritten the written ones (an ABA
+//! problem).
 //!
-//! Witness: a write that changes the log waits for the disk.
+//! Witness: a write that appends to the log is pending.
 
 use raft_core::{Log, LogWrite, TermAt};
 
 use crate::cluster::server::Server;
 
-/// Returns whether a server is mistaken about its disk.
+/// Returns whether a node's state disagrees with its disk and its pending writes.
 pub fn broken(server: &Server) -> bool {
     failed_clause(server).is_some()
 }
@@ -32,8 +32,8 @@ pub(crate) fn failed_clause(server: &Server) -> Option<&'static str> {
         .then_some("the server takes entries for durable that its disk lacks")
 }
 
-/// Returns whether two logs have the same terms up to an index. Entries that one of them has
-/// compacted were committed, and are not compared.
+/// Returns whether two logs have the same terms up to the index `durable`. Entries that either log has compacted were
+/// committed, and are not compared.
 fn agree_up_to_durable(log: &Log, disk: &Log, durable: u64) -> bool {
     let from = log.base().index.max(disk.base().index).0;
     (from..=durable).map(raft_core::Index).all(|index| match log.term_at(index) {
@@ -44,7 +44,7 @@ fn agree_up_to_durable(log: &Log, disk: &Log, durable: u64) -> bool {
     })
 }
 
-/// Returns whether a change of the log waits for the disk.
+/// Returns whether a write that appends to the log is pending.
 pub fn witnessed(server: &Server) -> bool {
     let mut writes = server.process.iter().flat_map(|process| &process.writes);
     writes.any(|(_, write)| matches!(write.log, Some(LogWrite::Append { .. })))

@@ -1,4 +1,7 @@
-//! A schedule that is [fair](FAIRNESS). The properties of bounded liveness run it from each state.
+//! A deterministic, fault-free scheduler that satisfies the [fairness assumption](FAIRNESS). The bounded liveness
+//! properties run it forward from each state, on a copy of the servers.
+//!
+//! Messages are delivered in FIFO order. A timer fires only when the caller executes its action.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,40 +17,41 @@ use crate::node_properties::connectivity::Connectivity;
 pub const FAIRNESS: &str = "Fairness: once the faults end, no server crashes, every write and apply finishes, every \
     message on a working link arrives before the next timeout, and every timer that is not reset runs out.";
 
-/// The most steps that a schedule records. It keeps the latest.
-const MOST_RECORDED: usize = 4000;
+/// The maximum number of steps that a schedule records. Beyond it, the oldest steps are dropped.
+const MAX_RECORDED_STEPS: usize = 4000;
 
-/// More deliveries than a cluster needs to come to rest. A cluster that reaches this limit is in a livelock.
-const DELIVERIES: usize = 10_000;
+/// The maximum number of deliveries in one [`FairSchedule::settle`]. It is more than a cluster needs to become
+/// quiescent, so reaching it indicates a livelock.
+const MAX_DELIVERIES: usize = 10_000;
 
-/// Servers that can talk to each other. Messages to other servers are lost.
+/// A set of servers that run under the fair schedule. Messages to servers outside the set are lost.
 pub(crate) struct FairSchedule<'a> {
     settings: &'a Settings,
     protocol: &'a dyn Protocol,
     pub(crate) servers: Vec<Server>,
     pub(crate) network: VecDeque<Envelope>,
-    /// The links that carry messages. None if all do.
+    /// The links that deliver messages, or `None` if all links work.
     links: Option<Connectivity>,
-    /// The servers that have restarted their election timer since the last [`FairSchedule::start_timers`].
+    /// The servers that have reset their election timer since the last [`FairSchedule::start_timers`].
     pub(crate) restarted: BTreeSet<NodeId>,
-    /// Those of them that have accepted a message from a leader.
+    /// The servers that have reset their election timer because of a leader's message since the same call.
     pub(crate) heard_leader: BTreeSet<NodeId>,
     /// The latest read that was served.
     pub(crate) served: Option<ReadId>,
-    /// The steps since [`FairSchedule::record`].
+    /// The steps since [`FairSchedule::record`] was called, or `None` if recording is off.
     recorded: Option<VecDeque<Recorded>>,
 }
 
-/// A step of a schedule.
+/// A recorded step of a schedule.
 pub(crate) struct Recorded {
     pub(crate) action: Action,
     pub(crate) resets_timer: bool,
     pub(crate) facts: Vec<Fact>,
-    /// All servers after it.
+    /// The state of all servers after the step.
     pub(crate) servers: Vec<Server>,
 }
 
-/// Notes whether a server restarts its election timer.
+/// An observer that records whether a server reset its election timer.
 struct TimerRestarts(bool);
 
 impl Observer for TimerRestarts {
@@ -57,7 +61,7 @@ impl Observer for TimerRestarts {
 }
 
 impl<'a> FairSchedule<'a> {
-    /// Begins with these servers and no messages.
+    /// Creates a schedule for these servers, with no messages in flight.
     pub(crate) fn new(
         settings: &'a Settings,
         protocol: &'a dyn Protocol,
@@ -76,12 +80,12 @@ impl<'a> FairSchedule<'a> {
         }
     }
 
-    /// Loses every message that none of these links carries.
+    /// Restricts the network to these links. Messages on any other link are lost.
     pub(crate) fn over(self, links: Connectivity) -> FairSchedule<'a> {
         FairSchedule { links: Some(links), ..self }
     }
 
-    /// Puts messages on the network, except those that it loses.
+    /// Puts messages on the network, dropping any whose link is cut.
     pub(crate) fn send(&mut self, messages: impl IntoIterator<Item = Envelope>) {
         let carried = |message: &Envelope| {
             self.links.is_none_or(|links| links.reaches(message.from, message.to))
@@ -89,7 +93,7 @@ impl<'a> FairSchedule<'a> {
         self.network.extend(messages.into_iter().filter(carried));
     }
 
-    /// Begins to note which servers restart their election timers.
+    /// Starts a new timer period: forgets which servers have reset their election timers.
     pub(crate) fn start_timers(&mut self) {
         self.restarted.clear();
         self.heard_leader.clear();
@@ -110,7 +114,7 @@ impl<'a> FairSchedule<'a> {
         self.servers.iter().find(|server| server.id == id)
     }
 
-    /// Does an action if it is possible.
+    /// Executes an action if it is enabled, and returns whether it was.
     pub(crate) fn act(&mut self, action: &Action) -> bool {
         let id = action.server();
         let Some(server) = self.servers.iter_mut().find(|server| Some(server.id) == id) else {
@@ -134,7 +138,7 @@ impl<'a> FairSchedule<'a> {
         }
         self.send(reaction.sent);
         if let Some(recorded) = self.recorded.as_mut().filter(|_| is_shown) {
-            recorded.drain(..recorded.len().saturating_sub(MOST_RECORDED - 1));
+            recorded.drain(..recorded.len().saturating_sub(MAX_RECORDED_STEPS - 1));
             let (action, servers) = (action.clone(), self.servers.clone());
             let (resets_timer, facts) = (restarts.0, reaction.facts);
             recorded.push_back(Recorded { action, resets_timer, facts, servers });
@@ -142,7 +146,7 @@ impl<'a> FairSchedule<'a> {
         true
     }
 
-    /// Does an action of each server, if it is possible.
+    /// Executes the given action on every server on which it is enabled.
     pub(crate) fn all(&mut self, action: fn(NodeId) -> Action) {
         let ids: Vec<NodeId> = self.servers.iter().map(|server| server.id).collect();
         for id in ids {
@@ -150,19 +154,19 @@ impl<'a> FairSchedule<'a> {
         }
     }
 
-    /// Finishes writes, applications and snapshots, and delivers all messages, until nothing is
-    /// left. Returns false if that does not end.
+    /// Runs until the cluster is quiescent: completes all writes, state machine tasks and snapshots, and delivers all
+    /// messages. Returns false on a livelock.
     pub(crate) fn settle(&mut self) -> bool {
         for place in 0..self.servers.len() {
             self.finish(place);
         }
-        for _ in 0..DELIVERIES {
+        for _ in 0..MAX_DELIVERIES {
             let Some(envelope) = self.network.pop_front() else {
                 return true;
             };
             let receiver = self.servers.iter().position(|server| server.id == envelope.to);
             self.act(&Action::Deliver(envelope));
-            // Nobody else has anything to finish.
+            // Only the receiver can have new local work.
             if let Some(place) = receiver {
                 self.finish(place);
             }
@@ -170,6 +174,7 @@ impl<'a> FairSchedule<'a> {
         false
     }
 
+    /// Completes the pending writes, state machine tasks and snapshot of the server at this position.
     fn finish(&mut self, place: usize) {
         let server = self.servers[place].id;
         loop {
@@ -185,7 +190,8 @@ impl<'a> FairSchedule<'a> {
     }
 }
 
-/// Schedules give every timer to every server. Returns false for one that the server does not have.
+/// Returns whether a step belongs in a counterexample. Schedules fire timers on all servers regardless of role, and
+/// this filters out the timeouts that do not apply, such as a heartbeat on a follower.
 fn is_worth_showing(action: &Action, before: &Server, after: &Server) -> bool {
     match action {
         Action::Heartbeat { .. } => before.is_leader(),

@@ -1,13 +1,13 @@
-//! **Pre-votes are honest** (thesis, section 9.6): a server gives a pre-vote if it would vote for the
-//! sender now, had the sender started its election.
+//! **Pre-votes are honest** (thesis, section 9.6): a server grants a pre-vote if it would vote for the sender now, had
+//! the sender started a real election.
 //!
 //! Exactly:
 //!
-//! - A server that answers a PreVote gives it only if it would grant a RequestVote of the next term with
-//!   the same log, with check quorum on. It refuses only if it would refuse that RequestVote, or if it is
-//!   in a later term than the sender.
-//! - A PreVote changes nothing at the server that answers it.
-//! - An answer to a PreVote of another term makes nobody a candidate and counts for nothing.
+//! - A server grants a pre-vote only if it would grant a RequestVote for the next term with the same log, were pre-vote
+//!   and check quorum off. It refuses only if it would refuse that RequestVote, or if its term is higher than the
+//!   sender's.
+//! - A PreVote does not change the state of its receiver.
+//! - A reply to a PreVote from another term is not counted, and does not start an election.
 //!
 //! Witness: a server that is in contact with its leader refused a pre-vote.
 
@@ -19,7 +19,8 @@ use raft_view::protocol::{Memory, Protocol as _};
 
 use crate::cluster::server::Server;
 
-/// Returns whether a step gives a dishonest answer, or counts an answer that says nothing about now.
+/// Returns whether a step violates the property: it answers a PreVote wrongly, changes state on a PreVote, or counts a
+/// reply from another term.
 pub fn broken(before: &Server, after: &Server, action: &Action, sent: &[Envelope]) -> bool {
     failed_clause(before, after, action, sent).is_some()
 }
@@ -67,7 +68,7 @@ fn granted(to: NodeId) -> impl Fn(&Envelope) -> Option<bool> {
 fn dishonest(node: &Node, from: NodeId, request: &PreVote, answers: &[bool]) -> bool {
     let would = would_vote(node, from, request);
     let later = node.current_term > request.term;
-    // An answer that waits for the disk may be one to an earlier request.
+    // The outbox may still hold replies to earlier requests, so one correct reply is enough.
     answers.is_empty()
         || answers.iter().all(|granted| if *granted { later || !would } else { !later && would })
 }

@@ -1,17 +1,17 @@
 //! **The latest members decide** (paper, section 6): a server always uses the latest configuration in its
 //! log, regardless of whether the entry is committed.
 //!
-//! Exactly: after each step and each start, a server's members are those of the last configuration in its log
-//! or snapshot, or the founders if there is none. An overwritten configuration has no effect any more.
+//! Exactly: after each step and each restart, a server's membership is the last configuration in its log or snapshot,
+//! or the initial members if there is none. A configuration entry that was overwritten has no effect any more.
 //!
-//! Two servers with different members can decide alone several steps later (Figure 10); one server with the
-//! wrong members is enough to break this property.
+//! Servers with different memberships can form disjoint majorities several steps later (Figure 10). This property
+//! catches the bug as soon as one server has the wrong membership.
 //!
 //! Witness: a server uses a configuration that it does not know to be committed.
 
 use raft_core::{Entry, Membership, Node};
 
-/// Returns whether a server uses other members than the latest ones in its log.
+/// Returns whether a node's membership differs from the latest configuration in its log.
 pub fn broken(node: &Node) -> bool {
     let entries = node.log.entries().iter();
     let named =

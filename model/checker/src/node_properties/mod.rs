@@ -1,7 +1,26 @@
-//! The properties that need the inside of raft-core: its writes, its messages, or its inputs for a schedule. Figure 3
-//! and the others that any Raft shows are in [`raft_view::properties`].
+//! The properties that depend on raft-core's internals (its writes, its messages, or the inputs that drive a schedule),
+//! and the code that checks all properties after each step.
 //!
-//! Each property has a file with its exact meaning and its witness.
+//! **The five properties of the paper's Figure 3 are defined in [`raft_view::properties`]**, with the others that apply
+//! to any Raft implementation. Log Matching, for example, is in `log_matching.rs` there, and
+//! [`property_checks::check_cluster`] checks it through [`raft_view::checks::check_cluster`].
+//!
+//! Each property has a file that states its exact meaning and its *witness*: a situation that a search must reach to
+//! show that the property did not hold vacuously. By convention, `broken` returns whether the property is violated, and
+//! `witnessed` whether its witness is reached.
+//!
+//! | role | files |
+//! | --- | --- |
+//! | calls every check; start here | [`property_checks`] |
+//! | elections | [`votes_are_facts`], [`honest_pre_votes`] |
+//! | replication and commitment | [`match_is_fact`], [`commit_is_fact`], [`commit_not_stalled`] |
+//! | durability and snapshots | [`disk_is_fact`], [`promise_is_durable`], [`snapshot_prefix`] |
+//! | membership changes | [`latest_membership`], [`one_change_at_a_time`] |
+//! | reads, and the contract of `step` | [`reads_end`], [`nothing_rejected`] |
+//! | leader stability and leadership transfer | [`undisturbed`], [`no_captive_leader`], [`transfer_ends`] |
+//! | bounded liveness | [`can_recover`], [`recovers_on_any_graph`] |
+//! | the schedule, partitions and counterexamples of liveness | `fair_schedule`, [`connectivity`], `stall` |
+//! | a server as the cluster-wide checks read it | `unfolded_server`, `viewed_server` |
 
 pub mod can_recover;
 pub mod commit_is_fact;

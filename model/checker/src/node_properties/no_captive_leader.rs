@@ -1,11 +1,11 @@
-//! **No captive leader** (thesis, section 6.2): a leader that hears no majority between two checks of its
-//! quorum does not lead after the second one.
+//! **No captive leader** (thesis, section 6.2): a leader that does not hear from a majority between two quorum checks
+//! steps down at the second check.
 //!
-//! Exactly: with check quorum, from every state, a leader that checks its quorum, hears from nobody, and
-//! checks again does not lead. Only answers of the current term to AppendEntries and InstallSnapshot
-//! count, each server once.
+//! Exactly: with check quorum, from every state, a leader that checks its quorum twice with no message in between is no
+//! longer leader. Only replies to AppendEntries and InstallSnapshot from the current term count as contact, and each
+//! server counts once.
 //!
-//! Witness: a leader stepped down at a check.
+//! Witness: a leader stepped down at a quorum check.
 
 use raft_core::{Message, Node};
 use raft_trace::{Action, Envelope, Settings};
@@ -14,7 +14,8 @@ use raft_view::protocol::Protocol;
 use crate::cluster::Cluster;
 use crate::cluster::server::{Server, leadership};
 
-/// Returns whether all leaders of a state step down if they hear from nobody between two checks.
+/// Returns whether every leader in a state steps down after two quorum checks with no message in between. A leader that
+/// is a majority by itself is exempt.
 pub fn holds(settings: &Settings, protocol: &dyn Protocol, cluster: &Cluster) -> bool {
     !settings.stability.check_quorum
         || cluster.servers.iter().all(|server| steps_down(settings, protocol, server))
@@ -34,12 +35,13 @@ fn steps_down(settings: &Settings, protocol: &dyn Protocol, server: &Server) -> 
     !server.is_leader()
 }
 
-/// Returns whether a leader steps down at a check.
+/// Returns whether a leader steps down at a quorum check.
 pub fn witnessed(before: &Node, after: &Node, action: &Action) -> bool {
     matches!(action, Action::CheckQuorum { .. }) && before.is_leader() && !after.is_leader()
 }
 
-/// Returns whether a step counts an answer of an earlier leadership, or one that is no answer.
+/// Returns whether a leader counts a follower as in contact because of anything other than a current-term reply to
+/// AppendEntries or InstallSnapshot.
 pub fn broken(before: &Node, after: &Node, action: &Action) -> bool {
     let answered = |node: &Node| leadership(node).map_or(0, |leadership| leadership.answered.len());
     let grows = before.current_term == after.current_term && answered(after) > answered(before);

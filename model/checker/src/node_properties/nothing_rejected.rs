@@ -1,17 +1,17 @@
-//! **Nothing rejected, nobody halts** (the step contract): among correct servers no message is ever
-//! refused as impossible, and no server ever contradicts its own disk or state machine.
+//! **Nothing rejected, nobody halts** (the contract of `step`): among correct servers, no message is ever rejected as
+//! invalid, and no server halts because it contradicts its own disk or state machine.
 //!
-//! Exactly: no step has an effect `Rejected` or `Halt`, and no restart fails. A search notes these
-//! and goes on. A server that rejects a wrong message does not excuse the server that sent it, so
-//! the search must still find the property that the sender breaks.
+//! Exactly: no step has the effect `Rejected` or `Halt`, and no restart fails. A search records these violations and
+//! continues. The receiver's rejection of a wrong message does not excuse its sender, so the search must still find the
+//! property that the sender violates.
 //!
-//! Witnesses: a server answered a leader of an older term (which is late, and not impossible); a
-//! server restarted with entries on its disk.
+//! Witnesses: a server answered a leader from an older term, whose request is stale but valid; a server restarted with
+//! entries on its disk.
 
 use raft_core::{Message, Node};
 use raft_trace::{Action, Envelope};
 
-/// Returns whether a deposed leader's request arrived.
+/// Returns whether the action delivers an AppendEntries from a term below the receiver's.
 pub fn witnessed(before: &Node, action: &Action) -> bool {
     let Action::Deliver(Envelope { message, .. }) = action else {
         return false;

@@ -1,17 +1,18 @@
-//! **One change at a time** (paper, section 6; thesis, section 4.3): the voters change only through joint
-//! consensus, and a configuration follows another one only when that is committed.
+//! **One change at a time** (paper, section 6; thesis, section 4.3): the voters change only through joint consensus,
+//! and a new configuration is appended only after the previous configuration is committed.
 //!
-//! Exactly: when a leader appends a configuration, it has committed all earlier ones in its log. After a
-//! configuration that is not joint comes one with the same voters, or a joint one whose old voters they are.
-//! After a joint configuration comes the one with its new voters. So two configurations that follow each
-//! other have no majorities without a common server.
+//! Exactly: when a leader appends a configuration, it has committed all earlier configurations in its log. A non-joint
+//! configuration is followed by a configuration with the same voters, or by a joint configuration that has them as its
+//! old voters. A joint configuration is followed by the configuration of its new voters. So the majorities of two
+//! consecutive configurations always overlap.
 //!
 //! Witness: a leader committed a joint configuration.
 
 use raft_core::{Entry, Index, Membership, Node};
 use raft_view::View;
 
-/// Returns whether a leader appends a configuration that may not follow yet, or never.
+/// Returns whether a leader appends a configuration before the previous configuration is committed, or appends a
+/// configuration that is not a valid successor.
 pub fn broken(before: &Node, after: &Node) -> bool {
     failed_clause(before, after).is_some()
 }

@@ -2,11 +2,12 @@
 //! RPCs"): the state that a message confirms or advertises is on the sender's disk when the message
 //! leaves.
 //!
-//! Exactly, for all messages but the requests of a leader and PreVote, which need not wait (thesis, sections
-//! 10.2.1 and 9.6): the disk's term is at least the message's. If the two terms are equal,
+//! Exactly: when a message leaves, the term on disk is at least the message's term. A leader's requests and PreVote are
+//! exempt, because they need not wait for the disk (thesis, sections 10.2.1 and 9.6). If the two terms are equal, then
+//! also:
 //!
 //! - a granted vote is on the disk;
-//! - the entries that an answer to AppendEntries or InstallSnapshot confirms are on the disk;
+//! - the entries that a reply to AppendEntries or InstallSnapshot acknowledges are on the disk;
 //! - if the sender is still a candidate in that term, its disk holds the log that its RequestVote
 //!   advertises.
 //!
@@ -20,7 +21,7 @@ use raft_trace::{Action, Envelope};
 
 use crate::cluster::server::{Process, Server};
 
-/// Returns whether a message that leaves promises something that its sender could still lose.
+/// Returns whether an outgoing message acknowledges or advertises state that its sender could still lose in a crash.
 pub fn broken_by(envelope: &Envelope, disk: &PersistentState, process: &Process) -> bool {
     let Envelope { to, message, .. } = envelope;
     if matches!(
@@ -70,7 +71,7 @@ fn lacks(index: Index, disk: &PersistentState, process: &Process) -> bool {
     match (disk.log.term_at(index), process.node.log.term_at(index)) {
         (TermAt::Beyond, _) => true,
         (TermAt::Present(durable), TermAt::Present(term)) => {
-            // In a later term the log may have been overwritten since the message was made.
+            // If the node has moved to a later term, its log may have been overwritten since the reply was created.
             let same_term = process.node.current_term == disk.current_term;
             same_term && durable != term
         }
@@ -78,7 +79,7 @@ fn lacks(index: Index, disk: &PersistentState, process: &Process) -> bool {
     }
 }
 
-/// Returns whether a finished write released a waiting message.
+/// Returns whether a completed write released a message from the outbox.
 pub fn witnessed(before: &Server, after: &Server, action: &Action) -> bool {
     let waiting = |server: &Server| server.process.as_ref().map_or(0, |p| p.outbox.len());
     matches!(action, Action::Sync { .. }) && waiting(after) < waiting(before)

@@ -1,11 +1,11 @@
-//! The half of [**reads**](raft_view::properties::reads) that views do not show: a read that a leader has accepted is
-//! served or refused, unless its server stops.
+//! The clause of the [**reads**](raft_view::properties::reads) property that cannot be checked on views: a read that a
+//! leader has accepted is served or refused, unless its server stops.
 
 use raft_view::history::Fact;
 
 use crate::cluster::server::Server;
 
-/// Returns whether a step forgot a waiting read.
+/// Returns whether a step dropped a pending read without serving or refusing it.
 pub fn forgotten(before: &Server, after: &Server, facts: &[Fact]) -> bool {
     before.pending_reads().any(|read| {
         let ended = |fact: &Fact| {

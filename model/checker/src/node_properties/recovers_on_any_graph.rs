@@ -4,42 +4,40 @@
 //! This is bounded liveness. Exactly: start from the state, lift all bounds, and do the following on *every* graph of
 //! links that leaves a majority mutually connected, and for *every* order of the servers.
 //!
-//! - A graph says which pairs of servers are linked. A message between servers that are not linked is lost,
-//!   also one that is under way. A server that is down is up again: to be down is to have no links.
-//! - A majority is mutually connected if each two of its servers are linked. Its server with the most
-//!   up-to-date log can then win. A *hub*, which is linked to a majority whose servers are not linked to each
-//!   other, is not enough: an entry may be committed on the others alone, so that the hub has to lose every
-//!   election, and nobody else reaches a majority. In a cluster of three the two conditions are the same.
-//! - Time passes in rounds. A round is the period in which every election timer runs out if nothing restarts
-//!   it. Between any two actions of a round, all writes finish and all messages are delivered.
+//! - A graph says which pairs of servers are linked. A message between unlinked servers is lost, even if it is already
+//!   in flight. Servers that are down are restarted, because a server without links models being down.
+//! - A majority is mutually connected if every two of its servers are linked. The server with the most up-to-date log
+//!   among them can then win. It is not enough to have a *hub*, a server linked to a majority whose servers are not
+//!   linked to each other: an entry may be committed without the hub, so that the hub loses every election while no
+//!   other server reaches a majority. In a cluster of three the two conditions are the same.
+//! - Time passes in rounds. A round is the period in which every election timer fires unless it is reset. Between any
+//!   two actions of a round, all writes finish and all messages are delivered.
 //!   1. Leaders end their transfers, and send heartbeats.
 //!   2. Leaders check their quorum. So two checks are one round of heartbeats apart.
 //!   3. A follower that has accepted no message from a leader in this round is told that its leader is
 //!      silent.
-//!   4. The servers take their turns in the order. If a server has not restarted its election timer in this
-//!      round, the timer runs out.
-//! - A leader that a majority follows is *in office*. If it is in office at the start of a round, it gets a
-//!   command of a client, once in its term.
+//!   4. The servers take turns in the given order. A server's election timer fires unless it was reset in this round.
+//! - A leader that a majority follows is *in office*. If it is in office at the start of a round, it receives a client
+//!   command, once per term.
 //!
-//! Within [`rounds`] such rounds the cluster *settles*: a leader is in office, every server that it reaches
-//! has applied its command, and a round changes no server that could ever influence it. The schedule is
-//! deterministic, so this leader stays in office for ever. A cluster without pre-vote has no such
-//! round if a server that no leader reaches goes on to new terms. It settles as well if the same leader
-//! stays in office for the second half of the rounds.
+//! Within [`rounds`] such rounds the cluster *settles*: a leader is in office, every server that it reaches has applied
+//! its command, and a round changes no server that could ever influence the leader. The schedule is deterministic, so
+//! this leader stays in office for ever. Without pre-vote there may be no such round, because a server that no leader
+//! reaches keeps increasing its term. So a cluster also counts as settled if the same leader stays in office for the
+//! second half of the rounds.
 //!
-//! The order is that of the lengths of the timers. No server waits for ever: whoever is first in the order
-//! goes first in every round, and everybody whose timer was not restarted has a turn. The order is the same in
-//! all rounds. If it changes from round to round at first, and then remains, the cluster settles as well,
-//! because the first rounds end in a state that is reachable.
+//! The order models the lengths of the election timeouts, shortest first. No server starves: in every round, each
+//! server whose timer was not reset has a turn. The order is the same in all rounds. This also covers an order that
+//! varies at first and then stays fixed, because the first rounds end in a reachable state.
 //!
-//! All labelled graphs are tried, not one of each isomorphism class, because the servers of a state differ from each
-//! other. So symmetry reduction leaves out no combination: for a renamed state, the renamed graph and order are tried
-//! on the state that is visited. Only the order in which messages of one moment arrive follows the names.
+//! All labelled graphs are tried, not one per isomorphism class, because the servers of a state differ from each other.
+//! So symmetry reduction omits no combination: for a permuted state, the permuted graph and order are tried on the
+//! state that is visited. Only the delivery order of simultaneous messages depends on the server ids.
 //!
-//! Without check quorum or without pre-vote the statement is false. The tests have the graphs.
+//! The property does not hold without check quorum, or without pre-vote. The tests contain the graphs that show this.
 //!
-//! Witness: a leader was elected and stayed, and a server that it does not reach is linked to one that it
-//! reaches.
+//! Witness: a leader was elected and stayed in office, although a server that it cannot reach is linked to a server
+//! that it can reach.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -53,9 +51,10 @@ use crate::cluster::Cluster;
 use crate::cluster::server::Server;
 use crate::node_properties::connectivity::Connectivity;
 use crate::node_properties::fair_schedule::FairSchedule;
-use crate::node_properties::stall::{MORE_ROUNDS, Stall};
+use crate::node_properties::stall::{STALL_ROUNDS, Stall};
 
-/// The most servers for which every state is checked: five have 1,024 graphs and 120 orders.
+/// The largest cluster for which the property is checked in every state. Five servers would need 1,024 graphs times 120
+/// orders per state.
 pub const MOST_SERVERS: u64 = 4;
 
 /// Returns whether the property is claimed for every state of a cluster with these settings.
@@ -64,45 +63,44 @@ pub const fn is_claimed(settings: &Settings) -> bool {
     pre_vote && check_quorum && settings.servers <= MOST_SERVERS && settings.spares == 0
 }
 
-/// Returns how many rounds a cluster of `servers` may take: two for each of its servers, to learn a later
-/// term and to lose or win an election in it, two for a leader to step down and its followers to notice,
-/// and two for a command.
+/// Returns the number of rounds within which a cluster must settle. It allows two per server, to learn a later term and
+/// to win or lose an election in it; two for a leader to step down and its followers to notice; and two for a command.
 pub const fn rounds(servers: usize) -> usize {
     2 * servers + 4
 }
 
-/// The command that shows that a leader commits.
+/// The command that is proposed to show that a leader can commit.
 const COMMAND: &str = "settled";
 
 /// A schedule in which the cluster does not settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsettled {
-    /// The links.
+    /// The links that work.
     pub graph: Connectivity,
-    /// The order in which timers run out.
+    /// The order in which the election timers fire.
     pub order: Vec<NodeId>,
-    /// Whether nothing changes any more. Otherwise leaders come and go.
+    /// Whether the cluster reached a fixed point. If not, it was still changing, for example from leader to leader.
     pub at_rest: bool,
 }
 
 /// A cluster that has settled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settled {
-    /// The leader that stays.
+    /// The stable leader.
     pub leader: NodeId,
-    /// Its term.
+    /// The leader's term.
     pub term: Term,
-    /// The number of rounds until then.
+    /// The number of rounds that the cluster took to settle.
     pub rounds: usize,
-    /// Whether it did not lead this term at the start.
+    /// Whether the leader was elected during the schedule, instead of leading this term from the start.
     pub elected: bool,
-    /// The pairs of servers whose order made a difference: the timer of the first one ran out before that of
-    /// the second one did.
+    /// The pairs of servers whose relative order mattered: the first server's timer fired while the second server's was
+    /// also due. Every order that agrees on these pairs has the same outcome.
     decisive: BTreeSet<(NodeId, NodeId)>,
 }
 
-/// Tries all graphs with a mutually connected majority, in all orders. Returns whether the witness was reached on one
-/// of them. Tries nothing if the members of the cluster have changed.
+/// Tries all graphs with a mutually connected majority, in all orders. Returns whether the witness was reached on any
+/// graph. Skips the state if a log or a message in flight contains a membership change.
 ///
 /// # Errors
 ///
@@ -112,7 +110,7 @@ pub fn check(
     protocol: &dyn Protocol,
     cluster: &Cluster,
 ) -> Result<bool, Unsettled> {
-    // The graphs count majorities of all servers, which is wrong once the members change.
+    // The graphs count majorities of all servers, which is wrong after a membership change.
     let names_members = |log: &Log| log.membership_at(log.last_index()).is_some();
     let arrives = cluster.arriving_entries().any(|(_, entry)| entry.membership().is_some());
     if arrives || cluster.servers.iter().map(Server::log).any(names_members) {
@@ -129,12 +127,12 @@ pub fn check(
     Ok(witnessed)
 }
 
-/// Tries a graph in all orders that make a difference, as a partial-order reduction does. Returns how the cluster
-/// settles.
+/// Tries one graph in all timer orders, skipping orders that are equivalent to an order already tried, as in
+/// partial-order reduction. Returns the outcome of each order that was tried.
 ///
 /// # Errors
 ///
-/// The first schedule in which it does not.
+/// The first schedule in which the cluster does not settle.
 pub fn check_graph(
     settings: &Settings,
     protocol: &dyn Protocol,
@@ -152,7 +150,8 @@ pub fn check_graph(
     Ok(all)
 }
 
-/// Runs a schedule in which the cluster does not settle again, and goes on after that.
+/// Builds the counterexample for a schedule in which the cluster does not settle: reruns it for [`STALL_ROUNDS`] rounds,
+/// and records the steps.
 pub(crate) fn stall(
     settings: &Settings,
     protocol: &dyn Protocol,
@@ -161,26 +160,26 @@ pub(crate) fn stall(
 ) -> Stall {
     let mut rounds = Rounds::begin(settings, protocol, cluster, *graph, order.clone());
     rounds.schedule.record();
-    for _ in 0..MORE_ROUNDS {
+    for _ in 0..STALL_ROUNDS {
         if !rounds.endless {
             rounds.round();
         }
     }
     let stays =
-        |(leader, term)| 2 * rounds.stays >= MORE_ROUNDS && rounds.has_committed(leader, term);
+        |(leader, term)| 2 * rounds.stays >= STALL_ROUNDS && rounds.has_committed(leader, term);
     let waiting = (!rounds.office.is_some_and(stays))
         .then(|| "a leader that stays, and a command that all its followers apply".to_owned());
     Stall { waiting, steps: rounds.schedule.take_recorded() }
 }
 
-/// Returns whether a server beyond the reach of a leader is linked to one that the leader reaches.
+/// Returns whether a server that the leader cannot reach is linked to a server that the leader can reach.
 fn has_outsider(graph: Connectivity, leader: NodeId) -> bool {
     let reached = |id: &NodeId| graph.reaches(leader, *id);
     let mut outsiders = graph.ids().filter(|id| *id != leader && !reached(id));
     outsiders.any(|outsider| graph.ids().filter(reached).any(|id| graph.reaches(outsider, id)))
 }
 
-/// Rounds of the schedule on a graph, in an order.
+/// A run of the round-based schedule, for one graph and one order of the timers.
 pub struct Rounds<'a> {
     schedule: FairSchedule<'a>,
     graph: Connectivity,
@@ -189,17 +188,18 @@ pub struct Rounds<'a> {
     first_leaders: Vec<(NodeId, Term)>,
     /// The leader in office after the last round.
     office: Option<(NodeId, Term)>,
-    /// The number of rounds for which it has been in office without an interruption.
+    /// The number of consecutive rounds for which that leader has stayed in office.
     stays: usize,
-    /// The term in which a command was proposed last, so that each leader proposes one.
+    /// The latest term in which a command was proposed. It limits each leader to one command.
     proposed_in: Term,
     decisive: BTreeSet<(NodeId, NodeId)>,
-    /// Whether servers sent each other messages without an end.
+    /// Whether the servers never stopped sending messages: a livelock.
     endless: bool,
 }
 
 impl<'a> Rounds<'a> {
-    /// Begins with a cluster. All its servers are up, and all messages that links carry are delivered.
+    /// Starts a run from a cluster: restarts the servers that are down, and delivers the messages in flight on working
+    /// links.
     pub fn begin(
         settings: &'a Settings,
         protocol: &'a dyn Protocol,
@@ -243,7 +243,7 @@ impl<'a> Rounds<'a> {
         leaders(self.servers()).filter(is_followed).max_by_key(|(_, term)| *term)
     }
 
-    /// Lets a round pass.
+    /// Runs one round.
     pub fn round(&mut self) {
         self.schedule.start_timers();
         self.schedule.all(|server| Action::EndTransfer { server });
@@ -275,14 +275,14 @@ impl<'a> Rounds<'a> {
         self.office = office;
     }
 
-    /// Returns whether a server's election timer runs out in this round.
+    /// Returns whether a server's election timer is due to fire in this round.
     fn runs_out(&self, server: NodeId) -> bool {
         let leads = self.schedule.server(server).is_some_and(Server::is_leader);
         !leads && !self.schedule.restarted.contains(&server)
     }
 
-    /// Notes that the timer of the server at a place runs out, although others could have been earlier in
-    /// another order. Servers that cannot influence each other do not matter to each other.
+    /// Records that the timer of the server at position `place` fires before the other timers that are due, since
+    /// another order could change the outcome. Servers that cannot influence this server are ignored.
     fn note_decision(&mut self, place: usize) {
         let server = self.order[place];
         let component = self.graph.component(server);
@@ -292,7 +292,7 @@ impl<'a> Rounds<'a> {
         self.decisive.extend(pairs);
     }
 
-    /// Lets rounds pass until the cluster settles.
+    /// Runs rounds until the cluster settles.
     ///
     /// # Errors
     ///
@@ -334,7 +334,7 @@ impl<'a> Rounds<'a> {
         Settled { leader, term, rounds, elected, decisive: self.decisive }
     }
 
-    /// Returns whether no server that can influence the leader is different from before.
+    /// Returns whether every server that can influence the leader has the same state as in `before`.
     fn is_unchanged_for(&self, leader: NodeId, before: &[Server]) -> bool {
         let influences = self.graph.component(leader);
         let both = before.iter().zip(self.servers());

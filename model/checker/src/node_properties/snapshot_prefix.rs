@@ -12,14 +12,14 @@ use raft_core::{Entry, Index, Log, Message, Node, Snapshot, TermAt};
 use raft_trace::{Action, Envelope};
 use raft_view::snapshot_data::decode;
 
-/// Returns whether an accepted snapshot left another term at its last index.
+/// Returns whether a node accepted a snapshot, but does not have the snapshot's term at the last included index.
 pub fn broken_by_install(offered: &Snapshot, commit_before: Index, after: &Node) -> bool {
     let index = offered.last_included_index;
     let accepted = index > commit_before && after.commit_index >= index;
     accepted && after.log.term_at(index) != TermAt::Present(offered.last_included_term)
 }
 
-/// Returns whether a snapshot's data does not fit its last included index and term, or its members.
+/// Returns whether a snapshot's data contradicts its metadata: the last included index, its term, or the membership.
 pub fn broken_by_contents(snapshot: &Snapshot) -> bool {
     let state_machine = decode(&snapshot.handle);
     state_machine.len() as u64 != snapshot.last_included_index.0
@@ -27,8 +27,7 @@ pub fn broken_by_contents(snapshot: &Snapshot) -> bool {
         || state_machine.iter().rev().find_map(Entry::membership) != snapshot.membership.as_ref()
 }
 
-/// Returns whether the data of the snapshot at the base of a log does not fit its last included
-/// index and term.
+/// Returns whether a log starts with a snapshot whose data contradicts its metadata.
 pub fn broken_at_base(log: &Log) -> bool {
     log.base().index > Index::ZERO && broken_by_contents(log.snapshot())
 }

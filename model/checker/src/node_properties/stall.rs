@@ -1,4 +1,5 @@
-//! The counterexample to a liveness property: what waits for ever, and the steps of the fair schedule that repeat.
+//! The counterexample to a liveness property, presented as a lasso: the goal that is never reached, the state that the
+//! fair schedule leads to, and the cycle of steps that then repeats.
 
 use std::fmt::Write as _;
 use std::mem::discriminant;
@@ -13,19 +14,20 @@ use crate::cluster::server::Server;
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::node_properties::fair_schedule::{FAIRNESS, Recorded};
 
-/// The rounds that a schedule goes on for after it has failed, to show what repeats.
-pub(crate) const MORE_ROUNDS: usize = 48;
+/// The number of rounds for which a failed schedule is run to build a counterexample, so that its cycle becomes
+/// visible.
+pub(crate) const STALL_ROUNDS: usize = 48;
 
-/// A fair schedule that does not reach its goal.
+/// A run of the fair schedule that does not reach its goal.
 pub(crate) struct Stall {
-    /// What waits, as the subject of a sentence. None if the goal is reached in the further rounds.
+    /// The goal that is never reached, as a noun phrase. `None` if the longer run does reach it, only too late.
     pub(crate) waiting: Option<String>,
-    /// The steps of the further rounds.
+    /// The recorded steps of the longer run.
     pub(crate) steps: Vec<Recorded>,
 }
 
 impl Stall {
-    /// Describes it in lines of at most this width.
+    /// Formats the counterexample in lines of at most `width` columns.
     pub(crate) fn describe(&self, width: usize) -> String {
         let line = |text: &str| wrap_to(text, "    ", width) + "\n";
         let Some(waiting) = &self.waiting else {
@@ -50,7 +52,8 @@ impl Stall {
         out + &table(start, cycle, width)
     }
 
-    /// Returns the servers before the steps that repeat, and those steps. Terms and indexes may differ between repetitions.
+    /// Finds the cycle in the recorded steps. Returns the servers at its start, and its steps. Terms and indexes may
+    /// differ between repetitions.
     fn cycle(&self) -> Option<(&[Server], &[Recorded])> {
         let steps = &self.steps[..];
         let repeats_from = |first: usize, period: usize| {
@@ -59,7 +62,8 @@ impl Stall {
         let half = steps.len() / 2;
         let period = (1..=half / 2).find(|period| repeats_from(half, *period))?;
         let earliest = (1..=half).find(|first| repeats_from(*first, period))?;
-        // It reads best from a timer or a client on, and once the servers have stopped changing.
+        // For readability, prefer a cycle that returns to exactly its first state, and then a cycle that starts with a
+        // timeout or a client request.
         let cycle = |first: usize| (&steps[first - 1].servers[..], &steps[first..first + period]);
         let best = (earliest..=half + period).min_by_key(|first| {
             let (start, cycle) = cycle(*first);
@@ -73,6 +77,8 @@ impl Stall {
     }
 }
 
+/// Returns whether two steps are the same kind of action on the same servers, ignoring terms, indexes and other
+/// contents.
 fn is_alike(one: &Recorded, other: &Recorded) -> bool {
     match (&one.action, &other.action) {
         (Action::Deliver(a), Action::Deliver(b)) => {

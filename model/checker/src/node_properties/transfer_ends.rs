@@ -1,17 +1,17 @@
-//! **A transfer ends** (thesis, section 3.10): with the target leading, or with the leader accepting
-//! proposals again.
+//! **A transfer ends** (thesis, section 3.10): a leadership transfer ends either with the target as leader, or with the
+//! old leader accepting proposals again.
 //!
 //! Exactly:
 //!
-//! - While a leader hands over, its log does not grow. When the attempt ends, it is free to accept
-//!   proposals.
-//! - TimeoutNow leaves only for the target, and when the target's log is known to match the leader's:
-//!   otherwise it could lose the election that costs the leader its office. The leader may step down as it sends it.
-//!   One that steps down for another reason, such as its removal, may send it to anybody.
-//! - TimeoutNow of an older term than the receiver's starts no election.
-//! - From every state in which a leader of the newest term hands over to a server that is up: if all writes
-//!   finish, all messages since then are delivered, the leader sends heartbeats, and no timer runs out, the
-//!   target leads within [`ROUNDS`] rounds.
+//! - While a leader is transferring leadership, its log does not grow. When the attempt ends, it may accept proposals
+//!   again.
+//! - The leader sends TimeoutNow only to the target, and only when it knows that the target's log matches its own.
+//!   Otherwise the target could depose the leader and still lose the election. The leader may step down as it sends the
+//!   message. A leader that steps down for another reason, such as its removal, may send it to any server.
+//! - A TimeoutNow from a term below the receiver's starts no election.
+//! - From every state in which a leader with the highest term is transferring leadership to a server that is up: if all
+//!   writes finish, all new messages are delivered, the leader sends heartbeats, and no other timer fires, the target
+//!   becomes leader within [`ROUNDS`] rounds.
 //!
 //! Witness: a target of a transfer became a candidate.
 
@@ -23,9 +23,9 @@ use raft_view::protocol::Protocol;
 use crate::cluster::Cluster;
 use crate::cluster::server::{Process, Server, leadership};
 use crate::node_properties::fair_schedule::FairSchedule;
-use crate::node_properties::stall::{MORE_ROUNDS, Stall};
+use crate::node_properties::stall::{STALL_ROUNDS, Stall};
 
-/// Returns the server to which a node hands over.
+/// Returns the target of the node's leadership transfer, if a transfer is in progress.
 fn target(node: &Node) -> Option<NodeId> {
     leadership(node)?.transfer
 }
@@ -51,10 +51,10 @@ pub(crate) fn failed_clause(before: &Node, after: &Node, action: &Action) -> Opt
     }
 }
 
-/// The clause of [`broken_by_message`] and [`broken_by_leaving`].
+/// The description of the clause that [`broken_by_message`] and [`broken_by_leaving`] check.
 pub(crate) const EARLY_TIMEOUT_NOW: &str = "TimeoutNow goes to a server that is not the target, or whose log is not known to match the leader's";
 
-/// Returns whether a leader sends TimeoutNow to a server that may lose its election.
+/// Returns whether a leader sends TimeoutNow to a server that is not the target, or whose log is not known to match.
 pub fn broken_by_message(envelope: &Envelope, process: &Process) -> bool {
     let node = &process.node;
     let (Message::TimeoutNow(_), Role::Leader(leadership)) = (&envelope.message, &node.role) else {
@@ -65,8 +65,8 @@ pub fn broken_by_message(envelope: &Envelope, process: &Process) -> bool {
         || follower.is_none_or(|follower| follower.match_index != node.log.last_index())
 }
 
-/// Returns the same for a server that does not lead after the action in which it has `sent` it. That server has
-/// forgotten what it knew of its followers.
+/// Checks the same clause as [`broken_by_message`] for a leader that steps down in the action that sends TimeoutNow. It
+/// has discarded its followers' progress by then, so the check uses its earlier state and the delivered reply.
 pub(crate) fn broken_by_leaving(
     before: &Node,
     after: &Node,
@@ -86,7 +86,7 @@ pub(crate) fn broken_by_leaving(
     !after.is_leader() && asks.any(|envelope| is_early(envelope.to))
 }
 
-/// Returns the index that an action acknowledges in the name of a follower.
+/// Returns the index that `follower` acknowledges, if the action delivers a successful reply from it.
 fn acknowledged(action: &Action, follower: NodeId) -> Option<Index> {
     let Action::Deliver(Envelope { from, message, .. }) = action else { return None };
     let index = match message {
@@ -103,17 +103,18 @@ fn acknowledged(action: &Action, follower: NodeId) -> Option<Index> {
     (*from == follower).then_some(index)
 }
 
-/// Returns whether a server starts the election that its leader has asked for.
+/// Returns whether a server starts an election in response to TimeoutNow.
 pub fn witnessed(before: &Node, after: &Node, action: &Action) -> bool {
     let asked = matches!(action, Action::Deliver(Envelope { message: Message::TimeoutNow(_), .. }));
     asked && after.current_term > before.current_term
 }
 
-/// Checks whether every transfer in a state can succeed.
+/// Checks that every leadership transfer in progress completes under the fair schedule, provided that the leader has
+/// the highest term, and that the target and a majority are up.
 ///
 /// # Errors
 ///
-/// The target that does not lead.
+/// The target that does not become leader.
 pub fn check(
     settings: &Settings,
     protocol: &dyn Protocol,
@@ -150,7 +151,8 @@ fn leads_within(
     })
 }
 
-/// Runs a transfer that does not succeed again, and goes on after that.
+/// Builds the counterexample for a transfer that does not complete: reruns it for up to [`STALL_ROUNDS`] rounds, and
+/// records the steps. Returns `None` if the state has no such transfer.
 pub(crate) fn stall(
     settings: &Settings,
     protocol: &dyn Protocol,
@@ -161,7 +163,7 @@ pub(crate) fn stall(
         cluster.nodes().filter(|it| target(it) == Some(to)).max_by_key(|it| it.current_term)?;
     let mut schedule = FairSchedule::new(settings, protocol, cluster.servers.clone());
     schedule.record();
-    let waiting = (!leads_within(MORE_ROUNDS, &mut schedule, leader.id(), to))
+    let waiting = (!leads_within(STALL_ROUNDS, &mut schedule, leader.id(), to))
         .then(|| format!("the leadership transfer to {to}, if only the heartbeat timer runs out"));
     Some(Stall { waiting, steps: schedule.take_recorded() })
 }

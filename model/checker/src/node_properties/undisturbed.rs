@@ -1,19 +1,19 @@
 //! **Undisturbed** (thesis, sections 4.2.3 and 9.6): while a leader is in contact with a majority, a
 //! server outside that majority neither deposes it nor raises the term within the majority.
 //!
-//! Exactly: take a leader of term T that is not handing over, and the followers of term T that are in contact with
-//! it. Suppose that together they are a majority. All other servers are *outsiders*. All earlier messages are lost,
-//! also those that still wait for a disk, and the majority stays in contact. Then
+//! Exactly: take a leader of term T with no leadership transfer in progress, and the followers of term T that are in
+//! contact with it. Suppose that together they are a majority. All other servers are *outsiders*. All earlier messages
+//! are lost, including those still in an outbox, and the majority stays in contact. Then
 //!
-//! - with check quorum, a RequestVote of any outsider, of any term and with the best log, changes neither
-//!   term nor role nor contact of a server of the majority;
-//! - with pre-vote, if no outsider is in a term above T: [`ROUNDS`] times, the election timer of each outsider
-//!   that is up runs out, the leader sends heartbeats, and all messages are delivered. Afterwards the
-//!   leader leads, and nobody in the majority is in another term.
+//! - with check quorum, a RequestVote from any outsider, with any term and the most up-to-date log, does not change the
+//!   term, role or leader contact of any server in the majority;
+//! - with pre-vote, if no outsider has a term above T: [`ROUNDS`] times, the election timer of each running outsider
+//!   fires, the leader sends heartbeats, and all messages are delivered. Afterwards the leader is still leader, and
+//!   every server in the majority is still in term T.
 //!
-//! An earlier message can do harm once. A pre-vote that was given before contact began may make an outsider
-//! a candidate of term T + 1; it then refuses the leader's messages, and the next leader needs a later
-//! term. Time alone excludes that, and the core has no clock.
+//! Earlier messages are excluded because they can disrupt the leader once. A pre-vote granted before contact began may
+//! make an outsider a candidate in term T + 1. That server then rejects the leader's messages, which forces a new term.
+//! Only timing assumptions rule this out, and the core has no clock.
 //!
 //! Witness: a leader is in contact with a majority and an outsider is up.
 
@@ -25,10 +25,11 @@ use crate::cluster::Cluster;
 use crate::cluster::server::Server;
 use crate::node_properties::fair_schedule::FairSchedule;
 
-/// How often each outsider tries to be elected.
+/// The number of election timeouts that each outsider gets.
 pub const ROUNDS: usize = 3;
 
-/// Checks a state. Returns whether there was a leader to disturb, and an outsider.
+/// Checks the property in a state. Returns whether the witness was reached: a leader is in contact with a majority, and
+/// an outsider is up.
 ///
 /// # Errors
 ///
@@ -41,7 +42,7 @@ pub fn check(
     check_clauses(settings, protocol, cluster).map_err(|(leader, _)| leader)
 }
 
-/// Does what [`check`] does, and names the clause that fails.
+/// Checks a state like [`check`]. The error also describes the violated clause.
 pub(crate) fn check_clauses(
     settings: &Settings,
     protocol: &dyn Protocol,

@@ -1,4 +1,5 @@
-//! A server with whole logs, as a search keeps it for the properties of the cluster.
+//! The projection of a server that the cluster-wide properties read, with snapshots expanded into log entries.
+//! [`crate::cluster::server`] explains how it relates to the other types that stand for a server.
 
 use std::sync::Arc;
 
@@ -8,14 +9,16 @@ use raft_view::{LogView, View};
 
 use crate::cluster::server::Server;
 
-/// The part of one server that the properties of the whole cluster need. Its snapshots are unfolded into the
-/// entries that they contain, so the properties see a wrong snapshot as a wrong log.
+/// The part of a server's state that the cluster-wide properties need. Snapshots are *unfolded*, that is, expanded into
+/// the entries that they cover, so the properties see a wrong snapshot as a wrong log.
+///
+/// [`crate::cluster::server`] compares the types that stand for a server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct UnfoldedServer {
-    /// The server.
+    /// The server's id.
     pub id: NodeId,
-    /// Its log from index 1 on, with the entries of its snapshot: the node's log while it runs,
-    /// otherwise the disk's.
+    /// The log from index 1, including the entries covered by the snapshot. It is the node's log while the server is
+    /// up, and the log on disk otherwise.
     pub log: Vec<Entry>,
     /// The log on its disk, in the same form.
     pub durable: Vec<Entry>,
@@ -23,36 +26,37 @@ pub struct UnfoldedServer {
     pub disk_term: Term,
     /// The vote on its disk.
     pub disk_vote: Option<NodeId>,
-    /// Its current term, while it runs.
+    /// The current term, or 0 while the server is down.
     pub term: Term,
     /// The servers whose votes it has counted, while it is a candidate.
     pub votes: Vec<NodeId>,
-    /// The term that it leads.
+    /// The current term if the server is a leader, and otherwise `None`.
     pub leads: Option<Term>,
-    /// While it leads, the members of the cluster in whose configuration it was elected.
+    /// For a leader, the configuration that was in force when it was elected.
     pub elected_in: Option<Arc<Membership>>,
-    /// While it leads, each follower's `match_index`.
+    /// For a leader, each follower's `match_index`.
     pub matches: Vec<(NodeId, Index)>,
-    /// Its commit index, while it runs.
+    /// The commit index, or 0 while the server is down.
     pub commit: Index,
     /// The number of client commands that its state machine has applied.
     pub commands_applied: usize,
 }
 
 impl UnfoldedServer {
-    /// Returns its view, as far as the properties of the whole cluster read it.
+    /// Returns a [`View`] with only the fields that the cluster-wide properties read. Any server other than a leader
+    /// appears as a follower.
     pub fn view(&self) -> View<'_> {
         let role =
             if self.leads.is_some() { raft_view::Role::Leader } else { raft_view::Role::Follower };
         View::new(self.id, role, self.leads.unwrap_or(self.term), LogView::whole(&self.log))
     }
 
-    /// Returns the view of its disk, in the same form.
+    /// Returns a [`View`] of the term and the unfolded log on disk.
     pub fn disk(&self) -> View<'_> {
         View::new(self.id, raft_view::Role::Stopped, self.disk_term, LogView::whole(&self.durable))
     }
 
-    /// Unfolds a server.
+    /// Computes the projection of a server.
     pub fn of(server: &Server) -> UnfoldedServer {
         let node = server.node();
         let durable = unfolded(&server.disk.log);
@@ -84,14 +88,15 @@ impl UnfoldedServer {
     }
 }
 
-/// Returns all entries of a log from index 1 on, those in its snapshot included.
+/// Returns all entries of a log from index 1, including the entries covered by its snapshot.
 pub(crate) fn unfolded(log: &Log) -> Vec<Entry> {
     let mut entries = decode(&log.snapshot().handle);
     entries.extend_from_slice(log.entries());
     entries
 }
 
-/// Returns the members that the log of a leader named before it created the first entry of its term.
+/// Returns the configuration in which a leader was elected: the last configuration in its log from an earlier term, or
+/// else the initial members.
 fn elected_in(leader: &Node) -> Arc<Membership> {
     let log = unfolded(&leader.log);
     let before = log.iter().take_while(|entry| entry.term < leader.current_term);

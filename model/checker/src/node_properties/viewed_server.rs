@@ -1,4 +1,8 @@
-//! A server as a search stores it.
+//! A server with its projection cached, as searches and queries store it. [`crate::cluster::server`] explains how it
+//! relates to the other types that stand for a server.
+//!
+//! Invariant: `view` is computed from `server`. So equality, hashing and serialization use only `server`, and a changed
+//! server needs a new `ViewedServer`.
 
 use std::hash::{Hash, Hasher};
 
@@ -7,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::server::Server;
 use crate::node_properties::UnfoldedServer;
 
-/// A server, with the view of it that the properties of the cluster use.
+/// A [`Server`] with its [`UnfoldedServer`] cached, so that snapshots are not decoded again for every property check.
+///
+/// [`crate::cluster::server`] compares the types that stand for a server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "Server", into = "Server")]
 pub struct ViewedServer {

@@ -1,14 +1,14 @@
 //! **Votes are facts** (paper, section 5.2): a candidate wins with the votes of a majority *for the
 //! same term*, and a vote is on the voter's disk.
 //!
-//! Exactly: each server whose vote a candidate has counted has on its disk either that term with
-//! this vote, or a later term. For every leader, the same is true of a majority of the voters in the
-//! configuration that was in its log when it was elected; of both majorities, if that was joint. And
-//! if a disk names a candidate as its choice in a term, that candidate has entered the term.
+//! Exactly: if a candidate has counted a server's vote, that server's disk has either that vote in that term, or a
+//! later term. For every leader, the same is true of a majority of the voters in the configuration in which it was
+//! elected, or of both majorities if that configuration was joint. And if a disk records a vote for a candidate in a
+//! term, the candidate's disk has reached that term.
 //!
-//! To break Election Safety, two leaders are needed; to break this property, one leader that was
-//! not elected is enough. The property also covers the purpose of an election: a leader that a
-//! majority has not accepted may lack committed entries.
+//! This catches bugs earlier than Election Safety, which needs two leaders: a single leader that was not properly
+//! elected is enough. It also protects the purpose of an election, since a leader that no majority accepted may lack
+//! committed entries.
 //!
 //! Witness: a server leads while the disk of another server is in a later term.
 
@@ -16,7 +16,8 @@ use raft_core::{Membership, NodeId, Term};
 
 use super::unfolded_server::UnfoldedServer;
 
-/// Returns whether a candidate or a leader counts on a vote that was not given.
+/// Returns whether a candidate or a leader relies on a vote that is not on the voter's disk, or a disk has a vote for a
+/// server that has not reached that term.
 pub fn broken(views: &[&UnfoldedServer]) -> bool {
     failed_clause(views).is_some()
 }

@@ -1,5 +1,5 @@
-//! Ends long evaluations when their search is stopped. Nested quantifiers can take hours in one state, and a search
-//! looks at its limits only between states.
+//! Cancels long-running evaluations when their search is stopped. Nested quantifiers can take hours in a single state,
+//! and a search checks its limits only between states.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use raft_support::watchdog::watched;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The cancellation flags that a search shares with its evaluations.
 #[derive(Debug, Default)]
 pub(crate) struct Cancellation {
     is_requested: AtomicBool,
@@ -16,13 +17,13 @@ pub(crate) struct Cancellation {
 }
 
 impl Cancellation {
-    /// Runs a search, and requests the cancellation once its control says stop.
+    /// Runs `search` while a watchdog polls `control`, and requests cancellation once `control` reports a stop.
     pub(crate) fn during<T>(&self, control: &Control, search: impl FnOnce() -> T) -> T {
         let look = || self.is_requested.store(control.stopped().is_some(), Relaxed);
         watched(POLL_INTERVAL, look, search)
     }
 
-    /// Returns whether an evaluation has to end now.
+    /// Returns whether the calling evaluation must abort, and if so records that an evaluation was aborted.
     pub(super) fn ends_evaluation(&self) -> bool {
         let is_requested = self.is_requested.load(Relaxed);
         if is_requested {
@@ -31,7 +32,7 @@ impl Cancellation {
         is_requested
     }
 
-    /// Returns whether some state was not evaluated. Then the search is not complete, even if it visited all states.
+    /// Returns whether any evaluation was aborted. If so, the search is incomplete even if it visited every state.
     pub(crate) fn has_happened(&self) -> bool {
         self.has_happened.load(Relaxed)
     }

@@ -1,21 +1,22 @@
-//! How much of a formula is true in a state, like the branch distance of search-based testing. It guides the
-//! simulation, and no verdict depends on it.
+//! A heuristic measure of how close a formula is to being true in a state, like the branch distance of search-based
+//! testing. It guides the simulation, and no verdict depends on it.
 
 use super::evaluation::State;
 use super::formula::{Formula, Quantifier};
 
-/// The most statements that are evaluated for one formula. Unlike truth, closeness needs every value of every variable.
-const MOST_STATEMENTS: u32 = 2000;
+/// The maximum number of subformulas that are visited for one formula. Unlike Boolean evaluation, closeness cannot
+/// short-circuit: it visits every value of every variable.
+const MAX_STATEMENTS: u32 = 2000;
 
-/// The part of a formula that is true, in 64ths.
+/// How close a formula is to being true, from 0 to 64. A true formula usually scores 64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Closeness(u32);
 
-/// The value of a true formula while its closeness is computed.
+/// The fixed-point representation of 1, the score of a satisfied formula during the computation.
 const WHOLE: u32 = 1 << 16;
 
 pub(super) fn closeness(state: &mut State<'_>, formula: &Formula) -> Closeness {
-    Closeness(Measure { state, statements_left: MOST_STATEMENTS }.of(formula, true) * 64 / WHOLE)
+    Closeness(Measure { state, statements_left: MAX_STATEMENTS }.of(formula, true) * 64 / WHOLE)
 }
 
 struct Measure<'a, 's> {
@@ -24,7 +25,7 @@ struct Measure<'a, 's> {
 }
 
 impl Measure<'_, '_> {
-    /// Returns how close a formula is to having a truth value.
+    /// Returns how close a formula is to the truth value `wanted`, from 0 to [`WHOLE`].
     fn of(&mut self, formula: &Formula, wanted: bool) -> u32 {
         let Some(left) = self.statements_left.checked_sub(1) else { return 0 };
         self.statements_left = left;
@@ -60,7 +61,7 @@ impl Measure<'_, '_> {
     }
 }
 
-/// Returns the mean of the parts if many of them are needed, and otherwise the best.
+/// Combines the scores of subformulas: their mean if several must be satisfied, and their maximum if one is enough.
 fn combine(needs_many: bool, parts: impl Iterator<Item = u32>) -> u32 {
     if !needs_many {
         return parts.max().unwrap_or(0);

@@ -1,4 +1,8 @@
-//! The meaning of a formula in a state, or in a step.
+//! Where a query is evaluated: [`State::satisfies`] decides whether a [`Formula`] is true in a state, or in a step
+//! between two states.
+//!
+//! Evaluation never changes the cluster. An atom that reads a missing log entry is false, and quantifiers range over
+//! the finite domains of [`State::domain`].
 
 use std::ops::Range;
 
@@ -7,19 +11,20 @@ use raft_view::history::History;
 
 use super::cancellation::Cancellation;
 use super::formula::{
-    Domain, EntryKind, Field, Formula, MOST_VARIABLES, Name, Number, Operand, Place, Quantifier,
-    Seat, Sequence, Server, Status, Variable,
+    Domain, EntryKind, Field, Formula, MAX_VARIABLES, Name, Number, Operand, Place, Quantifier,
+    MemberKind, Sequence, Server, Status, Variable,
 };
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
 use crate::node_properties::viewed_server::ViewedServer;
 
-/// The quantifiers that an evaluation enters before it can be cancelled. Short evaluations always end, so that a
-/// stopped search can still build its counterexample.
+/// The number of quantifiers that an evaluation may enter before it becomes cancellable. Short evaluations always
+/// finish, so that a stopped search can still build its counterexample.
 const UNCANCELLED_QUANTIFIERS: u64 = 10_000;
 
-/// A state of a cluster, the state before it, and the values of the variables in scope.
+/// The evaluation context: a cluster state, its predecessor (which `old` refers to), and the values of the bound
+/// variables.
 pub(crate) struct State<'s> {
     /// All servers, n1 first.
     servers: &'s [&'s ViewedServer],
@@ -27,17 +32,17 @@ pub(crate) struct State<'s> {
     old_servers: &'s [&'s ViewedServer],
     old_history: &'s History,
     reads: Reads,
-    /// The end of the longest log, in either state.
+    /// The highest index in any log or in the history's committed entries, over both states.
     last_index: usize,
-    /// By slot: an index, a term, or a server's place in `servers`.
-    pub(super) variables: [usize; MOST_VARIABLES],
+    /// The value of each variable, by slot: an index, a term, or a position in `servers`.
+    pub(super) variables: [usize; MAX_VARIABLES],
     quantifiers_entered: u64,
     cancellation: Option<&'s Cancellation>,
     is_cancelled: bool,
 }
 
 impl<'s> State<'s> {
-    /// The state before it is the same one.
+    /// Creates the context for a single state. The state is its own predecessor, as in a stuttering step.
     pub(crate) fn new(
         servers: &'s [&'s ViewedServer],
         history: &'s History,
@@ -50,14 +55,14 @@ impl<'s> State<'s> {
             old_history: history,
             reads,
             last_index: last_index(servers, history),
-            variables: [0; MOST_VARIABLES],
+            variables: [0; MAX_VARIABLES],
             quantifiers_entered: 0,
             cancellation: None,
             is_cancelled: false,
         }
     }
 
-    /// Sets the state before it.
+    /// Sets the predecessor state, so that the context describes a step.
     pub(crate) fn after(self, servers: &'s [&'s ViewedServer], history: &'s History) -> State<'s> {
         let last_index = self.last_index.max(last_index(servers, history));
         State { old_servers: servers, old_history: history, last_index, ..self }
@@ -67,11 +72,12 @@ impl<'s> State<'s> {
         State { cancellation: Some(cancellation), ..self }
     }
 
-    /// Returns whether an evaluation was cut short. Its result and all later ones mean nothing.
+    /// Returns whether an evaluation was aborted. If so, its result and all later results are meaningless.
     pub(super) fn is_cancelled(&self) -> bool {
         self.is_cancelled
     }
 
+    /// Evaluates a formula in this context.
     pub(crate) fn satisfies(&mut self, formula: &Formula) -> bool {
         match formula {
             Formula::Step(inner) => self.satisfies(inner),
@@ -87,7 +93,7 @@ impl<'s> State<'s> {
                     |it| self.number(it) == self.number(&Number::Of(*server, Field::Term));
                 self.has_status(*server, *status) && term.as_ref().is_none_or(is_current)
             }
-            Formula::Member(server, seat, other) => self.seat(*server, *other) == Some(*seat),
+            Formula::Member(server, kind, other) => self.member_kind(*server, *other) == Some(*kind),
             Formula::VotedFor(server, candidate) => {
                 self.vote(*server) == candidate.map(|it| self.id(it))
             }
@@ -138,15 +144,17 @@ impl<'s> State<'s> {
             return membership.has_majority(agrees);
         }
         let ids = self.servers.iter().map(|it| it.server.id);
-        let voters = ids.filter(|id| self.is_founder(*id)).collect();
-        // A spare starts without a membership.
-        self.is_founder(self.id(of)) && Membership::of_voters(voters).has_majority(agrees)
+        let voters = ids.filter(|id| self.is_initial_member(*id)).collect();
+        // The server is down and has no configuration in its log. So it uses the initial members, unless it is a spare,
+        // which starts without a membership.
+        self.is_initial_member(self.id(of)) && Membership::of_voters(voters).has_majority(agrees)
     }
 
-    fn is_founder(&self, id: NodeId) -> bool {
+    fn is_initial_member(&self, id: NodeId) -> bool {
         self.history.founders.is_empty() || self.history.founders.contains(&id)
     }
 
+    /// Returns the values that a variable of this domain ranges over.
     pub(super) fn domain(&self, domain: Domain) -> Range<usize> {
         let both = || self.servers.iter().chain(self.old_servers);
         match domain {
@@ -180,7 +188,7 @@ impl<'s> State<'s> {
         }
     }
 
-    /// Returns a log from index 1 on, with the entries of its snapshot.
+    /// Returns a server's log from index 1, including the entries covered by its snapshot.
     fn entries(&self, server: Server) -> &'s [Entry] {
         let view = &self.server(server).view;
         if server.is_disk { &view.durable } else { &view.log }
@@ -206,20 +214,20 @@ impl<'s> State<'s> {
         }
     }
 
-    /// Returns none for a server that is down and has no membership in its log.
+    /// Returns a server's latest membership, or `None` if it is down and its log contains no configuration.
     fn membership(&self, server: Server) -> Option<&'s Membership> {
         let ViewedServer { server, view } = self.server(server);
         let logged = || view.log.iter().rev().find_map(Entry::membership);
         server.node().map(|it| &it.membership).or_else(logged).map(|it| &**it)
     }
 
-    /// Returns the seat of a server in the latest membership of another.
-    pub(super) fn seat(&self, server: Server, other: Server) -> Option<Seat> {
+    /// Returns whether `server` is a voter, a learner or neither in the latest membership of `other`.
+    pub(super) fn member_kind(&self, server: Server, other: Server) -> Option<MemberKind> {
         let id = self.id(server);
         match self.membership(other) {
-            Some(it) if it.voters.contains(&id) || it.old_voters.contains(&id) => Some(Seat::Voter),
-            Some(it) => it.learners.contains(&id).then_some(Seat::Learner),
-            None => (self.is_founder(id) && self.is_founder(self.id(other))).then_some(Seat::Voter),
+            Some(it) if it.voters.contains(&id) || it.old_voters.contains(&id) => Some(MemberKind::Voter),
+            Some(it) => it.learners.contains(&id).then_some(MemberKind::Learner),
+            None => (self.is_initial_member(id) && self.is_initial_member(self.id(other))).then_some(MemberKind::Voter),
         }
     }
 
@@ -228,10 +236,10 @@ impl<'s> State<'s> {
         whole.node().filter(|_| !server.is_disk).map_or(whole.disk.voted_for, |it| it.voted_for)
     }
 
-    /// Returns none for the term of an entry that does not exist.
+    /// Evaluates a numeric expression. Returns `None` if it reads the term of an entry that does not exist.
     #[inline]
     pub(super) fn number(&self, number: &Number) -> Option<i64> {
-        // Nested quantifiers mostly read their variables, which is not worth a call.
+        // Fast path: nested quantifiers mostly read their own variables, so that case is inlined.
         match number {
             Number::Variable(slot) => i64::try_from(self.variables[*slot]).ok(),
             _ => self.computed(number),
@@ -263,7 +271,8 @@ impl<'s> State<'s> {
             Field::Last => self.log(meant).last_index().0,
             Field::Snapshot => self.log(meant).base().index.0,
             Field::Writes => server.process.as_ref().map_or(0, |it| it.writes.len() as u64),
-            // Where there is no progress, these are the initial values of Ongaro's TLA+ specification.
+            // If the server tracks no progress for that follower, use the initial values of Ongaro's TLA+
+            // specification.
             Field::Match(follower) => progress(follower).map_or(0, |it| it.match_index.0),
             Field::Next(follower) => progress(follower).map_or(1, |it| it.next_index.0),
         }

@@ -1,4 +1,5 @@
-//! The values that make a formula true or false in a state. Each is written as a predicate that is true there.
+//! Explains a counterexample by collecting the values that make a formula true or false in a state. Each value is
+//! written as a predicate of the query language that is true in that state.
 
 use itertools::Itertools as _;
 use raft_core::{Index, NodeId};
@@ -6,21 +7,21 @@ use raft_view::notation::describe_entry;
 
 use super::evaluation::State;
 use super::formula::{
-    Domain, Field, Formula, Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status,
+    Domain, Field, Formula, Number, Operand, Place, Quantifier, MemberKind, Sequence, Server, Status,
     Variable,
 };
 
-/// The most values that are shown.
-const MOST_VALUES: usize = 16;
+/// The maximum number of values in one explanation.
+const MAX_VALUES: usize = 16;
 
-/// Where and why a run decides a query.
+/// The step at which a run violates an invariant or satisfies a reachability query, and the values responsible.
 #[derive(Clone, Debug)]
 pub struct Evidence {
     /// The number of steps before the deciding state.
     pub step: usize,
     /// Facts such as `s = n2` and `n2 commit = 1`.
     pub values: Vec<String>,
-    /// The places in the servers' logs that the query reads there, with or without an entry.
+    /// The log positions that the query reads in that state, whether or not they hold an entry.
     pub entries: Vec<(NodeId, Index)>,
 }
 
@@ -29,12 +30,12 @@ pub(super) fn evidence(state: State<'_>, formula: &Formula, step: usize) -> Evid
     explanation.formula(formula);
     Evidence {
         step,
-        values: explanation.facts.into_iter().unique().take(MOST_VALUES).collect(),
+        values: explanation.facts.into_iter().unique().take(MAX_VALUES).collect(),
         entries: explanation.entries.into_iter().unique().collect(),
     }
 }
 
-/// Returns the value of a variable as a fact, unless the variable has no name.
+/// Formats a variable's current value, such as `s = n2`. Returns `None` for an anonymous variable.
 pub(super) fn binding(state: &State<'_>, variable: &Variable) -> Option<String> {
     let value = match variable.domain {
         Domain::Servers => state.id(Server::variable(variable.slot)).to_string(),
@@ -89,10 +90,10 @@ impl Explanation<'_> {
                     self.number(term);
                 }
             }
-            Formula::Member(server, seat, other) => {
-                let seat = if *seat == Seat::Voter { "voter" } else { "learner" };
+            Formula::Member(server, kind, other) => {
+                let kind = if *kind == MemberKind::Voter { "voter" } else { "learner" };
                 self.facts.push(format!(
-                    "{} is {not}{seat} in {}",
+                    "{} is {not}{kind} in {}",
                     self.state.id(*server),
                     self.name(*other)
                 ));
@@ -146,7 +147,7 @@ impl Explanation<'_> {
             }
             Number::Of(server, field) => (server, format!("{field:?}").to_lowercase()),
         };
-        // This explains a volatile value that has dropped to zero.
+        // Say that the server is down, since that explains why a volatile value has dropped to zero.
         if !server.is_disk && self.state.has_status(*server, Status::Down) {
             self.status(*server, Status::Down);
         }
@@ -154,7 +155,8 @@ impl Explanation<'_> {
         self.facts.push(format!("{} {name} = {value}", self.name(*server)));
     }
 
-    /// Explains an index into the log of a server, and notes that place. Returns none for a number that is no index.
+    /// Explains an index expression, and records the log position that it refers to. Returns `None` if its value is
+    /// undefined or below 1.
     fn index(&mut self, server: Option<Server>, index: &Number) -> Option<Index> {
         self.number(index);
         let index =

@@ -1,4 +1,7 @@
-//! The formulas that a search evaluates in each state, as bits of its findings above those of the built-in properties.
+//! Goals: the formulas that a search evaluates in every state.
+//!
+//! A search reports its results as the two 64-bit masks of [`Findings`]. The built-in properties use the lowest bits,
+//! targets and witnesses use the bits above them, and liveness properties are numbered down from the highest bit.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,24 +19,27 @@ use super::liveness::{Future, Pending};
 use crate::cluster::fingerprint::fingerprint;
 use crate::node_properties::viewed_server::ViewedServer;
 
-/// The most goals of one search. Each is a bit beside those of the properties.
+/// The maximum number of goals in one search. Each needs one of the 64 bits that the built-in properties leave free.
 pub const MOST_GOALS: usize = 64 - Property::ALL.len();
 
-/// The most fingerprints of states that need no further check of liveness.
-const MOST_LIVE: usize = 1 << 22;
+/// The capacity of the cache of states that have passed the liveness checks.
+const MAX_CACHED_STATES: usize = 1 << 22;
 
-/// At most [`MOST_GOALS`] formulas of each kind.
+/// The goals of one search: at most [`MOST_GOALS`] formulas of each kind.
 #[derive(Debug, Default)]
 pub(crate) struct Goals {
-    /// Those for which a run is wanted. They are reported as broken where they are true.
+    /// The formulas for which the search must produce a run, such as negated invariants. A state that satisfies a
+    /// target is reported as a violation.
     targets: Vec<Formula>,
-    /// Those of which it only matters whether they are ever true.
+    /// The formulas for which it matters only whether some state satisfies them, such as the premises of invariants.
     witnesses: Vec<Formula>,
-    /// The witnesses that were true in some state, and need no further evaluation.
+    /// The bits of the witnesses that some state has satisfied. They are not evaluated again.
     seen: AtomicU64,
-    /// They have the highest bits, and are reported as broken in a state that triggers them in vain.
+    /// The liveness properties. A property is reported as violated in a state that triggers it, if the response never
+    /// follows.
     liveness: Vec<Liveness>,
-    /// The fingerprints of the servers and histories in which none of them is broken. The set is emptied when it is full.
+    /// A cache of the fingerprints of states (servers and history) that violate no liveness property. It is cleared
+    /// when full.
     live: Mutex<HashSet<u64>>,
     has_action_property: bool,
     cancellation: Arc<Cancellation>,
@@ -69,7 +75,7 @@ impl Goals {
         self.targets.is_empty() && self.witnesses.is_empty() && self.liveness.is_empty()
     }
 
-    /// Evaluates them in a reachable state. For an action property, that is a step which changes nothing.
+    /// Evaluates the targets and witnesses in a reachable state. Action properties are evaluated on a stuttering step.
     pub(crate) fn findings(&self, state: State<'_>) -> Findings {
         self.evaluate(state, |_| true)
     }
@@ -92,7 +98,8 @@ impl Goals {
         Findings { broken: reached.map(|(bit, _)| bit).sum(), witnessed }
     }
 
-    /// Returns the bits of the liveness properties that a state triggers, and that get no response if the faults end there.
+    /// Returns the bits of the liveness properties that a state violates: it triggers them, and the response never
+    /// becomes true when the fair schedule runs from it.
     pub(crate) fn stalls(
         &self,
         future: Future<'_>,
@@ -115,7 +122,7 @@ impl Goals {
         let stalled = stalled.map(|(bit, _)| bit).sum();
         if stalled == 0 {
             let mut live = live();
-            if live.len() == MOST_LIVE {
+            if live.len() == MAX_CACHED_STATES {
                 live.clear();
             }
             live.insert(state);
@@ -138,12 +145,12 @@ impl Goals {
         bits(&self.targets).map(|(bit, _)| bit).chain(liveness).sum()
     }
 
-    /// Returns the bit of a liveness property, or 0 for another one.
+    /// Returns the bit of a liveness property, or 0 if it is not among these goals.
     pub(crate) fn liveness_bit(&self, wanted: &Liveness) -> u64 {
         self.liveness_bits().find(|(_, it)| *it == wanted).map_or(0, |(bit, _)| bit)
     }
 
-    /// Returns the bit of a target, or 0 for another formula.
+    /// Returns the bit of a target, or 0 if the formula is not a target.
     pub(crate) fn bit(&self, target: &Formula) -> u64 {
         bits(&self.targets).find(|(_, it)| *it == target).map_or(0, |(bit, _)| bit)
     }

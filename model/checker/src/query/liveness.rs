@@ -1,8 +1,9 @@
-//! The meaning of a [`Liveness`] property: bounded liveness, under the fair schedule of `can-recover`.
+//! Evaluates a [`Liveness`] property as bounded liveness, under the fair schedule of `can-recover`.
 //!
-//! Along a run, values of the variables become *pending* where the trigger is true, and stay so until the response is.
-//! The faults may end in any state. Then the messages in flight are lost, all servers restart, and the schedule runs.
-//! The property is violated if something stays pending.
+//! Along a run, an assignment of values to the variables becomes *pending* when the trigger is true for it, and stays
+//! pending until the response is true for it. Faults may stop in any state. The messages in flight are then lost, the
+//! servers that are down restart, and the fair schedule runs. The property is violated if an assignment is still
+//! pending at the end.
 
 use std::collections::BTreeSet;
 
@@ -14,31 +15,32 @@ use raft_view::protocol::Protocol;
 
 use super::evaluation::State;
 use super::explanation::{Evidence, binding, evidence};
-use super::formula::{Liveness, MOST_VARIABLES};
+use super::formula::{Liveness, MAX_VARIABLES};
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::node_properties::can_recover::without_faults;
 use crate::node_properties::stall::Stall;
 use crate::node_properties::viewed_server::ViewedServer;
 
-/// The values of the variables for which a response is due.
-pub(crate) type Pending = BTreeSet<[usize; MOST_VARIABLES]>;
+/// The variable assignments whose trigger was true, and whose response has not been true since.
+pub(crate) type Pending = BTreeSet<[usize; MAX_VARIABLES]>;
 
-/// What decides how a cluster goes on.
+/// The settings and the protocol, which are needed to run a cluster forward from a state.
 #[derive(Clone, Copy)]
 pub(crate) struct Future<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) protocol: &'a dyn Protocol,
 }
 
-/// A response that never comes.
+/// A liveness violation: a variable assignment whose response never becomes true, and the run that shows it.
 pub(crate) struct Unanswered {
-    values: [usize; MOST_VARIABLES],
+    values: [usize; MAX_VARIABLES],
     pub(crate) stall: Stall,
 }
 
 impl Liveness {
-    /// Updates what is pending, when a run enters a state.
+    /// Updates `pending` when a run enters a state: adds the assignments that satisfy the trigger, and then removes all
+    /// that satisfy the response.
     pub(crate) fn enter(
         &self,
         pending: &mut Pending,
@@ -64,7 +66,7 @@ impl Liveness {
         });
     }
 
-    /// Returns what stays pending if the faults end in a state.
+    /// Runs the fair schedule from a state. Returns a violation if some assignment is still pending at the end.
     pub(crate) fn unanswered(
         &self,
         Future { settings, protocol }: Future<'_>,
@@ -92,7 +94,7 @@ impl Liveness {
         Some(Unanswered { values: pending.pop_first()?, stall: Stall { waiting, steps } })
     }
 
-    /// Returns why the response is false in the state after a step, in which the faults end.
+    /// Explains why the response is false in `state`, the state after `step` in which the faults stop.
     pub(super) fn evidence(
         &self,
         found: &Unanswered,

@@ -1,7 +1,23 @@
 //! The query language of scenarios and configurations. `docs/query-language.md` has its grammar and meaning.
 //!
-//! A text becomes a `Formula`, which is true or false in a state, or in a step from one state to the next.
-//! A search looks for states in which its `Goals` are true.
+//! The parser turns a text into a `Formula`, which is true or false in a state, or in a step from one state to the
+//! next. A search looks for states that satisfy its `Goals`: for an invariant, the goal is its negation.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `statement` | [`Query`], the entry point: an invariant, a reachability query or a liveness property |
+//! | `tokens`, `parser`, `notation` | the lexer, the parser, and the syntax of entries and server states |
+//! | [`text_error`] | errors with a position in the text |
+//! | `formula` | the syntax tree |
+//! | `evaluation` | **where a query is evaluated**: `State::satisfies` |
+//! | `liveness` | the evaluation of `eventually` and `leads to` |
+//! | `goals` | the formulas that a search evaluates in every state |
+//! | `run_states` | evaluation along one given run |
+//! | `reads` | the history variables for queries about reads |
+//! | `explanation` | the values that explain a counterexample |
+//! | `vacuity`, `ranges` | warnings that a query may hold without testing anything |
+//! | `closeness` | the heuristic that guides a simulation towards a goal |
+//! | `cancellation` | aborts long evaluations when a search is stopped |
 
 pub(crate) mod cancellation;
 pub(crate) mod closeness;

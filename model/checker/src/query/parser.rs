@@ -1,4 +1,7 @@
-//! Parses predicates by recursive descent.
+//! A recursive descent parser for predicates. `docs/query-language.md` has the grammar.
+//!
+//! It also resolves variables to slots, rejects unknown servers and variables used in the wrong domain, and collects
+//! the formula's [`Footprint`]. The evaluator relies on the server ids and slots being in range.
 
 use std::ops::Range;
 
@@ -6,15 +9,15 @@ use raft_core::{Entry, NodeId};
 
 use super::formula::{
     Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, Liveness,
-    MOST_VARIABLES, Number, Operand, Place, Quantifier, Seat, Sequence, Server, Status, Variable,
+    MAX_VARIABLES, Number, Operand, Place, Quantifier, MemberKind, Sequence, Server, Status, Variable,
 };
 use super::notation;
 use super::ranges::blind_spot;
 use super::tokens::Tokens;
 use crate::query::text_error::Mistake;
 
-/// The deepest nesting. It bounds the recursion of everything that reads a formula.
-const MOST_DEPTH: usize = 100;
+/// The maximum nesting depth. It bounds the recursion of every function that walks a formula.
+const MAX_DEPTH: usize = 100;
 
 pub(crate) const CONNECTIVES: [&str; 3] = ["and", "or", "implies"];
 const BEGINNINGS: [&str; 10] = [
@@ -31,7 +34,7 @@ const BEGINNINGS: [&str; 10] = [
 ];
 const CLAIMS: [&str; 8] = ["leads", "campaigns", "voted", "is", "at", "committed", "=", "!="];
 const FIELDS: [&str; 7] = ["term", "commit", "applied", "last", "snapshot", "match", "next"];
-/// Words that can also name variables, because released queries may do that.
+/// Keywords that remain valid as variable names, because queries written for earlier releases may use them that way.
 const UNRESERVED_BEGINNINGS: [&str; 2] = ["old", "quorum"];
 const UNRESERVED_FIELDS: [&str; 2] = ["disk", "writes"];
 const ON_DISK: [&str; 5] = ["term", "last", "snapshot", "voted", "at"];
@@ -50,19 +53,19 @@ const STATUSES: [&str; 11] = [
 ];
 const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 
-/// Returns the number in a server's name.
+/// Parses a server's name: returns 2 for `n2`.
 pub(crate) fn server_number(name: &str) -> Option<u64> {
     name.strip_prefix('n').filter(|number| !number.starts_with('+'))?.parse().ok()
 }
 
 pub(crate) struct Parser<'a> {
     pub(crate) tokens: Tokens<'a>,
-    /// That of everything that was parsed.
+    /// The footprint of everything parsed so far.
     pub(crate) footprint: Footprint,
     servers: u64,
     scope: Vec<Variable>,
     depth: usize,
-    /// The place of the latest `old`.
+    /// The span of the most recent `old`, for error messages.
     last_old: Range<usize>,
 }
 
@@ -80,14 +83,15 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// Parses a predicate that is no part of another one.
+    /// Parses a top-level predicate. If it uses `old`, it becomes an action property.
     pub(crate) fn whole_predicate(&mut self) -> Parsed {
         let formula = self.predicate()?;
         let is_action = self.footprint.sees(Aspect::Steps);
         Ok(if is_action { Formula::Step(Box::new(formula)) } else { formula })
     }
 
-    /// Parses a liveness property. Also returns the predicate that is true in the states where nothing waits.
+    /// Parses a liveness property. Also returns the state predicate "the trigger implies the response", which is true
+    /// where no response is outstanding.
     pub(super) fn liveness(&mut self) -> Parsed<(Liveness, Formula)> {
         let advise = |it: Mistake| it.with_help("write `eventually P`, or `P leads to Q`");
         while self.tokens.accept("forall") {
@@ -141,10 +145,10 @@ impl<'a> Parser<'a> {
     }
 
     fn nested<T>(&mut self, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<T> {
-        if self.depth == MOST_DEPTH {
+        if self.depth == MAX_DEPTH {
             return Err(Mistake::new(
                 self.tokens.span(),
-                format!("the query is nested more than {MOST_DEPTH} levels deep"),
+                format!("the query is nested more than {MAX_DEPTH} levels deep"),
             ));
         }
         self.depth += 1;
@@ -196,7 +200,7 @@ impl<'a> Parser<'a> {
         self.nested(Self::predicate).map(|body| self.close(outer, quantifier, body))
     }
 
-    /// Declares the variables of a quantifier, up to its colon.
+    /// Parses and declares the variables of a quantifier, up to and including its colon.
     fn variables(&mut self) -> Parsed<()> {
         let advise = |it: Mistake| {
             it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
@@ -246,17 +250,17 @@ impl<'a> Parser<'a> {
     }
 
     fn declare(&mut self, name: &str, domain: Domain) -> Parsed<()> {
-        if self.scope.len() == MOST_VARIABLES {
+        if self.scope.len() == MAX_VARIABLES {
             return Err(Mistake::new(
                 self.tokens.span(),
-                format!("at most {MOST_VARIABLES} variables can be nested"),
+                format!("at most {MAX_VARIABLES} variables can be nested"),
             ));
         }
         self.scope.push(Variable { name: name.to_owned(), slot: self.scope.len(), domain });
         Ok(())
     }
 
-    /// Ends the scope of the variables from this slot on.
+    /// Ends the scope of the variables from `slot` on, and wraps `body` in one quantifier for each.
     fn close(&mut self, slot: usize, quantifier: Quantifier, body: Formula) -> Formula {
         self.scope.split_off(slot).into_iter().rfold(body, |body, variable| {
             Formula::Quantified(quantifier, self.with_its_range(variable), Box::new(body))
@@ -274,7 +278,8 @@ impl<'a> Parser<'a> {
         self.footprint.aspects.extend(aspects);
     }
 
-    /// Takes one of these words about a server, or `disk` and one of them about its disk.
+    /// Consumes one of `words` after a server. After `disk`, it consumes a second word, and the returned server refers
+    /// to the disk.
     fn word_about(&mut self, server: Server, words: &[&str]) -> Parsed<(Server, &'a str)> {
         let word = self.tokens.one_of(words)?;
         if word != "disk" {
@@ -351,12 +356,12 @@ impl<'a> Parser<'a> {
             "storing" => (Status::Storing, &[Storing]),
             _ => {
                 self.sees(&[Restarts, Memberships]);
-                let seat = if word == "voter" { Seat::Voter } else { Seat::Learner };
+                let kind = if word == "voter" { MemberKind::Voter } else { MemberKind::Learner };
                 let owner = if is_qualified { self.server()? } else { server };
                 if server.is_old && !owner.is_old {
                     return Err(self.idle_old("the membership is that of the server after `in`"));
                 }
-                return Ok(Formula::Member(server, seat, owner));
+                return Ok(Formula::Member(server, kind, owner));
             }
         };
         self.sees(aspects);
@@ -378,7 +383,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Takes `committed` or `old committed`, if that follows.
+    /// Consumes `committed` or `old committed`, if it comes next.
     fn decided(&mut self) -> Option<Sequence> {
         let is_old = self.tokens.peek_second() == "committed" && self.old();
         let sequence = if is_old { Sequence::OldDecided } else { Sequence::Decided };
@@ -397,7 +402,7 @@ impl<'a> Parser<'a> {
         if self.keyword("nothing") {
             return Ok(is_nothing(place, are_equal));
         }
-        // Alone, `n2` is the command `n` of term 2.
+        // `n2` is ambiguous. At the end of an atom it is an entry (the command `n` in term 2), and otherwise a server.
         let is_last =
             ["", ")"].iter().chain(&CONNECTIVES).any(|it| *it == self.tokens.peek_second());
         let sequence = if let Some(sequence) = self.decided() {
@@ -429,7 +434,7 @@ impl<'a> Parser<'a> {
         notation::any_entry(&mut self.tokens)
     }
 
-    /// `start` is the place of `left` in the text.
+    /// Parses the operator and the right-hand side of a comparison. `start` is the byte offset of `left` in the text.
     fn comparison(&mut self, left: Number, start: usize) -> Parsed {
         let comparison = match self.tokens.one_of(&COMPARISONS)? {
             "=" => Comparison::Equal,
@@ -448,7 +453,7 @@ impl<'a> Parser<'a> {
         }
         let right = self.number()?;
         for (number, other) in [(&left, &right), (&right, &left)] {
-            // In `s term at i <= i`, the variable is meant to range over the indexes.
+            // `s term at i <= i` compares a term with an index on purpose, so it is exempt from the domain check.
             let is_own_index =
                 matches!(other.base(), Number::TermAt(_, it) if it.base() == number.base());
             if let Some(domain) = other.domain(&self.scope).filter(|_| !is_own_index) {
@@ -461,7 +466,8 @@ impl<'a> Parser<'a> {
         Ok(Formula::Numbers(left, comparison, right))
     }
 
-    /// Refuses a variable of another domain. It would range over the wrong numbers, and so make an invariant hold.
+    /// Rejects an index variable used as a term, and vice versa. It would range over the wrong numbers, which could
+    /// make an invariant hold by accident.
     fn check_domain(&self, number: &Number, wanted: Domain, span: Range<usize>) -> Parsed<()> {
         let Number::Variable(slot) = number.base() else { return Ok(()) };
         let Variable { name, domain, .. } = &self.scope[*slot];
@@ -523,7 +529,7 @@ impl<'a> Parser<'a> {
         if !self.tokens.peek().starts_with(['+', '-']) {
             return Ok(number);
         }
-        // `-1` is one token, because it can also be an entry.
+        // The lexer makes `-1` a single token, because it can also be a no-op entry.
         let sign = if !self.tokens.accept("+") && self.tokens.accept("-") { -1 } else { 1 };
         let amount = self
             .tokens
@@ -532,7 +538,7 @@ impl<'a> Parser<'a> {
         Ok(Number::Plus(Box::new(number), sign * i64::from(amount)))
     }
 
-    /// Takes a word, unless a variable has that name.
+    /// Consumes a keyword, unless a variable of that name shadows it.
     fn keyword(&mut self, word: &str) -> bool {
         !self.is_declared(word) && self.tokens.accept(word)
     }
@@ -541,7 +547,7 @@ impl<'a> Parser<'a> {
         let (span, is_old) = (self.tokens.span(), self.keyword("old"));
         if is_old {
             self.last_old = span;
-            // A crash and its restart are two steps.
+            // `old` can observe a crash and the following restart as two separate steps.
             self.sees(&[Aspect::Steps, Aspect::Restarts]);
         }
         is_old
@@ -567,7 +573,7 @@ impl<'a> Parser<'a> {
         Ok(Server { is_old, ..server })
     }
 
-    /// Parses a server that only stands for its id, in the state of another.
+    /// Parses a server that serves only as an id within the state of `owner`, such as `t` in `s match t`.
     fn server_known_to(&mut self, owner: Server) -> Parsed<Server> {
         let server = self.server()?;
         if server.is_old && !owner.is_old {
@@ -576,7 +582,8 @@ impl<'a> Parser<'a> {
         Ok(server)
     }
 
-    /// Refuses an `old` that is ignored, so that the query would say something else than it seems to.
+    /// Returns the error for an `old` that has no effect. Accepting it would make the query mean something other than
+    /// it appears to.
     fn idle_old(&self, reason: &str) -> Mistake {
         Mistake::new(self.last_old.clone(), format!("this `old` changes nothing: {reason}"))
             .with_help(
@@ -602,7 +609,7 @@ impl<'a> Parser<'a> {
         self.scope.iter().position(|it| !name.is_empty() && it.name == name && it.domain == domain)
     }
 
-    /// Returns the slot of the index or the term that the next token names.
+    /// Returns the slot of the index or term variable that the next token names.
     fn number_variable(&self) -> Option<usize> {
         [INDEXES, Domain::Terms].into_iter().find_map(|it| self.variable(self.tokens.peek(), it))
     }

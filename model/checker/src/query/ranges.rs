@@ -1,9 +1,10 @@
-//! Comparisons that a variable cannot make true. Indexes and terms range only over those that exist in a state, so
-//! `forall index i: s next t = i implies ..` skips the most common next index, the one after the log.
+//! Warns about comparisons with a value outside a variable's range. Index and term variables range only over the values
+//! that exist in a state. So `forall index i: s next t = i implies ..` skips the most common next index, which is one
+//! past the end of the log.
 
 use super::formula::{Comparison, Domain, Field, Number, Variable};
 
-/// Returns a warning if one side of a comparison is a variable that does not reach the other.
+/// Returns a warning if one side of a comparison is a variable, and the other side can lie outside its range.
 pub(super) fn blind_spot(
     (left, comparison, right): (&Number, Comparison, &Number),
     scope: &[Variable],
@@ -19,7 +20,7 @@ pub(super) fn blind_spot(
                 let wanted = i128::from(*value) + i128::from(offset(other) - offset(own));
                 comparison == Comparison::Equal && wanted < i128::from(!is_term)
             }
-            // Two variables may well stay within the range together, as neighbours do.
+            // Comparing two variables is usually deliberate, as with the adjacent indexes in `j = i + 1`.
             Number::Variable(_) => false,
             base => {
                 let is_next = matches!(base, Number::Of(_, Field::Next(_)));

@@ -1,4 +1,4 @@
-//! The states of one run, for queries about a script or a trace.
+//! Evaluates queries along one given run, such as a script or a trace, instead of during a search.
 
 use itertools::Itertools as _;
 use raft_explore::Findings;
@@ -16,11 +16,12 @@ use crate::cluster::Cluster;
 use crate::node_properties::stall::Stall;
 use crate::node_properties::viewed_server::ViewedServer;
 
-/// The servers and the history before the first step of a run, and after each. The served reads are in the history.
+/// The states of a run: the servers and the history at the start and after each step. Each history includes the
+/// [`Reads`] flags.
 pub(crate) struct RunStates(Vec<(Vec<ViewedServer>, History)>);
 
 impl RunStates {
-    /// An action that is not possible is a step that changes nothing.
+    /// Executes the actions from `cluster`, and stores every state. A disabled action counts as a stuttering step.
     pub(crate) fn of(
         mut cluster: Cluster,
         settings: &Settings,
@@ -47,7 +48,7 @@ impl RunStates {
         &self.0[self.0.len() - 1].1
     }
 
-    /// Returns what a search would find in all states and steps.
+    /// Evaluates the goals in every state and step of the run, as a search would.
     pub(crate) fn findings(&self, goals: &Goals) -> Findings {
         let mut all = Findings::default();
         for step in 0..self.0.len() {
@@ -57,7 +58,7 @@ impl RunStates {
         all
     }
 
-    /// Returns why a formula is true after a step, if it is. Step 0 is the start.
+    /// If a formula is true after the given step, returns the values that make it true. Step 0 is the initial state.
     pub(crate) fn evidence(&self, formula: &Formula, step: usize) -> Option<Evidence> {
         let before = formula.is_about_steps().then(|| step.saturating_sub(1));
         before.into_iter().chain([step]).find_map(|old| {
@@ -67,12 +68,12 @@ impl RunStates {
         })
     }
 
-    /// Does the same for the first step after which it is true.
+    /// Returns the evidence for the first step after which a formula is true.
     pub(crate) fn first_evidence(&self, formula: &Formula) -> Option<Evidence> {
         (0..self.0.len()).find_map(|step| self.evidence(formula, step))
     }
 
-    /// Returns what is pending at the end of the run.
+    /// Returns the variable assignments that still await a response at the end of the run.
     pub(crate) fn pending(&self, liveness: &Liveness) -> Pending {
         let mut pending = Pending::new();
         for (servers, history) in &self.0 {
@@ -81,7 +82,8 @@ impl RunStates {
         pending
     }
 
-    /// Returns the first step after which an end of the faults leaves something pending, and the steps that repeat then.
+    /// Finds the first state of the run from which the fair schedule never produces a pending response. Returns the
+    /// evidence in that state, and the steps that then repeat.
     pub(crate) fn first_stall(
         &self,
         liveness: &Liveness,

@@ -1,4 +1,5 @@
-//! An invariant, a reachability query or a liveness property of a configuration.
+//! [`Query`]: a parsed invariant, reachability query or liveness property, and its translation into the goals of a
+//! search.
 
 use itertools::Itertools as _;
 use raft_trace::{ClusterTrace, Subject};
@@ -16,31 +17,31 @@ use crate::cluster::Cluster;
 use crate::node_properties::stall::Stall;
 use crate::query::text_error::Mistake;
 
-/// What is claimed of a predicate.
+/// The kind of claim that a query makes about its predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Kind {
-    /// It is true in every reachable state.
+    /// The predicate is true in every reachable state.
     Invariant,
-    /// It is true in some reachable state.
+    /// The predicate is true in some reachable state.
     Reachable,
-    /// `eventually P`, or `P leads to Q`: once the faults end, the last predicate becomes true.
+    /// `eventually Q`, or `P leads to Q`: once the faults stop, `Q` becomes true.
     Liveness,
 }
 
 /// A claim about the reachable states of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Query {
-    /// What is claimed.
+    /// The kind of claim.
     pub kind: Kind,
     /// The predicate in one line, with its name if it has one.
     pub text: String,
     /// The name that the text begins with, as in `log-matching: forall ..`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What is true in the states that decide the claim: for an invariant, its negation. For a liveness property, those in
-    /// which it waits.
+    /// The formula that a search looks for: the negation of an invariant, or the predicate of a reachability query. For
+    /// a liveness property, it is true in the states where the trigger is true and the response is not.
     #[serde(skip)]
     pub(crate) goal: Formula,
     #[serde(skip)]
@@ -55,7 +56,7 @@ impl Query {
     ///
     /// # Errors
     ///
-    /// The first mistake, with its place in the text.
+    /// The first error, with its position in the text.
     pub fn parse(kind: Kind, text: &str, servers: u64) -> Result<Query, Mistake> {
         let mut parser = Parser::new(text, servers)?;
         let mut liveness = None;
@@ -86,7 +87,8 @@ impl Query {
         })
     }
 
-    /// If a run ends in a state that violates the invariant or answers the reachability query, returns the values that do so.
+    /// If a run ends in a state that violates the invariant or satisfies the reachability query, returns the values
+    /// responsible. For a liveness property, returns the values in the first state that violates it.
     ///
     /// # Panics
     ///
@@ -103,7 +105,8 @@ impl Query {
         Some(evidence?.values)
     }
 
-    /// Returns the first step of a run that violates the invariant or answers the reachability query.
+    /// Returns the evidence for the first step of a run that violates the invariant or liveness property, or that
+    /// satisfies the reachability query.
     #[doc(hidden)]
     pub fn first_evidence(
         &self,
@@ -116,7 +119,7 @@ impl Query {
         }
     }
 
-    /// If a run violates the liveness property, says what waits for ever, and shows the steps that repeat.
+    /// If a run violates the liveness property, describes the response that never comes and the steps that repeat.
     #[doc(hidden)]
     pub fn describe_stall(
         &self,
@@ -141,7 +144,7 @@ impl Query {
         states(trace, protocol).first_stall(liveness, future)
     }
 
-    /// Returns what the trace of a counterexample records of it.
+    /// Returns the record of this query that is stored in a counterexample's trace.
     #[doc(hidden)]
     pub fn subject(&self) -> Subject {
         let (mut subject, text) =
@@ -157,7 +160,7 @@ impl Query {
         subject.invariant.as_deref().map(|it| (Kind::Invariant, it)).or_else(liveness)
     }
 
-    /// Returns the reason why one search cannot check all of these, if there is one.
+    /// Returns an error message if one search cannot check all these queries: there are too many, or two share a name.
     pub(crate) fn excess(queries: &[Query]) -> Option<String> {
         let count = queries.len().max(queries.iter().map(|it| it.witnesses().len()).sum());
         if count > MOST_GOALS {

@@ -1,22 +1,22 @@
-//! Mistakes in the text of a query, a scenario or a configuration.
+//! Errors with a position in the text of a query, a scenario or a configuration.
 
 use std::ops::Range;
 
 use toml::Spanned;
 
-/// A mistake at a place of a text.
+/// An error at a position in a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// The place in the text, in bytes.
+    /// The byte range of the error in the text.
     pub span: Range<usize>,
-    /// The mistake.
+    /// The error message.
     pub message: String,
     /// Advice on what to write instead.
     pub help: Option<String>,
 }
 
 impl Mistake {
-    /// Makes a mistake without advice.
+    /// Creates an error without advice.
     pub fn new(span: Range<usize>, message: impl Into<String>) -> Mistake {
         Mistake { span, message: message.into(), help: None }
     }
@@ -27,8 +27,8 @@ impl Mistake {
     }
 }
 
-/// Moves a mistake in a value to its place in the file. The value begins after its quotes, unless it
-/// has escapes; then the whole value is the place.
+/// Translates an error's span from within a TOML string to the enclosing file. If the string contains escapes, its
+/// offsets do not match the file's, so the span covers the whole string.
 pub(crate) fn inside(text: &str, value: &Spanned<String>, mistake: Mistake) -> Mistake {
     let span = value.span();
     let found = text.get(span.clone()).and_then(|whole| whole.find(value.get_ref().as_str()));

@@ -1,4 +1,4 @@
-//! The words of a query, and the errors for those that are out of place.
+//! The lexer of the query language, and the error messages for unexpected tokens.
 
 use std::ops::Range;
 
@@ -7,16 +7,16 @@ use raft_support::name::{did_you_mean, similar};
 
 use crate::query::text_error::Mistake;
 
-/// The most bytes of a query.
-const MOST_BYTES: usize = 16 << 10;
+/// The maximum length of a query, in bytes.
+const MAX_BYTES: usize = 16 << 10;
 
-/// The most characters of a word that an error repeats.
-const MOST_QUOTED: usize = 30;
+/// The maximum number of characters of a token that an error message quotes.
+const MAX_QUOTED_CHARS: usize = 30;
 
-/// A cursor over the words, numbers and signs of a text.
+/// A cursor over the tokens of a text: words, numbers and punctuation.
 pub(crate) struct Tokens<'a> {
     text: &'a str,
-    /// The name that a text such as `log-matching: forall ..` begins with. It is no token.
+    /// The label that a text such as `log-matching: forall ..` begins with. It is not one of the tokens.
     pub(super) name: Option<&'a str>,
     spans: Vec<Range<usize>>,
     taken: usize,
@@ -24,10 +24,10 @@ pub(crate) struct Tokens<'a> {
 
 impl<'a> Tokens<'a> {
     pub(super) fn of(text: &'a str) -> Result<Tokens<'a>, Mistake> {
-        if text.len() > MOST_BYTES {
-            let end = text.floor_char_boundary(MOST_BYTES);
+        if text.len() > MAX_BYTES {
+            let end = text.floor_char_boundary(MAX_BYTES);
             let message =
-                format!("the query is {} bytes long, but the limit is {MOST_BYTES}", text.len());
+                format!("the query is {} bytes long, but the limit is {MAX_BYTES}", text.len());
             return Err(
                 Mistake::new(end..end, message).with_help("split the query, or use `forall`")
             );
@@ -55,7 +55,7 @@ impl<'a> Tokens<'a> {
         Ok(Tokens { text, name: label.map(str::trim), spans, taken: 0 })
     }
 
-    /// Returns the next token, which is empty at the end.
+    /// Returns the next token without consuming it, or the empty string at the end of the text.
     pub(super) fn peek(&self) -> &'a str {
         &self.text[self.span()]
     }
@@ -68,17 +68,17 @@ impl<'a> Tokens<'a> {
         self.spans.get(self.taken).cloned().unwrap_or(self.text.len()..self.text.len())
     }
 
-    /// Returns the place from a byte to the end of the last token that was taken.
+    /// Returns the span from the byte offset `start` to the end of the last consumed token.
     pub(super) fn span_since(&self, start: usize) -> Range<usize> {
         start..self.spans[..self.taken].last().map_or(start, |it| it.end.max(start))
     }
 
-    /// Returns the text from a byte up to the next token, in one line.
+    /// Returns the text from the byte offset `start` up to the next token, with its whitespace collapsed.
     pub(super) fn since(&self, start: usize) -> String {
         self.text[start..self.span().start].split_whitespace().join(" ")
     }
 
-    /// Takes the next token if it has a meaning.
+    /// Applies `meaning` to the next token, and consumes the token if the result is `Some`.
     pub(crate) fn take<T>(&mut self, meaning: impl FnOnce(&'a str) -> Option<T>) -> Option<T> {
         meaning(self.peek()).inspect(|_| self.taken += 1)
     }
@@ -87,12 +87,12 @@ impl<'a> Tokens<'a> {
         self.take(|it| (it == word).then_some(())).is_some()
     }
 
-    /// Takes the next token, which must be one of these.
+    /// Consumes the next token, which must be one of `words`.
     pub(crate) fn one_of(&mut self, words: &[&str]) -> Result<&'a str, Mistake> {
         self.take(|it| words.contains(&it).then_some(it)).ok_or_else(|| self.unexpected(words))
     }
 
-    /// Checks that nothing is left, where one of these words could follow.
+    /// Checks that all tokens are consumed. Otherwise the error suggests `words` as valid continuations.
     pub(crate) fn end(&self, words: &[&str]) -> Result<(), Mistake> {
         if self.peek().is_empty() { Ok(()) } else { Err(self.unexpected(words)) }
     }
@@ -114,7 +114,7 @@ impl<'a> Tokens<'a> {
     }
 
     fn quoted(&self) -> Option<String> {
-        Some(self.peek().chars().take(MOST_QUOTED).collect()).filter(|it: &String| !it.is_empty())
+        Some(self.peek().chars().take(MAX_QUOTED_CHARS).collect()).filter(|it: &String| !it.is_empty())
     }
 }
 
@@ -126,7 +126,8 @@ fn digits(text: &str) -> usize {
     text.bytes().take_while(u8::is_ascii_digit).count()
 }
 
-/// Returns the bytes that belong to a word. `no-op@2` is one word, and `i-1` is two.
+/// Returns how many bytes of `rest` continue the word that starts with `first`. `no-op@2` is one token, and `i-1` is
+/// two.
 fn rest_of_word(first: char, rest: &str) -> usize {
     let neighbours = [first].into_iter().chain(rest.chars()).chain([' ']).tuple_windows();
     let goes_on = |&(before, it, after): &(char, char, char)| match it {

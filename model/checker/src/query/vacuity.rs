@@ -1,5 +1,5 @@
-//! Why it may mean nothing that a search has not reached its goal: a premise was never true (antecedent failure, Beatty and
-//! Bryant 1994), or the bounds alone exclude the goal.
+//! Vacuity checks. That a search never reached its goal proves little if a premise was never true (antecedent failure,
+//! Beatty and Bryant 1994), or if the bounds alone exclude the goal. This module detects both cases.
 
 use std::fmt;
 
@@ -8,13 +8,14 @@ use raft_trace::Settings;
 use raft_view::notation::describe_entry;
 
 use super::formula::{
-    Comparison, EntryKind, Field, Formula, Number, Operand, Place, Quantifier, Seat, Status,
+    Comparison, EntryKind, Field, Formula, Number, Operand, Place, Quantifier, MemberKind, Status,
 };
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, value};
 use crate::node_properties::unfolded;
 
-/// Returns the text of each premise in a formula, and a closed formula that is true where that premise applies.
+/// Returns the premise of each implication in a formula: its text, and a closed formula that is true in the states
+/// where the premise and all enclosing premises hold.
 pub(crate) fn premises(formula: &Formula) -> Vec<(&str, Formula)> {
     let within = |inner, context: &dyn Fn(Formula) -> Formula| -> Vec<_> {
         premises(inner).into_iter().map(|(text, it)| (text, context(it))).collect()
@@ -36,7 +37,7 @@ pub(crate) fn premises(formula: &Formula) -> Vec<(&str, Formula)> {
     }
 }
 
-/// Returns the reason for vacuity if a premise of a formula was never true.
+/// Returns a message that names the first premise of a formula that was never true, if there is such a premise.
 pub(crate) fn failed_premise(
     formula: &Formula,
     was_true: impl Fn(&Formula) -> bool,
@@ -45,7 +46,7 @@ pub(crate) fn failed_premise(
     failed.map(|(text, _)| format!("the premise `{text}` is never true"))
 }
 
-/// Something that a goal needs, and that the bounds do not allow.
+/// An event that a goal requires, but that the bounds rule out.
 pub(crate) struct Exclusion {
     event: String,
     /// The flag of `raftcheck check` that can allow it.
@@ -58,19 +59,20 @@ impl fmt::Display for Exclusion {
     }
 }
 
-/// What bounds allow from a start on, overestimated.
+/// An over-approximation of the terms, indexes and entries that are reachable from a start state within the bounds.
 pub(crate) struct Horizon<'a> {
     settings: &'a Settings,
     bounds: &'a Bounds,
     start: &'a Cluster,
-    /// Those in the logs at the start.
+    /// The entries in the logs of the start state.
     entries: Vec<Entry>,
     term: u64,
     index: u64,
 }
 
 impl<'a> Horizon<'a> {
-    /// `start` is the cluster before its script, which is subject to the same bounds.
+    /// Computes the approximation. `start` is the cluster before the script runs, since the script is subject to the
+    /// same bounds.
     pub(crate) fn new(
         settings: &'a Settings,
         bounds: &'a Bounds,
@@ -78,7 +80,7 @@ impl<'a> Horizon<'a> {
     ) -> Horizon<'a> {
         let servers = || start.servers.iter();
         let term = servers().map(|it| it.current_term().0).fold(bounds.max_term, u64::max);
-        // Each leader appends a blank entry, and a membership change takes two.
+        // Each leader appends a no-op entry, and a membership change appends two entries.
         let appended =
             term.saturating_add(u64::from(bounds.proposals) + 2 * u64::from(bounds.changes));
         let index =
@@ -93,7 +95,8 @@ impl<'a> Horizon<'a> {
         }
     }
 
-    /// Returns the reason why a formula has this truth value in no state, whatever Raft does.
+    /// If the bounds alone prevent a formula from ever having the value `truth`, regardless of the protocol, returns
+    /// the reason.
     pub(crate) fn excludes(&self, formula: &Formula, truth: bool) -> Option<Exclusion> {
         let of = |part| self.excludes(part, truth);
         match (formula, truth) {
@@ -123,7 +126,7 @@ impl<'a> Horizon<'a> {
                 );
                 self.excludes(&is_in_term, true)
             }),
-            (Formula::Member(_, Seat::Learner, _), true) => no(
+            (Formula::Member(_, MemberKind::Learner, _), true) => no(
                 "learner",
                 "--members",
                 self.bounds.members.iter().all(|it| it.learners.is_empty()),
@@ -167,7 +170,8 @@ impl<'a> Horizon<'a> {
         }
     }
 
-    /// Returns the reason why a number has no wanted value. `is_wanted` compares it with `limit`.
+    /// If the bounds prevent `number` from taking any value that `is_wanted` accepts, returns the reason. `is_wanted`
+    /// must be a comparison with `limit`.
     fn values(
         &self,
         number: &Number,
