@@ -1,5 +1,5 @@
-//! The names and paths of earlier releases, for programs that were written against them. Only a test uses them
-//! here.
+//! The names and paths of earlier releases, for programs that were written against them. In this repository, only
+//! the tests of these paths use them.
 
 #![allow(missing_docs)]
 
@@ -14,6 +14,69 @@ pub use crate::query::text_error as mistake;
 pub use crate::runs::{explanation, trace_file};
 pub use crate::search as searches;
 pub use crate::search::{action_coverage, bounded_cluster};
+
+/// Released functions that only wrap another function, and that no program calls. The module in which each was
+/// released re-exports it.
+pub(crate) mod wrappers {
+    use std::sync::Arc;
+
+    use raft_explore::any_network::{Scale, SearchError};
+    use raft_explore::bounded_network::stateright::{Outcome, Strategy, search};
+    use raft_explore::control::Control;
+    use raft_view::verdict::{Network, Report};
+
+    use crate::check::{Options, Task, check_task};
+    use crate::config::BoundedConfig;
+    use crate::evidence::mutants::Mutant;
+    use crate::scenario::ask::{Answers, ask_with};
+    use crate::scenario::file::Scenario;
+    use crate::search::bounded_cluster::{BoundedCluster, BoundedModel};
+
+    /// Checks one configuration over any network, distributed over several processes or with checkpoints. The identity
+    /// in `scale` identifies the program.
+    ///
+    /// # Errors
+    ///
+    /// If a process is lost, or if a checkpoint cannot be written or read.
+    ///
+    /// # Panics
+    ///
+    /// If no threads can be started.
+    pub fn check_at_scale(
+        config: &BoundedConfig,
+        options: Options,
+        scale: &Scale,
+        control: &Control,
+    ) -> Result<Report, SearchError> {
+        let options = Options { network: Some(Network::Any), ..options };
+        Ok(check_task(&Task::without_queries(config), options, scale, control, &mut |_| {})?.report)
+    }
+
+    /// Explores a scenario whose servers run a mutant, and answers its questions. The search continues past the
+    /// properties that the mutant violates.
+    ///
+    /// # Panics
+    ///
+    /// If no threads can be started.
+    pub fn ask_mutant(
+        mutant: Mutant,
+        scenario: &Scenario,
+        threads: usize,
+        control: &Control,
+    ) -> Answers {
+        ask_with(Some(mutant), scenario, threads, control)
+    }
+
+    /// Explores a cluster over a bounded network with one of stateright's strategies.
+    pub fn by_strategy(
+        model: &Arc<BoundedModel>,
+        strategy: Strategy,
+        threads: usize,
+        control: &Control,
+    ) -> Outcome<BoundedCluster> {
+        search(model, strategy, threads, control)
+    }
+}
 
 pub mod behaviour {
     pub use crate::evidence::baseline::behaviour::{Example as Step, *};
@@ -59,7 +122,7 @@ pub mod properties {
 
     pub use crate::node_properties::{UnfoldedServer as View, *};
 
-    /// Gives the definitions of raft-view their former parameters. The body of each function is one expression.
+    /// Wraps the property definitions of raft-view in their former signatures. The body of each function is one expression.
     macro_rules! former_parameters {
         ($($property:ident { $($name:ident($($parameter:tt)*) = $body:expr;)* })*) => {$(
             #[allow(unused_imports, unreachable_pub)]
@@ -207,7 +270,7 @@ pub mod story {
         }
     }
 
-    /// Returns a server of the model that looks like a driver's view, because a story has no other servers.
+    /// Converts a driver's view to a server of the model, because a `Story` can only contain such servers.
     fn server(view: &View<'_>) -> Server {
         let View { id, term: current_term, voted_for, .. } = *view;
         let (last_included_index, last_included_term) = (view.log.base.index, view.log.base.term);

@@ -1,10 +1,12 @@
-//! The cluster of a configuration as a model of stateright: slow, but readable.
+//! A direct, unoptimized stateright [`Model`] of a configuration's cluster, for stateright's Explorer and as a
+//! reference in tests. **`cargo verify` and `raftcheck check` do not search this model.** They run stateright on a
+//! compact encoding of the same states, in [`raft_explore::bounded_network::stateright`].
 //!
 //! Each property is a named `always`, and each witness a `sometimes`. `examples/explorer.rs` opens the model in
 //! stateright's Explorer.
 //!
-//! It is also an independent way to the states of a configuration. It has the same actions under the same bounds as
-//! [`crate::search::bounded_cluster`] over a bounded network; a test compares their counts.
+//! This model enumerates the states independently of [`crate::search::bounded_cluster`], but with the same actions and
+//! bounds as that system has over a bounded network. A test checks that their state counts agree.
 
 use std::fmt;
 
@@ -38,7 +40,7 @@ pub struct StaterightState {
     pub cluster: Cluster,
     /// The properties that the step to this state broke.
     pub broken: PropertySet,
-    /// Those witnesses of the model that the step to this state reached.
+    /// The witnesses that the step to this state reached, restricted to the model's `sometimes` properties.
     witnessed: WitnessSet,
     used: Used,
 }
@@ -146,7 +148,8 @@ impl Model for StaterightModel {
     }
 }
 
-/// The conditions of each property and of its witness. Stateright takes plain functions, which cannot capture a property.
+/// Generates the predicates of each property and of its witness. Stateright takes function pointers, which cannot
+/// capture a property, so each row needs its own closures.
 macro_rules! conditions {
     ($($row:literal)+) => {
         [$([

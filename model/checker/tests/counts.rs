@@ -8,7 +8,7 @@ use std::sync::Arc;
 use itertools::Itertools;
 use raft_checker::bounded_network::Counts;
 use raft_checker::bounded_network::level_bfs::{Goal, LevelOutcome};
-use raft_checker::bounded_network::stateright::Strategy;
+use raft_checker::bounded_network::stateright::{Strategy, search as stateright_search};
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::config::BoundedConfig;
@@ -304,7 +304,7 @@ fn by_strategy(
     threads: usize,
 ) -> Counts {
     let model = Arc::new(bounded_model(config, symmetry, Paper));
-    let outcome = search::by_strategy(&model, strategy, threads, &Control::default());
+    let outcome = stateright_search(&model, strategy, threads, &Control::default());
     assert!(outcome.complete && outcome.violation.is_none(), "{strategy:?}");
     outcome.counts
 }

@@ -18,6 +18,7 @@ mod decisive_answers;
 mod features;
 mod graphs;
 mod invariants;
+mod layers;
 mod node_log;
 mod pictures;
 mod progress;

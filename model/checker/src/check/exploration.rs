@@ -1,4 +1,6 @@
-//! The search of a task over each of the two networks, its simulation, and the search for a shortest run.
+//! Runs the search that a task's options select: exhaustive over the bounded network (with stateright or in level
+//! order), exhaustive over any network, or a simulation. All of them return an [`Explored`]. After a violation, this
+//! module also searches for a shortest counterexample.
 
 use std::sync::Arc;
 
@@ -21,16 +23,16 @@ use crate::cluster::server::Server;
 use crate::query::goals::Goals;
 use crate::query::{Kind, Query};
 use crate::search::bounded_cluster::{
-    BoundedCluster, BoundedModel, actions, as_actions, broken_properties, down_within_steps,
-    model_of,
+    BoundedCluster, BoundedModel, as_actions, broken_properties, down_within_steps, model_of,
 };
+use crate::search::run_translation::actions;
 use crate::search::simulation::{Simulated, Simulation};
 
-/// A receiver of the local transitions of an exploration that has come to its end: one of each class
-/// that differs only by a renaming of the servers.
+/// A callback that receives the local transitions of a complete search: pairs of a server's state and an action.
+/// Transitions that differ only by a renaming of the servers are passed once.
 pub type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
 
-/// A run from the first start of the cluster on.
+/// A run that a search has found. It starts at the first boot of the cluster, so it includes the script.
 pub(super) struct FoundRun {
     pub(super) actions: Vec<Action>,
     /// The properties and invariants that its last step breaks, as bits.
@@ -39,7 +41,7 @@ pub(super) struct FoundRun {
     pub(super) shortest: bool,
 }
 
-/// What an exploration has found.
+/// The result of a search, whichever engine ran it.
 pub(super) struct Explored {
     pub(super) network: Network,
     pub(super) counts: Counts,
@@ -48,17 +50,17 @@ pub(super) struct Explored {
     pub(super) findings: Findings,
     pub(super) blocked: u64,
     pub(super) rules_asked: Option<Vec<Rule>>,
-    /// Whether a property is broken. `run` may still be none, if the limits left no time to find it.
+    /// Whether a property is violated. `run` may still be `None`, if the limits left no time to find a counterexample.
     pub(super) violated: bool,
     pub(super) run: Option<FoundRun>,
     /// Further runs that may decide a query.
     pub(super) other_runs: Vec<Vec<Action>>,
     pub(super) complete: bool,
-    /// The part of a server that grows without end.
+    /// The field of a server that grows without bound, if the search detected one.
     pub(super) growing_counter: Option<String>,
 }
 
-/// A `scale` is only for any network.
+/// Runs the search that `options` select. `scale` applies only to the search over any network.
 pub(super) fn explore(
     task: &Task<'_>,
     options: Options,
@@ -72,7 +74,8 @@ pub(super) fn explore(
         (None, Network::Any) => over_any_network(task, options, scale, control, look),
         (None, Network::Bounded) => Ok(over_bounded_network(task, options, control, look)),
     };
-    // A checkpoint or another process would take a state whose evaluation was cancelled for one that was checked.
+    // Queries are not cancelled in a checkpointed or distributed search: a checkpoint or another process would treat a
+    // state whose evaluation was cancelled as checked.
     if task.queries.is_empty() || scale.checkpoints.is_some() || scale.hosts.is_some() {
         return search();
     }
@@ -94,7 +97,8 @@ fn by_simulation(
         (Network::Bounded, Network::Any) => config.bounds.limit_free_actions(1),
         (Network::Bounded, Network::Bounded) => {}
     }
-    // Every query needs a run. The invariants come first, so that they have the same bits as in other searches.
+    // The simulation must produce a run for every query, so reachability queries are targets too. The invariants come
+    // first, so that they have the same bits as in the other searches.
     let of_kind = |kind| task.queries.iter().filter(move |it| it.kind == kind);
     let targets =
         of_kind(Kind::Invariant).chain(of_kind(Kind::Reachable)).map(|it| it.goal.clone());
@@ -133,7 +137,7 @@ fn over_any_network(
     control: &Control,
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
-    // A checkpoint or another process has to belong to the same program and the same configuration.
+    // The identity ensures that a checkpoint or another process belongs to the same program and configuration.
     let identity =
         fingerprint((scale.identity, format!("{:?}", (task.config, task.queries, task.skipped))));
     let scale = Scale { identity, ..scale.clone() };
@@ -143,8 +147,8 @@ fn over_any_network(
     let how = any_network::Options { threads, symmetry, ..any_network::Options::default() };
     let mut explored = any_network::explore_at_scale(&system(), how, &scale, control)?;
     if !explored.outcome.removals_hold {
-        // The removal of dead messages is not sound for this code, so the search keeps all messages.
-        // The checkpoints are those of the search that removes messages.
+        // Pruning dead messages proved unsound for this protocol, so search again and keep all messages. The
+        // checkpoints belong to the pruned search and cannot be reused.
         let all = any_network::Options { prune: false, ..how };
         let scale = Scale { checkpoints: None, ..scale.clone() };
         explored = any_network::explore_at_scale(&system(), all, &scale, control)?;
@@ -168,12 +172,12 @@ fn over_any_network(
     });
     let is_first = scale.hosts.as_ref().is_none_or(|hosts| hosts.place().0 == 0);
     if is_first && !broken.is_empty() {
-        // If the bounded network is enough to break a property, it gives a shortest run.
+        // If the violation also occurs over the bounded network, a level-order search there gives a shortest run.
         let level = Options { strategy: Strategy::Level, ..options };
         run = over_bounded_network(task, level, control, &mut |_| {}).run.or(run);
     }
-    // This process does not know the rules that were asked in other processes, or before a checkpoint.
-    let rules_asked = (!is_part(&scale)).then(|| rules.asked());
+    // This process does not know which rules were consulted in other processes, or before a checkpoint.
+    let rules_asked = (!is_partial(&scale)).then(|| rules.asked());
     Ok(Explored {
         network: Network::Any,
         counts: Counts {
@@ -196,8 +200,9 @@ fn over_any_network(
     })
 }
 
-/// Returns whether other processes, or an earlier one with a checkpoint, do a part of a search.
-pub(super) fn is_part(scale: &Scale) -> bool {
+/// Returns whether this process does only part of the search, because the search is distributed or resumes from a
+/// checkpoint.
+pub(super) fn is_partial(scale: &Scale) -> bool {
     let resumes =
         scale.checkpoints.as_ref().is_some_and(|it| it.start != any_network::Start::Beginning);
     scale.hosts.is_some() || resumes
@@ -223,7 +228,7 @@ fn over_bounded_network(
         }
         Strategy::Stateright(strategy) => {
             let outcome = stateright::search(&model, strategy, options.threads, control);
-            // A run of stateright need not be a shortest one. Look for one, as far as the limits allow.
+            // Stateright's counterexample need not be a shortest run, so search for one as far as the limits allow.
             let run = outcome.violation.map(|path| {
                 let shortest = shortest_run(task, Goal::Violation, options, control);
                 shortest.unwrap_or_else(|| run_of_path(task, path, false))
@@ -234,7 +239,8 @@ fn over_bounded_network(
     let mut findings = model.findings();
     findings.extend(model.system().initial().findings);
     let noted = broken_properties(findings.broken);
-    // A rejection or a halt does not end a search. It gets a run if no other property is broken.
+    // A rejected input or a halted server does not end a search, so it has no counterexample yet. Find one if no other
+    // property is violated.
     let run = run.or_else(|| {
         let property = noted.iter().next().filter(|_| complete)?;
         shortest_run(task, Goal::Breaks(property.bit()), options, control)
@@ -265,7 +271,7 @@ fn shortest_run(
     options: Options,
     control: &Control,
 ) -> Option<FoundRun> {
-    let outcome = level_bfs::search(&fresh(task, options), goal, options.threads, control);
+    let outcome = level_bfs::search(&fresh_model(task, options), goal, options.threads, control);
     run_of_depth(task, goal, outcome.found_at?, options, control)
 }
 
@@ -277,7 +283,7 @@ pub(super) fn run_of_depth(
     options: Options,
     control: &Control,
 ) -> Option<FoundRun> {
-    let path = path::shortest(&fresh(task, options), goal, depth, control)?;
+    let path = path::shortest(&fresh_model(task, options), goal, depth, control)?;
     Some(run_of_path(task, path, true))
 }
 
@@ -286,6 +292,7 @@ fn run_of_path(task: &Task<'_>, path: Path<BoundedCluster>, shortest: bool) -> F
     FoundRun { actions, broken: path.broken, shortest }
 }
 
-pub(super) fn fresh(task: &Task<'_>, options: Options) -> BoundedModel {
+/// Builds a new model over the bounded network, with empty caches and no findings.
+pub(super) fn fresh_model(task: &Task<'_>, options: Options) -> BoundedModel {
     model_of(task.system(Network::Bounded, task.protocol()), options.symmetry)
 }

@@ -1,8 +1,9 @@
-//! The search for a run in which the faults go on after the trigger of a liveness property.
+//! Completes the check of liveness queries, by searching for runs in which faults continue after the trigger.
 //!
-//! The main search ends the faults in each state that triggers one. That decides `eventually P`. But `P leads to Q`
-//! also fails if further faults make P false before Q is true, and to see that takes a memory of what is pending. The
-//! reductions for any network have no place for it, so this search is over the bounded network.
+//! In each state that triggers a liveness query, the main search stops all faults and checks that the response follows.
+//! That decides `eventually P`. But `P leads to Q` also fails if further faults make P false before Q becomes true. To
+//! detect that, a search must remember which obligations are pending. The reductions for any network cannot carry such
+//! a memory, so this search uses the bounded network.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,9 +24,11 @@ use crate::query::goals::Goals;
 use crate::query::liveness::{Future, Pending};
 use crate::query::run_states::RunStates;
 use crate::search;
-use crate::search::bounded_cluster::{BoundedCluster, actions, model_of};
+use crate::search::bounded_cluster::{BoundedCluster, model_of};
+use crate::search::run_translation::actions;
 
-/// Adds what the main search cannot see of the liveness properties: the states within the script, and later faults.
+/// Checks the two cases of liveness that the main search misses: states within the script, and faults after the
+/// trigger.
 pub(super) fn complete(
     task: &Task<'_>,
     options: Options,
@@ -46,13 +49,14 @@ pub(super) fn complete(
     }
 }
 
+/// Returns whether faults after the trigger can violate the query in a way that the main search misses.
 pub(super) fn needs_search(query: &Query) -> bool {
-    // An index or a term can leave its range while it is pending.
+    // An index or a term can leave the range of its variable while its obligation is pending.
     let may_lapse = |it: &Liveness| it.variables.iter().any(|it| it.domain != Domain::Servers);
     query.liveness.as_ref().is_some_and(|it| it.trigger.is_some() || may_lapse(it))
 }
 
-/// Returns a counterexample, and whether every state was visited.
+/// Returns a counterexample if there is one, and whether every state was visited.
 fn search(
     task: &Task<'_>,
     query: &Query,
@@ -64,11 +68,11 @@ fn search(
     let (settings, protocol) = (task.config.settings.clone(), task.protocol());
     let start = Cluster::boot(&settings, &*protocol);
     let pending = RunStates::of(start, &settings, &*protocol, script).pending(&liveness);
-    // The servers that are pending are not renamed with a state.
+    // Symmetry reduction would rename the servers of a state, but not the servers in the pending obligations.
     let symmetry = liveness.variables.iter().all(|it| it.domain != Domain::Servers);
     let mut alone = task.clone();
     (alone.queries, alone.skipped) = (std::slice::from_ref(query), PropertySet::all());
-    // It has to record the reads of the script, as it does if there are goals.
+    // The system must record the reads of the script, and it does so only if it has a goal.
     let goals = Goals::new(Vec::new(), vec![query.goal.clone()]);
     let system = alone.system_with_goals(Network::Bounded, task.protocol(), goals);
     let monitor = PendingMonitor { liveness, settings, protocol, known: Mutex::default() };
@@ -79,7 +83,7 @@ fn search(
     (run, outcome.complete)
 }
 
-/// Its memory is the number of a set of pending values.
+/// A monitor that tracks the pending obligations of a liveness query. Its memory is an index into `Known::sets`.
 struct PendingMonitor {
     liveness: Liveness,
     settings: Settings,
@@ -91,7 +95,8 @@ struct PendingMonitor {
 struct Known {
     sets: Vec<Pending>,
     numbers: HashMap<Pending, u64>,
-    /// The memory after a step, by the memory before it and the servers and history after it.
+    /// A cache of the memory after a step, keyed by the memory before it and the fingerprint of the servers and history
+    /// after it.
     steps: HashMap<(u64, u64), Option<u64>>,
 }
 

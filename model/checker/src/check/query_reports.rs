@@ -1,4 +1,5 @@
-//! The verdict on each query of a configuration.
+//! Derives the verdict on each query from the result of a search, with a counterexample or example run, and with notes
+//! on what the verdict does not cover.
 
 use itertools::Itertools as _;
 use raft_explore::System as _;
@@ -27,17 +28,18 @@ pub struct QueryReport {
     /// The query.
     #[serde(flatten)]
     pub query: Query,
-    /// A reachability query that no state satisfies is vacuous: the bounds miss what they were meant to cover.
+    /// The verdict. A reachability query that no state satisfies is vacuous: the bounds miss the situation that they
+    /// were meant to cover.
     pub verdict: Verdict,
-    /// Why it is vacuous.
+    /// The reason, if the verdict is vacuous.
     pub reason: Option<String>,
-    /// Sentences on settings that limit what the verdict shows, each with the flag that changes them.
+    /// Notes on settings that limit what the verdict shows, each with the flag that changes the setting.
     pub notes: Vec<String>,
-    /// The values that decide it at the end of the run.
+    /// The values that decide the query in the last state of the run.
     pub values: Vec<String>,
-    /// The file with the run. The code that writes the file fills it in.
+    /// The path of the trace file for the run. The caller sets it when it writes that file.
     pub trace: Option<String>,
-    /// A run that violates the invariant, or reaches what was asked for.
+    /// A run that violates the query or, for a reachability query, reaches its goal.
     #[serde(skip)]
     pub run: Option<ClusterTrace>,
 }
@@ -107,7 +109,7 @@ fn note_on_majority(query: &Query, config: &BoundedConfig) -> Option<String> {
     })
 }
 
-/// Finds the run for a query that is decided and has none yet, by a search that stops at its goal.
+/// Adds a run to a report that has a verdict but no run yet, by a second search that stops at the query's goal.
 pub(super) fn add_run(
     report: &mut QueryReport,
     task: &Task<'_>,
@@ -129,8 +131,8 @@ pub(super) fn add_run(
     }
 }
 
-/// Returns a run of a search up to its first state that decides the query, when it is replayed on the plain cluster.
-/// That state may be within the script.
+/// Replays the runs of a search on the plain cluster, and returns the first run that decides the query, truncated at
+/// the deciding state. That state may lie within the script.
 fn deciding_run(
     task: &Task<'_>,
     query: &Query,
@@ -151,7 +153,7 @@ fn deciding_run(
     })
 }
 
-/// Returns whether any symmetry is left, and a sentence for each reduction that a task gives up.
+/// Returns whether symmetry reduction is still in effect, and a note for each reduction that the task disables.
 pub(super) fn lost_reductions(
     task: &Task<'_>,
     options: Options,

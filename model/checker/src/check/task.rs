@@ -1,4 +1,4 @@
-//! What a check explores, and how.
+//! The inputs of a check: a [`Task`] says what to check, and [`Options`] say how to search.
 
 use std::sync::Arc;
 
@@ -14,18 +14,18 @@ use crate::query::cancellation::Cancellation;
 use crate::query::goals::Goals;
 use crate::search::bounded_cluster::BoundedCluster;
 
-/// The way to go through the states.
+/// The search strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
     /// A breadth-first search, level by level.
     Level,
-    /// One of stateright's exhaustive strategies. In place of its simulation, a check makes its own random runs, over
-    /// either network.
+    /// One of stateright's exhaustive strategies. If it is `Simulation`, the checker runs its own guided simulation
+    /// instead of stateright's, over either network.
     Stateright(stateright::Strategy),
 }
 
 impl Strategy {
-    /// Returns the seed, if it is a simulation.
+    /// Returns the seed, if the strategy is a simulation.
     #[doc(hidden)]
     pub fn simulation_seed(self) -> Option<u64> {
         match self {
@@ -38,17 +38,17 @@ impl Strategy {
 /// The options of a check.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// The way to go through the states.
+    /// The search strategy.
     pub strategy: Strategy,
     /// The number of threads.
     pub threads: usize,
     /// Whether to use symmetry reduction: states that differ by a renaming of the servers count as one.
     pub symmetry: bool,
-    /// The network, if it is not the one of the configuration.
+    /// The network to use instead of the configuration's own.
     pub network: Option<Network>,
 }
 
-/// A configuration, and what is checked in it.
+/// A configuration, together with the queries and properties to check in it.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Task<'a> {
@@ -58,7 +58,7 @@ pub struct Task<'a> {
     pub queries: &'a [Query],
     /// The built-in properties that are not checked.
     pub skipped: PropertySet,
-    /// What the servers run instead of the paper's rules.
+    /// A protocol that the servers run instead of the paper's rules.
     pub mutant: Option<SharedProtocol>,
     /// Whether to count how often each kind of action takes effect.
     pub counts_actions: bool,
@@ -66,12 +66,13 @@ pub struct Task<'a> {
 }
 
 impl<'a> Task<'a> {
-    /// Checks the queries and all built-in properties of a [valid](QueriedConfig::validate) configuration.
+    /// Creates a task that checks the queries and all built-in properties of a [valid](QueriedConfig::validate)
+    /// configuration.
     pub fn new(queried: &'a QueriedConfig) -> Task<'a> {
         Task { queries: &queried.queries, ..Task::without_queries(&queried.config) }
     }
 
-    pub(super) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
+    pub(crate) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
         let (skipped, cancellation) = Default::default();
         Task { config, queries: &[], skipped, mutant: None, counts_actions: false, cancellation }
     }
@@ -80,7 +81,7 @@ impl<'a> Task<'a> {
         self.mutant.clone().unwrap_or_else(|| Arc::new(Paper))
     }
 
-    /// Returns the system whose servers run `rules`, unless there is a mutant.
+    /// Builds the system to search. Its servers run the task's mutant if there is one, and otherwise `rules`.
     pub(super) fn system(&self, network: Network, rules: SharedProtocol) -> BoundedCluster {
         self.system_with_goals(network, rules, Query::goals(self.queries))
     }
@@ -98,7 +99,7 @@ impl<'a> Task<'a> {
         );
         let goals = goals.cancelled_by(&self.cancellation);
         let system = system.with_queries(self.queries, goals).skipping(self.skipped);
-        // A mutant may restart with something else than its disk holds.
+        // A mutant may restart in a state that differs from its disk, so crashes and restarts must not be fused.
         if self.mutant.is_some() { system.with_restarts_apart() } else { system }
     }
 }

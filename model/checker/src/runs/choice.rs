@@ -1,5 +1,5 @@
-//! A random choice of an action. It is made without knowledge of the states, and means an action that is possible in
-//! the state where its turn comes, or nothing.
+//! Chooses a random action. A [`Choice`] is drawn without knowledge of any state. It is later interpreted in a state,
+//! where it selects either an enabled action or nothing.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,9 @@ use raft_trace::{Action, ApplyMode, Envelope, Settings};
 
 use crate::cluster::server::{Process, Server};
 
-/// The entries that a leader has not applied, from which on it gets no command. More would only make runs slow, and the
-/// production node holds commands back when 64 are in flight.
-const MOST_UNAPPLIED: u64 = 16;
+/// A leader with this many unapplied entries gets no more commands. More would only slow runs down, and the production
+/// node applies backpressure when 64 commands are in flight.
+const MAX_UNAPPLIED: u64 = 16;
 
 /// The kind of action to choose.
 #[derive(Clone, Copy, Debug)]
@@ -63,14 +63,15 @@ const WEIGHTS: [(u16, Kind); 19] = [
 /// The weights of the kinds, in the order of [`WEIGHTS`].
 pub(crate) struct Weights([u16; WEIGHTS.len()]);
 
-/// The kinds of action that a run has, with a bit for each row of [`WEIGHTS`].
+/// The kinds of action that are enabled in a run, with one bit for each row of [`WEIGHTS`].
 #[derive(Clone, Copy)]
 pub(crate) struct Kinds(u32);
 
 impl Kinds {
     pub(crate) const ALL: Kinds = Kinds(u32::MAX);
 
-    /// Leaves out some of the requests and faults, because one of them can prevent what another would show.
+    /// Disables a random subset of the requests and faults (swarm testing), because one kind can mask a bug that
+    /// another would expose.
     pub(crate) fn swarm(seed: u64) -> Kinds {
         use Kind::{
             ChangeMembers, Crash, Drop, Duplicate, Propose, Read, StartSnapshot, TransferLeadership,
@@ -86,7 +87,7 @@ impl Kinds {
 }
 
 impl Kind {
-    /// Returns whether it only finishes work that another action has caused.
+    /// Returns whether this kind of action only completes work that another action has started.
     fn is_progress(self) -> bool {
         use Kind::{Apply, DeliverAny, DeliverNew, FinishSnapshot, Sync};
         matches!(self, DeliverNew | DeliverAny | Sync | Apply | FinishSnapshot)
@@ -104,8 +105,8 @@ impl Weights {
         Weights(WEIGHTS.map(|(weight, kind)| if kind.is_progress() { 0 } else { weight }))
     }
 
-    /// Returns weights of the causes that lead to an election. With pre-vote or check quorum, it can only be won once
-    /// the followers have lost their leader.
+    /// Returns weights that favour the actions that lead to an election. With pre-vote or check quorum, an election can
+    /// be won only after the followers have lost contact with their leader.
     pub(crate) fn of_elections() -> Weights {
         Weights(WEIGHTS.map(|(weight, kind)| match kind {
             Kind::LeaderSilent => 8 * weight,
@@ -114,7 +115,7 @@ impl Weights {
         }))
     }
 
-    /// Leaves out all other kinds.
+    /// Sets the weights of all disabled kinds to zero.
     pub(crate) fn within(self, Kinds(kinds): Kinds) -> Weights {
         Weights(std::array::from_fn(|row| if kinds >> row & 1 == 1 { self.0[row] } else { 0 }))
     }
@@ -124,7 +125,7 @@ impl Weights {
         Weights(WEIGHTS.map(|(weight, _)| weight))
     }
 
-    /// Leaves out each kind, or keeps its weight, or makes it much more frequent, as a random number says.
+    /// Uses the bits of `random` to disable each kind, keep its weight, or make it much more frequent.
     pub(crate) fn swarm(self, mut random: u64) -> Weights {
         Weights(self.0.map(|weight| {
             let factor = [0, 0, 0, 1, 1, 1, 1, 8][(random % 8) as usize];
@@ -134,12 +135,12 @@ impl Weights {
     }
 }
 
-/// What a choice can be about.
+/// The part of a state that a choice selects from: servers and messages in flight.
 pub(crate) struct Scene<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) servers: Vec<&'a Server>,
     pub(crate) messages: Vec<&'a Envelope>,
-    /// The number of actions that were done before. It makes commands and reads unique.
+    /// The number of actions so far. It makes commands and read ids unique.
     pub(crate) done: usize,
 }
 
@@ -149,7 +150,7 @@ impl Scene<'_> {
     }
 }
 
-/// A choice: of a kind, of a server or message, and of the details.
+/// Random numbers that select a kind of action, a server or message, and the action's parameters.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Choice {
     kind: u16,
@@ -162,7 +163,7 @@ impl Choice {
         Choice { kind: rng.u16(..), which: rng.u16(..), how: rng.u16(..) }
     }
 
-    /// Returns the action that this choice means in a scene.
+    /// Returns the action that this choice selects in a scene, if any.
     pub(crate) fn action(self, scene: &Scene<'_>, weights: &Weights) -> Option<Action> {
         let Scene { settings, ref servers, ref messages, done } = *scene;
         let message = |wanted: &dyn Fn(&Envelope) -> bool| {
@@ -196,7 +197,7 @@ impl Choice {
                 let command = Bytes::from(format!("c{done}").as_str());
                 let has_room = |_: &Server, Process { node, .. }: &Process| {
                     node.is_leader()
-                        && node.log.last_index().since(node.last_applied) < MOST_UNAPPLIED
+                        && node.log.last_index().since(node.last_applied) < MAX_UNAPPLIED
                 };
                 Action::Propose { server: server(&has_room)?, command }
             }
@@ -249,8 +250,8 @@ impl Choice {
         NodeId(1 + u64::from(self.how) % settings.servers)
     }
 
-    /// Returns other members: without one of the voters, with one more, or with one more learner. So most
-    /// changes are accepted.
+    /// Returns a new membership with one voter fewer, one voter more, or one learner more. The changes are small so
+    /// that the leader accepts most of them.
     fn members(
         self,
         now: &Membership,
@@ -261,7 +262,7 @@ impl Choice {
         if learners.remove(&id) {
             voters.insert(id);
         } else if voters.len() > 1 && voters.remove(&id) {
-            // It leaves the cluster, or stays as a learner.
+            // The removed voter either leaves the cluster or stays as a learner.
             learners.extend((self.how >> 8 & 1 == 1).then_some(id));
         } else if !voters.contains(&id) {
             learners.insert(id);
@@ -277,8 +278,8 @@ impl Choice {
         usize::from(self.how) % (limit + 1)
     }
 
-    /// Returns a crash that keeps some of the waiting writes, and a part of the state machine that
-    /// the disk then allows.
+    /// Returns a crash that preserves some of the pending writes, and as much of the state machine as is consistent
+    /// with the resulting disk, or less.
     fn crash(self, settings: &Settings, server: &Server) -> Option<Action> {
         let writes = &server.process.as_ref()?.writes;
         let writes_kept = self.at_most(writes.len());

@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use raft_support::text;
 use raft_explore::MAX_SERVERS;
 use raft_support::printable::printable_line;
+use raft_support::text;
 use raft_trace::{ClusterTrace, Subject, TraceError};
 use raft_view::protocol::Protocol;
 
@@ -14,7 +14,7 @@ use super::lenient::{Test, Violation};
 use super::trace_file;
 use crate::query::Query;
 
-/// Their folder, below the root of the repository.
+/// The folder of the counterexamples, relative to the root of the repository.
 pub const FOLDER: &str = "specs/corpus/counterexamples";
 
 /// The extension of a trace.
@@ -38,12 +38,12 @@ pub enum CorpusError {
     Invariant(String),
 }
 
-/// How a counterexample fails.
+/// A violation that occurred again when a counterexample was replayed.
 #[derive(Debug)]
 pub struct Recurrence {
     /// The name of a built-in property, or the invariant in backticks.
     pub violated: String,
-    /// The actions that were done, up to the violation.
+    /// The actions that were executed, up to the violation.
     pub trace: ClusterTrace,
 }
 
@@ -79,23 +79,24 @@ impl Counterexample {
         Ok(Counterexample { trace, subject, invariant })
     }
 
-    /// Returns the id of the mutant with which it was found, if it was.
+    /// Returns the id of the mutant that the counterexample was found with, if any.
     pub fn mutant(&self) -> Option<&str> {
         self.subject.mutant.as_deref()
     }
 
-    /// Returns the run that is left of it under a protocol, up to the first violation of a built-in property.
+    /// Replays the counterexample leniently under a protocol, and returns the actions that were executed, up to the
+    /// first violation of a built-in property.
     pub fn run(&self, protocol: &dyn Protocol) -> ClusterTrace {
         let ClusterTrace { settings, about, actions } = &self.trace;
         Test::of(protocol).run_actions(settings, actions).trace(about.clone())
     }
 
-    /// Returns the contents of its file.
+    /// Serializes the counterexample as a trace file.
     pub fn to_bytes(&self) -> Vec<u8> {
         trace_file::to_bytes(&self.trace, self.subject.clone())
     }
 
-    /// Replays it, and returns the first violation of its invariant or of a built-in property.
+    /// Replays the counterexample, and returns the first violation of its invariant or of a built-in property.
     pub fn recurrence(&self, protocol: &dyn Protocol) -> Option<Recurrence> {
         let run = Test::of(protocol).run_actions(&self.trace.settings, &self.trace.actions);
         let trace = run.trace(self.trace.about.clone());

@@ -1,5 +1,5 @@
-//! The text below the table of a failing run: the sentence of the broken property, the step that
-//! broke it, and the rules that were asked in that step.
+//! Formats the explanation below the table of a counterexample: the statement of the violated property, the step that
+//! violated it, and the rules that the server consulted in that step.
 
 use std::fmt::Write as _;
 
@@ -16,26 +16,26 @@ use crate::node_properties::UnfoldedServer;
 use crate::runs::failed_clause::Rerun;
 use crate::runs::replay::{Replay, ReplayedStep};
 
-/// Describes the broken properties in words, and lists the rules that were asked. No line of prose
-/// is wider than `width`, nor than [`WIDTH`](raft_support::text_width::WIDTH).
+/// Describes the violated properties, and lists the rules that were consulted. No line of prose is wider than `width`
+/// or than [`WIDTH`](raft_support::text_width::WIDTH).
 pub fn explain(replay: &Replay, width: usize) -> String {
     explain_violation(replay, width) + &explain_asked_rules(replay, width)
 }
 
-/// Lists the rules that were asked in the step that breaks a property, and in the one that it contradicts.
+/// Lists the rules that were consulted in the violating step, and in the earlier step that it contradicts.
 #[doc(hidden)]
 pub fn explain_asked_rules(replay: &Replay, width: usize) -> String {
     let steps = replay.violation().map(|(place, _)| place).into_iter().chain(replay.contradicted());
     steps.map(|place| explain_rules(&replay.steps[place], place, width)).collect()
 }
 
-/// Describes the broken properties in words, and names the step that the violation contradicts.
+/// Describes the violated properties, and names the earlier step that the violation contradicts.
 pub fn explain_violation(replay: &Replay, width: usize) -> String {
     describe_violation(replay, None, width)
 }
 
-/// Does what [`explain_violation`] does, and names the clause that fails. For a liveness property, it says what waits
-/// for ever, and shows the steps that repeat. The settings and the protocol are those of the replay.
+/// Like [`explain_violation`], but also names the clause that fails. For a liveness property, it says what is stuck and
+/// shows the steps that repeat. `settings` and `protocol` must be the ones that the run was replayed with.
 #[doc(hidden)]
 pub fn explain_clauses(
     replay: &Replay,
@@ -92,7 +92,7 @@ fn describe_violation(replay: &Replay, rerun: Option<&Rerun<'_>>, width: usize) 
     out
 }
 
-/// Lists the rules that a step asked, and the rules of its handler that it did not ask.
+/// Lists the rules that a step consulted, and the rules of its handler that it did not consult.
 fn explain_rules(step: &ReplayedStep, place: usize, width: usize) -> String {
     let title = format!("Rules at step {} ({}):", place + 1, describe_action(&step.action));
     let mut out = format!("\n{}\n{}", wrap_to(&title, "", width), list_rules(&step.asked));

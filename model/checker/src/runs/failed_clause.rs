@@ -1,4 +1,5 @@
-//! Names the clause of a property that a run breaks. For liveness, that is what waits for ever.
+//! Finds out which clause of a property a run violates. For a liveness property, finds the schedule in which the
+//! cluster is stuck.
 
 use raft_trace::Settings;
 use raft_view::Viewed as _;
@@ -15,7 +16,7 @@ use crate::node_properties::{
 };
 use crate::runs::replay::Replay;
 
-/// A replayed run, with what it takes to do its steps again.
+/// A replayed run, with the settings and the protocol that are needed to execute its steps again.
 pub(crate) struct Rerun<'a> {
     pub(crate) replay: &'a Replay,
     pub(crate) settings: &'a Settings,
@@ -31,7 +32,7 @@ impl Rerun<'_> {
             Property::CanRecover => {
                 Some(can_recover::stall(settings, protocol, end, replay.stuck.as_ref()?))
             }
-            // One schedule is enough to read.
+            // If `CanRecover` is violated too, showing its schedule is enough.
             Property::RecoversOnAnyGraph if replay.stuck.is_none() => Some(
                 recovers_on_any_graph::stall(settings, protocol, end, replay.unsettled.as_ref()?),
             ),
@@ -40,7 +41,8 @@ impl Rerun<'_> {
         }
     }
 
-    /// Returns the clause that fails in a step, or in the state after it. Returns none if the property has only one.
+    /// Returns the clause that fails in a step, or in the state after it. Returns `None` if the property has only one
+    /// clause.
     pub(crate) fn clause(&self, property: Property, place: usize) -> Option<String> {
         let Rerun { replay, settings, protocol } = *self;
         let step = &replay.steps[place];
@@ -105,7 +107,7 @@ fn decrease(before: &Server, after: &Server) -> Option<String> {
     Some(sentence.trim_end_matches('.').replacen("The", "the", 1))
 }
 
-/// Finds the event inside a step that breaks a property.
+/// An observer that finds which event within a step violates a property.
 struct FailedEvent {
     property: Property,
     clause: Option<String>,

@@ -1,8 +1,8 @@
-//! A run that skips the actions that are not possible, and ends at its first violation.
+//! Lenient runs, which skip the actions that are not enabled and end at the first violation.
 //!
-//! A [replay](super::replay) needs the exact messages of its trace, which fixed code may not send. A lenient run goes
-//! on without them. So a counterexample stays a test after its bug is fixed, and any part of a run is a run, which
-//! shrinking needs.
+//! A [replay](super::replay) needs the exact messages of its trace, which the code may no longer send after a fix. A
+//! lenient run continues without them. So a counterexample remains a valid test after its bug is fixed, and every
+//! subsequence of a run is also a run, which shrinking relies on.
 
 use std::cmp::Reverse;
 use std::mem::discriminant;
@@ -18,25 +18,25 @@ use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::property_checks::{check_graphs, check_recovery, check_stability};
 use crate::node_properties::recovers_on_any_graph;
 
-/// What the servers run, and what must hold beside the built-in properties.
+/// A protocol to test, and a condition that must hold in addition to the built-in properties.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     pub protocol: &'a dyn Protocol,
     pub condition: Condition<'a>,
 }
 
-/// An error says what is wrong.
+/// The result of a [`Condition`]. An error describes the violation.
 pub type Judgement = Result<(), String>;
 
-/// A property of the user.
+/// A user-defined property of states or of steps.
 #[derive(Clone, Copy)]
 pub enum Condition<'a> {
     OfStates(&'a dyn Fn(&Cluster) -> Judgement),
-    /// It gets the cluster before an action, the action, and the cluster after it.
+    /// A property of steps. Its arguments are the cluster before an action, the action, and the cluster after it.
     OfSteps(&'a dyn Fn(&Cluster, &Action, &Cluster) -> Judgement),
 }
 
-/// What is wrong at the end of a run.
+/// The violation that ended a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
     /// The first of the built-in properties that are violated.
@@ -45,25 +45,26 @@ pub enum Violation {
     Condition(String),
 }
 
-/// A run from the first start of a cluster.
+/// A lenient run from the first boot of a cluster.
 #[derive(Clone)]
 pub struct LenientRun<'a> {
     pub test: Test<'a>,
     pub settings: Settings,
     pub cluster: Cluster,
-    /// The actions that were done.
+    /// The actions that were executed, without the skipped ones.
     pub actions: Vec<Action>,
     pub violation: Option<Violation>,
     pub witnessed: WitnessSet,
 }
 
 impl<'a> Test<'a> {
-    /// Tests the built-in properties alone.
+    /// Creates a test of the built-in properties only.
     pub fn of(protocol: &'a dyn Protocol) -> Test<'a> {
         Test { protocol, condition: Condition::OfStates(&|_| Ok(())) }
     }
 
-    /// Makes a random run, with a seed for its kinds of action, and one for each of its [phases](super::generator).
+    /// Generates a random run. `swarm` selects its kinds of action, and each seed determines one
+    /// [phase](super::generator).
     pub fn run_phases(self, settings: &Settings, swarm: u64, seeds: &[u64]) -> LenientRun<'a> {
         let mut run = self.begin(settings);
         let (mut partition, kinds) = (Partition::default(), Kinds::swarm(swarm));
@@ -81,8 +82,8 @@ impl<'a> Test<'a> {
         run.end()
     }
 
-    /// Makes the run of those actions that are possible when their turn comes. A message that is not in flight is
-    /// replaced by one of the same kind between the same servers.
+    /// Executes the actions in order, and skips each that is not enabled. A message that is not in flight is replaced
+    /// by a message of the same kind between the same servers.
     pub fn run_actions(self, settings: &Settings, actions: &[Action]) -> LenientRun<'a> {
         let mut run = self.begin(settings);
         for action in actions {
@@ -112,7 +113,7 @@ impl LenientRun<'_> {
         ClusterTrace { settings: self.settings.clone(), about, actions: self.actions.clone() }
     }
 
-    /// Does one action, unless it is not possible or the run has ended.
+    /// Executes one action, unless it is not enabled or the run has ended.
     fn act(&mut self, action: &Action) {
         if self.violation.is_some() {
             return;
@@ -130,8 +131,8 @@ impl LenientRun<'_> {
         self.violation = broken.or_else(|| judge().map(Violation::Condition));
     }
 
-    /// Checks whether every majority can recover from here, and whether a leader stays on every graph of links
-    /// if the settings claim that.
+    /// Checks the last state for leader stability, and that every majority can recover from it. If the settings claim
+    /// so, also checks that a stable leader emerges on every connectivity graph.
     fn end(mut self) -> Self {
         if self.violation.is_some() {
             return self;
@@ -151,8 +152,8 @@ impl LenientRun<'_> {
     }
 }
 
-/// Returns an action with a message that is in flight: its own, or else one of the same kind between the same
-/// servers, of the latest term.
+/// Adapts an action to the messages in flight. If its message is not in flight, substitutes the message with the
+/// highest term that has the same kind, sender and receiver. Any other action is returned unchanged.
 pub(crate) fn nearest<'a>(
     action: &Action,
     in_flight: impl Iterator<Item = &'a Envelope>,

@@ -1,5 +1,5 @@
-//! Replays a trace on the plain, unbounded cluster, step by step, and collects the details of each
-//! step for the reader.
+//! Replays a trace step by step on the plain cluster, which has no bounds or reductions. Every step is checked against
+//! the properties, and its details are recorded for tables and explanations.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,7 +13,6 @@ use raft_view::{View, Viewed as _, checks};
 
 use crate::cluster::asked_rules::{Answer, Listening};
 use crate::cluster::{Cluster, Impossible};
-use crate::evidence::mutants::Mutant;
 use crate::node_properties::property_checks::check_stability;
 use crate::node_properties::{UnfoldedServer, can_recover, recovers_on_any_graph};
 
@@ -26,7 +25,7 @@ pub struct Replay {
     pub steps: Vec<ReplayedStep>,
     /// The majority that cannot recover from the end of the run, if there is one.
     pub stuck: Option<can_recover::Stuck>,
-    /// A schedule from the end of the run in which no leader stays. It is looked for only if
+    /// A schedule from the end of the run under which no leader is stable. It is searched for only if
     /// [`recovers_on_any_graph`] is claimed for the settings.
     pub unsettled: Option<recovers_on_any_graph::Unsettled>,
     /// The properties of leader stability and leadership transfer that are broken in the last state.
@@ -46,7 +45,7 @@ pub struct ReplayedStep {
     pub broken: PropertySet,
     /// The witnesses that it reached.
     pub witnessed: WitnessSet,
-    /// The rules that were asked, in order, each once, with the first answer.
+    /// The rules that the server consulted, in order. Each is listed once, with its first answer.
     pub asked: Vec<(Rule, Answer)>,
 }
 
@@ -61,7 +60,7 @@ pub struct ReplayError {
 }
 
 impl Replay {
-    /// Replays a run from the first start of the cluster.
+    /// Replays a run from the first boot of the cluster.
     ///
     /// # Errors
     ///
@@ -70,7 +69,7 @@ impl Replay {
         Replay::run_from(Cluster::boot(settings, &Paper), settings, actions)
     }
 
-    /// Replays a run from a cluster on.
+    /// Replays a run that begins in the state `start`.
     ///
     /// # Errors
     ///
@@ -83,27 +82,14 @@ impl Replay {
         Replay::run_with(start, settings, actions, None)
     }
 
-    /// Replays a run of servers with a mistake, from the first start of the cluster. The rules of each step are
-    /// those that correct servers ask in it.
-    ///
-    /// # Errors
-    ///
-    /// As for [`run`](Replay::run).
-    pub fn run_of_mutant(
-        mutant: &Mutant,
-        settings: &Settings,
-        actions: &[Action],
-    ) -> Result<Replay, ReplayError> {
-        Replay::run_with(Cluster::boot(settings, mutant), settings, actions, Some(mutant))
-    }
-
-    fn run_with(
+    /// Replays a run from `start`. The servers run `mutant` if there is one, and otherwise the paper's rules.
+    pub(crate) fn run_with(
         start: Cluster,
         settings: &Settings,
         actions: &[Action],
-        mutant: Option<&Mutant>,
+        mutant: Option<&dyn Protocol>,
     ) -> Result<Replay, ReplayError> {
-        let protocol = mutant.map_or(&Paper as &dyn Protocol, |mutant| mutant);
+        let protocol: &dyn Protocol = mutant.unwrap_or(&Paper);
         let mut cluster = start.clone();
         let mut steps = Vec::with_capacity(actions.len());
         for (place, action) in actions.iter().enumerate() {
@@ -111,7 +97,8 @@ impl Replay {
             let observed = match mutant {
                 None => cluster.act(settings, &rules, action),
                 Some(mutant) => {
-                    // A correct server may not be able to take this step.
+                    // Record the rules that a correct server consults. It may be unable to take this step, so ignore
+                    // the result.
                     let _ = cluster.clone().act(settings, &rules, action);
                     cluster.act(settings, mutant, action)
                 }
@@ -134,7 +121,7 @@ impl Replay {
         Ok(Replay { start, steps, stuck, unsettled, broken_at_end })
     }
 
-    /// Returns the cluster before a step, counted from 0. With the number of steps, returns the last cluster.
+    /// Returns the cluster before a step, counted from 0. If `place` is the number of steps, returns the final cluster.
     pub(crate) fn before(&self, place: usize) -> &Cluster {
         place.checked_sub(1).map_or(&self.start, |last| &self.steps[last].after)
     }
@@ -154,8 +141,8 @@ impl Replay {
         first(PropertySet::that_end_search).or_else(at_end).or_else(|| first(|broken| broken))
     }
 
-    /// Returns the properties about the future of the last state that it violates. A run without steps has no
-    /// [`violation`](Replay::violation), but may have these.
+    /// Returns the liveness and stability properties that the last state violates. A run without steps has no
+    /// [`violation`](Replay::violation), but may still violate these.
     #[doc(hidden)]
     pub fn broken_in_last_state(&self) -> PropertySet {
         let mut broken = self.broken_at_end;
@@ -179,7 +166,7 @@ impl Replay {
 }
 
 impl ReplayedStep {
-    /// Returns the handler whose rules the step is about.
+    /// Returns the handler of raft-core that processes this step, if any.
     pub fn handler(&self) -> Option<Handler> {
         match &self.action {
             Action::ElectionTimeout { .. } => Some(Handler::Election),
@@ -213,7 +200,7 @@ impl ReplayedStep {
         }
     }
 
-    /// Returns the rules that the table lists for the step's handler and that were not asked.
+    /// Returns the rules that belong to the step's handler, but that the server did not consult.
     pub fn not_asked(&self) -> Vec<Rule> {
         let Some(handler) = self.handler() else { return Vec::new() };
         let asked = |rule: &Rule| self.asked.iter().any(|(known, _)| known == rule);
@@ -223,9 +210,9 @@ impl ReplayedStep {
 }
 
 impl From<&Replay> for Run {
-    /// Pairs every delivery and loss with the oldest departure of an equal message.
+    /// Matches every delivery and loss with the oldest send of an equal message.
     fn from(replay: &Replay) -> Run {
-        let mut under_way: BTreeMap<&Envelope, VecDeque<Departure>> = BTreeMap::new();
+        let mut in_flight: BTreeMap<&Envelope, VecDeque<Departure>> = BTreeMap::new();
         let views =
             |cluster: &Cluster| cluster.servers.iter().map(|it| it.view().into_owned()).collect();
         let mut run = Run::new(views(&replay.start));
@@ -237,7 +224,7 @@ impl From<&Replay> for Run {
                 _ => None,
             };
             let message = carried.map(|(envelope, fate)| {
-                let departures = under_way.entry(envelope).or_default();
+                let departures = in_flight.entry(envelope).or_default();
                 let departure = if fate == Fate::Copied {
                     departures.push_back(Departure { step: place, is_copy: true });
                     None
@@ -249,7 +236,7 @@ impl From<&Replay> for Run {
             });
             for envelope in &step.sent {
                 let sending = Departure { step: place, is_copy: false };
-                under_way.entry(envelope).or_default().push_back(sending);
+                in_flight.entry(envelope).or_default().push_back(sending);
             }
             let receiver = carried.map(|(envelope, _)| envelope.to);
             let server = receiver.or(step.action.server()).unwrap_or(NodeId(1));

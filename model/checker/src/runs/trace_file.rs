@@ -1,27 +1,28 @@
-//! Reads the traces that a user names, and writes those that a check finds.
+//! Reads and serializes trace files, and upgrades traces in version 1 of the format.
 
 use std::path::Path;
 
+use raft_core::{AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, Paper, Term};
 use raft_support::file_kind::{Kind, mistaken};
 use raft_support::text;
-use raft_core::{AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, Paper, Term};
 use raft_trace::{Action, ClusterTrace, Envelope, Subject, TraceError};
 
 use crate::cluster::Cluster;
 
-/// The largest cluster that is replayed while its trace is read. A damaged header may name any number.
-const MOST_SERVERS: u64 = 64;
+/// The largest cluster that is replayed to upgrade a trace. The limit is needed because a corrupt header may give any
+/// number.
+const MAX_SERVERS: u64 = 64;
 
 /// Reads a trace from a file; `-` is standard input.
 ///
 /// # Errors
 ///
-/// [`TraceError`]. If the file is one for another command, the error names the command.
+/// [`TraceError`]. If the file is meant for another command, the error names that command.
 pub fn read(path: &Path) -> Result<ClusterTrace, TraceError> {
     parse(&text::read(path)?)
 }
 
-/// Reads a trace from the text of its file, also one of version 1.
+/// Parses a trace from the text of its file. Also accepts version 1 of the format.
 ///
 /// # Errors
 ///
@@ -40,7 +41,7 @@ pub fn parse(text: &str) -> Result<ClusterTrace, TraceError> {
 #[doc(hidden)]
 pub const FOLDER: &str = "raftcheck-traces";
 
-/// Returns the contents of a trace's file. An empty subject is left out, so that earlier releases can read it.
+/// Serializes a trace. An empty subject is omitted, so that earlier releases can read the file.
 #[doc(hidden)]
 pub fn to_bytes(trace: &ClusterTrace, subject: Subject) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -53,14 +54,15 @@ pub fn to_bytes(trace: &ClusterTrace, subject: Subject) -> Vec<u8> {
     bytes
 }
 
-/// In version 1, a follower that refused entries named a term and an index, which do not determine today's hint.
-/// So the run is replayed, and each refusal becomes the one that the follower sends today.
+/// Parses a trace of version 1. In that version, a follower that refused entries sent a term and an index, from which
+/// the current conflict hint cannot be derived. So the run is replayed, and each refusal is replaced by the one that
+/// the follower sends now.
 fn parse_version_1(text: &str) -> Result<ClusterTrace, TraceError> {
     let text = text
         .replacen(r#""version":1"#, r#""version":2"#, 1)
         .replace(r#""conflict_term":"#, r#""hint":{"term":0,"index":0},"conflict_term":"#);
     let mut trace = ClusterTrace::read(text.as_bytes())?;
-    if !(1..=MOST_SERVERS).contains(&trace.settings.servers) {
+    if !(1..=MAX_SERVERS).contains(&trace.settings.servers) {
         return Ok(trace);
     }
     let mut cluster = Cluster::boot(&trace.settings, &Paper);
@@ -70,7 +72,7 @@ fn parse_version_1(text: &str) -> Result<ClusterTrace, TraceError> {
         {
             named.clone_from(sent);
         }
-        // Whoever replays the trace explains an impossible step.
+        // Stop here. The caller reports the impossible step when it replays the trace.
         if cluster.act(&trace.settings, &Paper, action).is_err() {
             break;
         }

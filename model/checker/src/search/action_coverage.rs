@@ -1,5 +1,6 @@
-//! Which kinds of action took effect in a search. A bound only allows an action. If the servers then refuse it in every
-//! state, the search is smaller than it seems, and says nothing about that action.
+//! A vacuity check for the bounds: counts which kinds of action took effect in a search. A bound only permits an
+//! action. If the servers refuse that action in every state, the search covers less than it seems to, and says nothing
+//! about the action.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ pub struct ActionCount {
     pub action: &'static str,
     /// The number of local transitions of this kind: pairs of a server's state and an action, up to symmetry.
     pub tried: u64,
-    /// Those of them that change the server or send a message.
+    /// The number of these transitions that change the server or send a message.
     pub took_effect: u64,
 }
 
@@ -78,14 +79,14 @@ pub struct ActionCoverage<'a> {
     pub config: &'a BoundedConfig,
     /// The network that was explored.
     pub network: Network,
-    /// What the servers ran.
+    /// The protocol that the servers ran.
     pub protocol: &'a dyn Protocol,
-    /// Each has a server before an action.
+    /// The local transitions: each is a server's state and an action that was tried in it.
     pub transitions: &'a [(&'a Server, Action)],
 }
 
 impl ActionCoverage<'_> {
-    /// Counts every kind of action.
+    /// Counts, for every kind of action, how often it was tried and how often it took effect.
     pub fn counts(&self) -> Vec<ActionCount> {
         let by_kind = self.transitions.iter().into_group_map_by(|(_, action)| kind(action));
         let count = |action| {
@@ -96,7 +97,7 @@ impl ActionCoverage<'_> {
         KINDS.map(count).to_vec()
     }
 
-    /// Returns a sentence for each action that the bounds ask for and that never takes effect, with the reason.
+    /// Returns a warning, with the reason, for each action that the bounds permit but that never takes effect.
     pub fn idle_actions(&self) -> Vec<String> {
         let bounds = &self.config.bounds;
         let script = self.config.script().start(self.protocol).actions;
@@ -143,7 +144,7 @@ impl ActionCoverage<'_> {
         let mut after = server.clone();
         let reaction = after.run(&self.config.settings, self.protocol, action).ok()?;
         let changes = after != *server || !reaction.sent.is_empty() || serves_read(&reaction);
-        // The network can lose every other message to make room.
+        // Only the new messages have to fit, because the network can first drop all others.
         let fits =
             self.network == Network::Any || reaction.sent.len() <= self.config.bounds.in_flight;
         (changes && fits).then_some(reaction)
@@ -187,7 +188,7 @@ impl ActionCoverage<'_> {
         format!("the change to the members {members} never happens: {reason}")
     }
 
-    /// Asks a leader for a change, beyond the bounds.
+    /// Requests a membership change from a leader, ignoring the bounds, to find out what prevents that change.
     fn obstacle(&self, leader: &Server, wanted: &Members) -> Option<Obstacle> {
         let mut process = leader.process.clone()?;
         let (now, Members { voters, learners }) = (process.node.membership.clone(), wanted.clone());
@@ -220,13 +221,13 @@ impl ActionCoverage<'_> {
     }
 }
 
-/// What keeps a change of the members from happening in one state. The least is the closest to success.
+/// The reason why a membership change does not happen in a state. The smallest variant is the closest to success.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Obstacle {
     InFlight,
     Changes,
     Lagging(Vec<NodeId>),
-    /// The number of new voters that are no learners, and their ids.
+    /// The number of new voters that are not learners yet, and their ids.
     NoLearner(usize, Vec<NodeId>),
     Unchanged,
 }

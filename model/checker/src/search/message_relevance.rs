@@ -1,8 +1,9 @@
-//! Dead and equivalent messages: those that can no longer make a difference, over a network that repeats every message
-//! without limit. The search removes them.
+//! A state-space reduction for any network, where every sent message stays deliverable forever. It classifies a message
+//! as dead (it can no longer affect its receiver) or as equivalent to a simpler message, and the search removes such
+//! messages.
 //!
-//! The rules compare with what is on the disk of the receiver, because a crash can undo the rest. They are
-//! claims about all states that can follow, and the search checks them for the code that it has explored.
+//! The rules compare a message with the receiver's disk, because a crash can undo its volatile state. Each rule is a
+//! claim about all future states, and the search validates these claims against the code that it has explored.
 
 use raft_core::{
     AppendEntries, AppendOutcome, Index, InstallOutcome, LogPosition, Message, RequestVote, Role,
@@ -14,15 +15,15 @@ use raft_trace::{DiskMode, Envelope};
 use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
 
-/// Decides whether a message can still make a difference to its receiver.
+/// Decides whether a message can still affect its receiver.
 pub(crate) fn relevance(
     config: &BoundedConfig,
     message: &Envelope,
     receiver: &Server,
 ) -> Relevance<Envelope> {
     match &message.message {
-        // The answer to a pre-vote names the term of the request, so no other request stands for it.
-        // There are few TimeoutNow messages. They stay, so that the search sees servers refuse those of older terms.
+        // The reply to a pre-vote echoes the term of the request, so no other request is equivalent to it. `TimeoutNow`
+        // messages are few. They are kept so that the search sees servers refuse the stale ones.
         Message::PreVote(_) | Message::TimeoutNow(_) => Relevance::Live,
         Message::RequestVote(_) | Message::AppendEntries(_) | Message::InstallSnapshot(_) => {
             relevance_of_request(config, message, receiver)
@@ -39,12 +40,13 @@ fn relevance_of_request(
     message: &Envelope,
     receiver: &Server,
 ) -> Relevance<Envelope> {
-    // If an answer has to wait for a write, the state of the server shows which request it answers.
+    // With a queued disk, a reply waits in the server's outbox, so the server's state reveals which request it
+    // received.
     if config.settings.disk == DiskMode::Queued {
         return Relevance::Live;
     }
-    // The receiver refuses every request of an older term with its own term, and once it has voted, every
-    // other candidate.
+    // The receiver refuses every request of an older term, and once it has voted, every other candidate. The refusal
+    // carries only its own term.
     let is_stale = message.message.term() < receiver.disk.current_term;
     if is_stale || is_late_candidate(message, receiver) {
         return Relevance::Refused(least_request(message));
@@ -58,7 +60,7 @@ fn relevance_of_request(
     }
 }
 
-/// Returns whether a message asks for a vote in the receiver's term, and another server has the vote.
+/// Returns whether a message requests a vote in the receiver's term after the receiver has voted for another server.
 fn is_late_candidate(message: &Envelope, receiver: &Server) -> bool {
     let disk = &receiver.disk;
     matches!(message.message, Message::RequestVote(_))
@@ -66,15 +68,15 @@ fn is_late_candidate(message: &Envelope, receiver: &Server) -> bool {
         && disk.voted_for.is_some_and(|candidate| candidate != message.from)
 }
 
-/// Returns the request that stands for all refused ones from this sender: the least one that it may have sent.
+/// Returns the representative of all refused requests from this sender: the smallest request that it could have sent.
 fn least_request(message: &Envelope) -> Envelope {
     let last_log = LogPosition { term: Term::ZERO, index: Index::ZERO };
     let request = RequestVote { term: Term(1), last_log, leadership_transfer: false };
     Envelope { from: message.from, to: message.to, message: Message::RequestVote(request) }
 }
 
-/// Returns whether a server has the entries of a request, and keeps them as long as it is in the term. It does
-/// if its log ends with an entry of the leader's term: up to there, the log is that of the leader.
+/// Returns whether a server has all entries of a request, and will keep them for the rest of the term. It keeps them if
+/// its log ends with an entry of the leader's term, because its log is then a prefix of the leader's.
 fn has_entries(
     receiver: &Server,
     AppendEntries { term, prev_log, entries, .. }: &AppendEntries,
@@ -105,16 +107,16 @@ fn heartbeat_after(request: &AppendEntries) -> AppendEntries {
     }
 }
 
-/// Returns whether the receiver waits for replies like this one. Votes matter to the candidate in their term,
-/// and answers of followers to the leader. A server that has left such a role never returns to it within
-/// the term. To all others, a reply only shows its term, and the refusal of a stale request never shows more.
+/// Returns whether the receiver can still act on this reply. A vote matters to the candidate of its term, and a
+/// follower's reply to the leader. A server that has left such a role never returns to it within the term. Any other
+/// server learns only the term from a reply, and the refusal of a stale request never carries more than that.
 fn is_awaited(reply: &Message, receiver: &Server) -> bool {
     let role =
         receiver.node().filter(|node| node.current_term == reply.term()).map(|node| &node.role);
     // A candidate can still become the leader.
     let can_lead = matches!(role, Some(Role::Candidate { .. } | Role::Leader(_)));
     match reply {
-        // A server can become a pre-candidate in its term again and again.
+        // A server can become a pre-candidate any number of times within one term.
         Message::PreVoteReply(reply) => reply.request_term >= receiver.disk.current_term,
         Message::RequestVoteReply(reply) => {
             reply.granted && matches!(role, Some(Role::Candidate { .. }))

@@ -4,10 +4,9 @@ use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::node_properties::{can_recover, recovers_on_any_graph};
-use raft_checker::search::bounded_cluster::{
-    BoundedCluster, any_network_actions, broken_properties,
-};
+use raft_checker::search::bounded_cluster::{BoundedCluster, broken_properties};
 use raft_checker::search::over_any_network;
+use raft_checker::search::run_translation::any_network_actions;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
 use raft_trace::Action;

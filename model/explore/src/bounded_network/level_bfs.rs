@@ -1,7 +1,7 @@
 //! Level-synchronous breadth-first search, on any number of threads.
 //!
-//! The visited set holds fingerprints only, and no state records how it was reached.
-//! [`path`](super::path) makes a shortest path to the goal afterwards.
+//! To save memory, the visited set stores only fingerprints, and no state records its parent. [`path`](super::path)
+//! reconstructs a shortest path to the goal afterwards.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -13,19 +13,19 @@ use crate::control::Control;
 use crate::lock::lock;
 use crate::system::{Findings, System};
 
-/// The goal of a search. Properties and situations are bits of [`Findings`].
+/// The goal of a search. Properties and witnesses are given as bits of [`Findings`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// A property that does not hold and whose violation ends a search.
+    /// A violation of any property that ends a search.
     Violation,
-    /// A step in which this situation occurs.
+    /// A step that reaches this witness.
     Witness(u64),
     /// A step that breaks this property, even if its violation would not end a search.
     Breaks(u64),
 }
 
 impl Goal {
-    /// Decides whether the search goes on from a state that breaks something.
+    /// Returns whether the search expands a state that violates the properties in `broken`.
     fn goes_on_after(self, broken: u64) -> bool {
         matches!(self, Goal::Breaks(property) if broken & property == 0)
     }
@@ -43,7 +43,7 @@ impl Goal {
 /// The outcome of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelOutcome {
-    /// The counts; if the goal was found, those of the levels before it.
+    /// The counts. If the goal was found, they cover the levels before it.
     pub counts: Counts,
     /// The number of steps to the nearest state that reaches the goal.
     pub found_at: Option<u64>,
@@ -106,7 +106,7 @@ pub fn search<S: System>(
     }
 }
 
-/// One level, to be expanded.
+/// One level of the search, whose states are being expanded.
 struct Level<'a, S: System> {
     model: &'a Model<S>,
     goal: Goal,
@@ -202,8 +202,7 @@ impl<S: System> Level<'_, S> {
         if self.goal.reached_by(findings, broken) {
             found.store(true, Ordering::Relaxed);
         }
-        // The search does not go on from a state that breaks something, unless another property is
-        // the goal.
+        // A violating state is not expanded, unless the goal is another property.
         if new && (broken == 0 || self.goal.goes_on_after(broken)) {
             out.orbit += u64::from(successor.orbit);
             out.hash = out.hash.wrapping_add(successor.fingerprint);
@@ -212,7 +211,7 @@ impl<S: System> Level<'_, S> {
     }
 }
 
-/// The fingerprints of all visited states, in parts with a lock each.
+/// The fingerprints of all visited states, sharded so that each shard has its own lock.
 struct Visited {
     parts: Vec<Mutex<HashSet<u64, BuildHasherDefault<FingerprintHasher>>>>,
 }
@@ -226,7 +225,7 @@ impl Visited {
 
     /// Adds a fingerprint. Returns false if it was there already.
     fn insert(&self, fingerprint: u64) -> bool {
-        // The hash set uses the lowest and the highest bits.
+        // Choose the shard by the middle bits, because the hash set uses the lowest and the highest bits.
         let part = usize::try_from(fingerprint >> 40).unwrap_or(0) % PARTS;
         lock(&self.parts[part]).insert(fingerprint)
     }

@@ -1,11 +1,12 @@
-//! Exploration over a network with bounds: the messages in flight at once, and those that are
-//! repeated.
+//! Exhaustive search over a bounded network, which limits the number of messages in flight and the number of
+//! duplicates. [`Model`] defines the states and transitions. The `stateright` module and [`level_bfs`] search them.
 //!
-//! A state has a multiset of messages. Each message arrives, is lost or is repeated. An action that
-//! sends more messages than fit is not possible. States are compared by fingerprints of 64 bits.
+//! A state contains a multiset of messages, each of which can be delivered, lost or duplicated. An action is disabled
+//! if it would send more messages than the network has room for. States are compared by 64-bit fingerprints.
 //!
-//! Properties of one server's step are checked when the local transition is computed. Properties of
-//! all servers are checked when a change can affect them.
+//! A *local transition* is the step of one server state on one input. It is computed once and then cached, and the
+//! properties of a single step are checked at that time. Properties that span servers are checked after every
+//! transition that can affect them.
 
 pub mod level_bfs;
 #[cfg(feature = "stateright")]
@@ -33,24 +34,24 @@ use state::{Action, Network, State};
 /// The bounds of the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// The most messages in flight at once, at most [`MAX_IN_FLIGHT`].
+    /// The maximum number of messages in flight. It must not exceed [`MAX_IN_FLIGHT`].
     pub in_flight: usize,
-    /// How many messages the network repeats.
+    /// The maximum number of duplications in a run.
     pub repeats: u8,
 }
 
-/// The counts of a search. They are exact when the search has come to its end.
+/// The statistics of a search. They are exact if the search was complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Visited states.
     pub distinct: u64,
-    /// The number of states that they stand for, with symmetry reduction.
+    /// The number of states that the visited states represent under symmetry reduction.
     pub orbit: u64,
-    /// Enabled actions of visited states that change something.
+    /// The number of enabled actions in visited states, excluding actions that have no effect.
     pub transitions: u64,
     /// A hash of the visited states, which does not depend on their order.
     pub hash: u64,
-    /// The longest of the shortest paths to a state; only a search in level order knows it.
+    /// The greatest distance of any state from the initial state. Only a level-order search knows it.
     pub depth: Option<u64>,
 }
 
@@ -58,19 +59,19 @@ pub struct Counts {
 pub struct Model<S: System> {
     bounds: Bounds,
     cache: Cache<S>,
-    /// The actions of a server, by server and budgets.
+    /// Maps a server state and the used budgets to the index of its enabled actions in `actions`.
     action_ids: ConcurrentMap,
     actions: boxcar::Vec<Box<[(Label, UsedId)]>>,
     observed: Observed,
-    /// A direct-mapped cache with fingerprints of the servers and histories in which [`System::examine`] found nothing
-    /// broken. Empty if that depends on messages.
+    /// A direct-mapped cache of the fingerprints (of servers and history) for which [`System::examine`] found no
+    /// violation. Empty if its result also depends on the messages in flight.
     examined: Box<[AtomicU64]>,
 }
 
 /// The size of [`Model::examined`].
 const EXAMINED: usize = 1 << 17;
 
-/// The observations of the whole exploration.
+/// The findings and the count of blocked actions, accumulated over the whole search.
 #[derive(Default)]
 struct Observed {
     witnessed: AtomicU64,
@@ -108,9 +109,8 @@ impl<S: System> Model<S> {
         &self.cache.system
     }
 
-    /// Returns one local transition of each class: a server, and its input. With symmetry,
-    /// transitions that differ only by a renaming of the servers are one class. The order of the
-    /// threads decides which of them it is.
+    /// Returns one local transition, a server and its input, for each class. With symmetry reduction, transitions that
+    /// differ only by a renaming of the servers form one class, and thread timing decides which of them is returned.
     pub fn local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
         self.cache.describe(&self.cache.classes(Removed::LeftOut))
     }
@@ -139,7 +139,7 @@ impl<S: System> Model<S> {
         let history = cache.intern_history(&history);
         let mut network = Network::EMPTY;
         for message in &sent {
-            // A system may have sent more than the cap allows; the network loses the excess.
+            // A system may start with more messages than the bound allows. The network drops the excess.
             network.put(cache.intern_message(message), self.bounds.in_flight);
         }
         let mut state = State {
@@ -188,7 +188,7 @@ impl<S: System> Model<S> {
         &self.actions[id as usize]
     }
 
-    /// Does an action.
+    /// Computes the successor of a state under an action.
     pub(crate) fn next(&self, state: &State, action: Action) -> Next {
         let mut next = state.clone();
         let mut findings = Findings::default();
@@ -232,8 +232,8 @@ impl<S: System> Model<S> {
         Next::State(next, findings)
     }
 
-    /// Decides whether an action changes neither the server nor the network nor the history. A server
-    /// that refuses to start does not change, but breaks a property.
+    /// Returns whether an action leaves the server, the network and the history unchanged, and violates nothing. The
+    /// last condition matters because a server that refuses to start is unchanged, but violates a property.
     fn changes_nothing(
         &self,
         state: &State,
@@ -247,8 +247,8 @@ impl<S: System> Model<S> {
             && self.cache.history_step(state.history, id, &transition.facts).0 == state.history
     }
 
-    /// Lets one server do its local transition. Returns false if the network has no room for its
-    /// messages.
+    /// Applies a server's local transition to `next`, and checks the affected properties. Returns false if the network
+    /// has no room for the messages that the server sends.
     fn react(
         &self,
         next: &mut State,
@@ -293,8 +293,8 @@ impl<S: System> Model<S> {
         self.cache.system.check(&servers[..ids.len()], self.cache.history(state.history))
     }
 
-    /// Computes the fingerprint of a state and, with symmetry, the number of states that it stands
-    /// for.
+    /// Computes the fingerprint of a state and, with symmetry reduction, the size of its orbit: the number of states
+    /// that it represents.
     fn set_fingerprint(&self, state: &mut State) {
         let rest = mix(self.cache.used_hash(state.used).wrapping_add(u64::from(state.repeats)))
             .wrapping_add(self.cache.history_hash(state.history))
@@ -325,7 +325,7 @@ impl<S: System> Model<S> {
         &state.servers[..self.cache.server_count()]
     }
 
-    /// Returns the step of an action.
+    /// Decodes an action into a step of a run.
     ///
     /// # Panics
     ///
@@ -343,9 +343,8 @@ impl<S: System> Model<S> {
         }
     }
 
-    /// Returns the properties that are broken in a state which is visited for the first time: those
-    /// that the step to it broke, and those that [`System::examine`] finds. Adds all findings of the
-    /// latter to `findings`.
+    /// Examines a state on its first visit. Returns the violations that end a search, both from the step that led to
+    /// the state and from [`System::examine`]. Adds all findings of [`System::examine`] to `findings`.
     pub(crate) fn examine(&self, state: &State, findings: &mut Findings) -> u64 {
         let system = &self.cache.system;
         if !system.examines() {

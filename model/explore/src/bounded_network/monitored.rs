@@ -1,7 +1,8 @@
-//! Stateright's depth-first search of a model beside a [`Monitor`], which sees whole states and every step.
+//! Stateright's depth-first search over the product of a model and a [`Monitor`], which sees whole states and every
+//! step.
 //!
-//! A [`System`] sees one server's step at a time, which is what makes caching and reductions sound. A monitor pays
-//! for seeing more: it is called for every transition. Make the model without symmetry, unless the monitor treats all
+//! A [`System`] sees one server's step at a time, which makes caching and reductions sound. A monitor sees more, so it
+//! must be called for every transition. Build the model without symmetry reduction, unless the monitor treats all
 //! servers alike.
 
 use std::collections::HashSet;
@@ -20,14 +21,15 @@ use crate::lock::lock;
 use crate::system::{Findings, RunStep, System};
 use crate::transition_cache::Label;
 
-/// A property of states or of runs. It can remember a number, which becomes a part of the state.
+/// A property of states or of runs. A monitor has one number as its memory, which becomes part of the searched state.
 pub trait Monitor<S: System>: Send + Sync {
-    /// Returns whether a state is right. It is called once for each state.
+    /// Returns whether a state satisfies the property. It is called once for each state.
     fn admits(&self, _state: Seen<'_, S>) -> bool {
         true
     }
 
-    /// Returns the memory after a step, or none if the step is wrong. Steps that change nothing are included.
+    /// Returns the memory after a step, or `None` if the step violates the property. It is also called for steps that
+    /// change nothing.
     fn step(&self, memory: u64, _step: SeenStep<'_, S>) -> Option<u64> {
         Some(memory)
     }
@@ -54,7 +56,7 @@ impl<'a, S: System> Seen<'a, S> {
         self.model.server_ids(self.state).iter().map(|id| self.model.cache.server(*id)).collect()
     }
 
-    /// Returns the messages in flight, each copy by itself.
+    /// Returns the messages in flight, with one element per copy.
     pub fn in_flight(&self) -> Vec<&'a S::Message> {
         self.state.network.messages().iter().map(|id| self.model.cache.message(*id)).collect()
     }
@@ -71,7 +73,7 @@ impl<'a, S: System> Seen<'a, S> {
 }
 
 impl<S: System> SeenStep<'_, S> {
-    /// Returns what happens in it.
+    /// Returns the action of this step.
     pub fn action(&self) -> RunStep<S> {
         self.before.model.step(self.action)
     }
@@ -79,7 +81,7 @@ impl<S: System> SeenStep<'_, S> {
 
 /// The outcome of a search.
 pub struct Monitored<S: System> {
-    /// A run that the monitor refuses, or that breaks a property of the system; not a shortest one.
+    /// A run that violates the monitor's property or a property of the system. It need not be a shortest one.
     pub violation: Option<Vec<RunStep<S>>>,
     /// Whether every state was visited.
     pub complete: bool,
@@ -87,7 +89,7 @@ pub struct Monitored<S: System> {
     pub covering_runs: Vec<Vec<RunStep<S>>>,
 }
 
-/// The last action of a run, and the run before it. Runs share their beginnings.
+/// A run as a linked list: its last action, and the run before that action. Runs share their prefixes.
 struct Trail {
     action: Action,
     before: Option<Arc<Trail>>,
@@ -96,9 +98,9 @@ struct Trail {
 #[derive(Clone)]
 struct Node {
     state: State,
-    /// None if the monitor has refused the step to it.
+    /// The monitor's memory, or `None` if the monitor rejected the step to this node.
     memory: Option<u64>,
-    /// It is no part of the node's identity.
+    /// The run that led here. It is not part of the node's identity.
     trail: Option<Arc<Trail>>,
 }
 
@@ -121,7 +123,7 @@ struct Product<S: System> {
     memory: u64,
     is_stopped: AtomicBool,
     violation: OnceLock<Option<Arc<Trail>>>,
-    /// The local transitions that one of the `trails` ends with.
+    /// The local transitions that are the last step of one of the `trails`.
     covered: ConcurrentMap,
     trails: Mutex<Vec<Arc<Trail>>>,
 }
@@ -131,7 +133,7 @@ impl<S: System> Product<S> {
         Seen { model: &self.model, state }
     }
 
-    /// Returns the number of the local transition of an action, if a server can take it.
+    /// Returns the id of the local transition that an action causes, if a server can take it.
     fn local_transition(&self, state: &State, action: Action) -> Option<u32> {
         let (place, label) = match action {
             Action::Act { server, label, .. } => (usize::from(server), label),
@@ -163,7 +165,7 @@ impl<S: System> Product<S> {
         steps
     }
 
-    /// Leaves out the runs that another one begins with.
+    /// Returns the runs in `trails`, except runs that are a prefix of another.
     fn covering_runs(&self) -> Vec<Vec<RunStep<S>>> {
         let trails = lock(&self.trails);
         let beginnings: HashSet<_> =
@@ -218,7 +220,7 @@ impl<S: System + 'static> stateright::Model for Product<S> {
     }
 }
 
-/// Visits every state of a model with every memory that the monitor can have in it. The first memory is given.
+/// Visits every reachable pair of a model state and a monitor memory. The monitor is passed with its initial memory.
 pub fn search<S: System + 'static>(
     model: Arc<Model<S>>,
     (monitor, memory): (Arc<dyn Monitor<S>>, u64),

@@ -1,7 +1,7 @@
-//! A shortest path to a goal that is known to exist at a certain depth.
+//! Reconstructs a shortest path to a goal that a search has found at a known depth.
 //!
-//! One thread searches a fresh model level by level again, this time with the parent of each state.
-//! So the path is the same in every run, whatever the number of threads in the first search.
+//! A single thread repeats the level-order search on a fresh model, this time recording the parent of each state. So
+//! the path is deterministic, however many threads the first search used.
 
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
@@ -21,8 +21,8 @@ pub struct Path<S: System> {
 
 type Parents = HashMap<u64, u64, BuildHasherDefault<FingerprintHasher>>;
 
-/// Finds a shortest path to the goal, of at most `depth` steps. Returns none if there is none or if
-/// the search is interrupted.
+/// Finds a shortest path to the goal, of at most `depth` steps. Returns `None` if there is no such path, or if the
+/// search is interrupted.
 pub fn shortest<S: System>(
     model: &Model<S>,
     goal: Goal,
@@ -93,8 +93,8 @@ fn retrace<S: System>(
     (steps, current)
 }
 
-/// Finds the last step from the state that the run has really reached. The step leads to the same
-/// orbit and has the same findings.
+/// Finds the last step again, starting from the state that the retraced run actually reached, which may be a renaming
+/// of the recorded state. The step leads to the same orbit and has the same findings.
 fn last_step<S: System>(
     model: &Model<S>,
     from: &State,

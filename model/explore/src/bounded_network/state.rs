@@ -1,4 +1,5 @@
-//! A state in about a hundred bytes: numbers of interned parts, and the fingerprint of the whole.
+//! The compact state of a search, about a hundred bytes: the ids of its interned parts, and the fingerprint of the
+//! whole.
 
 use std::hash::{Hash, Hasher};
 
@@ -7,24 +8,25 @@ use crate::message_set::MessageId;
 use crate::system::MAX_SERVERS;
 use crate::transition_cache::{HistoryId, Label, ServerId, UsedId};
 
-/// The most messages that can be in flight.
+/// The maximum number of messages in flight.
 pub const MAX_IN_FLIGHT: usize = 16;
 
-/// A state. Equal states have equal fingerprints; with symmetry, so have states that differ only by
-/// a renaming of the servers.
+/// A state. Equal states have equal fingerprints. With symmetry reduction, so do states that differ only by a renaming
+/// of the servers.
 #[derive(Clone, Debug)]
 pub(crate) struct State {
     pub(crate) servers: [ServerId; MAX_SERVERS],
     pub(crate) network: Network,
     pub(crate) history: HistoryId,
     pub(crate) used: UsedId,
-    /// How many messages the network has repeated.
+    /// The number of duplications so far.
     pub(crate) repeats: u8,
-    /// The properties broken by the step that led here, as far as they end a search.
+    /// The properties that the step to this state violated, restricted to the properties that end a search.
     pub(crate) broken: u64,
-    /// The number of states that this state stands for.
+    /// The number of states that this state represents under symmetry reduction.
     pub(crate) orbit: u16,
-    /// The sum of the parts' hashes, from which the fingerprint is made without symmetry.
+    /// The sum of the hashes of the servers and messages. Without symmetry reduction, the fingerprint is derived from
+    /// it.
     pub(crate) sum: u64,
     pub(crate) fingerprint: u64,
 }
@@ -75,7 +77,7 @@ impl Network {
         true
     }
 
-    /// Removes one copy of a message that is there.
+    /// Removes one copy of a message, which must be in flight.
     pub(crate) fn take(&mut self, message: MessageId) {
         let place = self.messages().partition_point(|other| *other < message);
         assert_eq!(self.messages().get(place), Some(&message), "only take what is there");
@@ -88,12 +90,12 @@ impl Network {
 /// An action in a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// The server at a place acts by itself. `used` are the budgets after that.
+    /// A local action of the server with this index. `used` identifies the used budgets after the action.
     Act { server: u8, label: Label, used: UsedId },
     /// A message arrives.
     Deliver(MessageId),
     /// A message is lost.
     Drop(MessageId),
-    /// A message is repeated.
+    /// A message is duplicated.
     Duplicate(MessageId),
 }

@@ -1,8 +1,9 @@
-//! Stateright's strategies over the same model.
+//! Runs stateright on a [`Model`]. `cargo verify figure-3` calls stateright here: `Adapter` implements stateright's
+//! `Model` trait, and [`search`] starts its checker.
 //!
-//! Stateright only explores. A search that it calls done may have been cut short, its
-//! counterexamples need not be the shortest, and with one thread it ignores its own time limit. So
-//! this module makes the verdict, the limits and the traces.
+//! Stateright only enumerates states and evaluates properties. It reports a search as done even if it was cut short,
+//! its counterexamples need not be the shortest, and with one thread it ignores its own time limit. So this module
+//! enforces the limits, decides whether the search was complete, and extracts the counterexample.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -33,7 +34,7 @@ pub enum Strategy {
 pub struct Outcome<S: System> {
     /// The counts.
     pub counts: Counts,
-    /// The run that breaks a property, if one was found; not a shortest one.
+    /// A counterexample, if one was found. It need not be a shortest one.
     pub violation: Option<Path<S>>,
     /// Whether every state was visited.
     pub complete: bool,
@@ -43,13 +44,13 @@ pub struct Outcome<S: System> {
 struct Adapter<S: System> {
     model: Arc<Model<S>>,
     counters: Arc<Counters>,
-    /// Whether a stop is presented to stateright as a violation, because nothing else ends a
-    /// simulation.
+    /// Whether the search is a simulation. A stop request is then reported to stateright as a violation, because
+    /// nothing else ends a simulation.
     simulates: bool,
 }
 
-/// The counts that stateright does not keep, spread over the threads: one shared counter would cost
-/// more than the exploration.
+/// The counts that stateright does not keep. Each thread has its own counters, because contention on a shared counter
+/// would cost more than the search itself.
 struct Counters {
     threads: Vec<ThreadCounters>,
     stop: AtomicBool,
@@ -104,8 +105,8 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
         mine.hash.fetch_add(state.fingerprint, Ordering::Relaxed);
         self.model.enabled(state, actions);
         if self.simulates {
-            // Stateright's simulation drops the actions that lead nowhere and numbers the rest. It
-            // cannot replay its own runs then, so these actions are left out here.
+            // Stateright's simulation discards the actions without a successor and renumbers the rest, after which it
+            // cannot replay its own runs. So these actions are removed beforehand.
             actions.retain(|action| matches!(self.model.next(state, *action), Next::State(..)));
         }
     }
@@ -191,8 +192,8 @@ pub fn search<S: System + 'static>(
     }
 }
 
-/// Waits for stateright, and stops it if the control says so. To stop it, the model returns no more
-/// actions: then every search comes to its end.
+/// Waits for stateright, reports its progress, and stops it when `control` requests that. Stopping works by making the
+/// model return no more actions, which ends the search.
 fn supervise<S: System + 'static>(
     mut checker: impl Checker<Adapter<S>>,
     counters: &Counters,
@@ -219,8 +220,8 @@ fn supervise<S: System + 'static>(
             std::panic::resume_unwind(panic);
         }
     }
-    // The states are counted before stateright walks its discoveries again, which counts states
-    // twice.
+    // Read the counts first: to reconstruct its counterexamples, stateright executes their steps again, which would
+    // count them twice.
     let distinct = if exhaustive {
         checker.unique_state_count() as u64
     } else {

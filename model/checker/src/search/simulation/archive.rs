@@ -1,4 +1,5 @@
-//! One state of each kind that a simulation has seen, from which later runs go on (Go-Explore, Ecoffet et al. 2021).
+//! An archive of states from which a simulation resumes (Go-Explore, Ecoffet et al. 2021). States are grouped into
+//! *kinds* (Go-Explore's cells) by a coarse fingerprint, and the archive keeps at most one run per kind.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -9,19 +10,19 @@ use super::walk::Walk;
 use crate::cluster::fingerprint::fingerprint;
 use crate::node_properties::viewed_server::ViewedServer;
 
-/// The number of states among which the rarest is chosen.
+/// The size of the tournament: how many random states are compared to choose a rarely visited one.
 const TOURNAMENT: usize = 4;
 
-/// What makes two servers different kinds. Their names never do.
+/// The level of detail at which servers are classified into kinds. No level depends on server ids.
 #[derive(Clone, Copy)]
 pub(super) enum Detail {
-    /// Whether the server leads, which terms its log has, and how many memberships.
+    /// Whether the server is a leader, the set of terms in its log, and the number of membership entries.
     Outline,
     /// The terms in the log, how much of it is committed, and whether the server leads.
     Logs,
-    /// Also its term, role and entries, and what it knows of the others.
+    /// `Logs`, plus the server's term, role and entries, and its knowledge of the other servers.
     Roles,
-    /// Also its disk and its state machine.
+    /// The server's log terms, term, role and knowledge of the others, plus its disk and its state machine.
     Storage,
 }
 
@@ -53,18 +54,18 @@ impl Detail {
 struct Archived {
     kind: u64,
     walk: Walk,
-    /// How often a run has entered this kind, or begun in it.
+    /// How often a run has entered this kind of state, or resumed from it.
     visits: u64,
 }
 
 pub(super) struct Archive {
     detail: Detail,
-    /// The most states. Each takes some kilobytes.
+    /// The maximum number of states. Each takes a few kilobytes.
     capacity: usize,
-    /// The first stays.
+    /// The archived states. The first is never evicted.
     states: Vec<Archived>,
     places: HashMap<u64, usize>,
-    /// The kind in which the current run is.
+    /// The kind of the current run's last state.
     current: u64,
 }
 
@@ -75,7 +76,8 @@ impl Archive {
         Archive { detail, capacity, states, places: HashMap::from([(kind, 0)]), current: kind }
     }
 
-    /// Begins a run in a state of a kind with few visits, or in one of a low term, which leaves more of the bounds.
+    /// Chooses a run to resume. Prefers a rarely visited kind, and sometimes a low term, which leaves more room within
+    /// the bounds.
     pub(super) fn rare_state(&mut self, rng: &mut Rng) -> Walk {
         let prefers_low_terms = rng.u8(..3) == 0;
         let candidates = (0..TOURNAMENT).map(|_| rng.usize(..self.states.len()));
@@ -87,8 +89,9 @@ impl Archive {
         chosen.walk.clone()
     }
 
-    /// Counts the state after a step, and keeps it if its kind is new or its run is shorter. A shorter run has usually
-    /// used less of the bounds. Returns whether the step has changed the kind.
+    /// Counts a visit to the run's last state, and archives the run if its kind is new or it is shorter than the
+    /// archived run. A shorter run has usually used less of the budgets. Returns whether the last step changed the
+    /// kind.
     pub(super) fn visit(&mut self, walk: &Walk, rng: &mut Rng) -> bool {
         let kind = kind(self.detail, walk);
         if std::mem::replace(&mut self.current, kind) == kind {

@@ -1,7 +1,7 @@
-//! Random runs of a configuration, for bounds that no exhaustive search can finish.
+//! Guided random simulation of a configuration, for bounds that are too large for an exhaustive search.
 //!
-//! The steps come from the [generator](crate::runs::generator) of the property tests. A few phases continue an
-//! earlier run that the [guidance] has chosen, so a hard first part of a run has to be found only once.
+//! The steps come from the [generator](crate::runs::generator) of the property tests. Each iteration extends an earlier
+//! run, which the [guidance] chooses, by a few phases. So a prefix that is hard to reach has to be found only once.
 //!
 //! Each thread has its own seed and archives, so its runs do not depend on timing.
 
@@ -23,32 +23,33 @@ use crate::search::bounded_cluster::BoundedCluster;
 use guidance::Guidance;
 use walk::Walk;
 
-/// The most steps of a run. It bounds the time for shrinking.
-const LONGEST_RUN: usize = 1000;
+/// The maximum number of steps in a run. It bounds the time that shrinking takes.
+const MAX_RUN_LENGTH: usize = 1000;
 
-/// The extensions of runs for which the first archives are kept.
+/// The number of iterations in the first round. Each round starts with new archives, and the next ten rounds each
+/// double in length.
 const FIRST_ROUND: u64 = 1000;
 
-/// What a simulation has seen.
+/// The result of a simulation.
 #[derive(Default)]
 pub(crate) struct Simulated {
     pub(crate) steps: u64,
     pub(crate) findings: Findings,
-    /// For each bit that was broken, a shrunk run that follows the script.
+    /// For each violated bit of the findings, a shrunk run that violates it. The run starts after the script.
     pub(crate) runs: Vec<(u64, Vec<Action>)>,
 }
 
 /// A search by random runs.
 pub(crate) struct Simulation<'a> {
-    /// It is over a bounded network, whose bounds may be too large to matter.
+    /// The system. It uses the bounded network, possibly with bounds so large that they have no effect.
     pub(crate) system: &'a BoundedCluster,
-    /// The broken bits that need a run but do not end the search.
+    /// The bits of reachability queries. Reaching one records an example run, but does not end the search.
     pub(crate) examples: u64,
     pub(crate) control: &'a Control,
 }
 
 impl Simulation<'_> {
-    /// Makes runs until one breaks something, or the control says stop.
+    /// Generates runs until one violates a property or an invariant, or until `control` stops the search.
     pub(crate) fn run(&self, seed: u64, threads: usize) -> Simulated {
         let (mut seeds, is_found) = (Rng::with_seed(seed), &AtomicBool::new(false));
         let parts = std::thread::scope(|scope| {
@@ -76,7 +77,7 @@ impl Simulation<'_> {
         let (start, findings) = Walk::start(self.system);
         let mut seen = Simulated::default();
         self.note(&start, findings, &mut seen);
-        // The states of an archive may all have lost a message that matters, so each round begins anew.
+        // All states in an archive may have lost a message that the bug needs, so each round starts from scratch.
         for round in 0.. {
             let mut guidance = Guidance::new(self.system, &start, rng);
             for _ in 0..FIRST_ROUND << round.min(10) {
@@ -100,7 +101,7 @@ impl Simulation<'_> {
             while let Some(findings) = walk.go_on(self.system, &mut phase) {
                 seen.steps += 1;
                 self.note(&walk, findings, seen);
-                if findings.broken & !self.examples != 0 || walk.len() >= LONGEST_RUN {
+                if findings.broken & !self.examples != 0 || walk.len() >= MAX_RUN_LENGTH {
                     break 'phases;
                 }
                 guidance.visit(self.system, &walk, rng);
@@ -121,7 +122,8 @@ impl Simulation<'_> {
         }
     }
 
-    /// Returns a run within the bounds that breaks the same bit, and from which no action can be left out.
+    /// Shrinks a run by delta debugging. The result stays within the bounds, violates the same bit, and has no
+    /// removable action.
     fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
         let (start, _) = Walk::start(self.system);
         loop {

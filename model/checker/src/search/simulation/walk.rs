@@ -21,7 +21,7 @@ use crate::runs::generator::{Partition, Phase};
 use crate::runs::lenient::nearest;
 use crate::search::bounded_cluster::{BoundedCluster, NumberedAction};
 
-/// A run from the end of the script on. Copies share their servers and their past.
+/// A run that starts after the script. Clones share their servers and their earlier steps, so they are cheap.
 #[derive(Clone)]
 pub(super) struct Walk {
     servers: Vec<Rc<ViewedServer>>,
@@ -29,7 +29,7 @@ pub(super) struct Walk {
     history: Rc<History>,
     used: Used,
     last: Option<Rc<Step>>,
-    /// That of its last phase.
+    /// The network partition of the run's last phase.
     partition: Partition,
 }
 
@@ -78,7 +78,7 @@ impl Walk {
         phase
     }
 
-    /// Takes the next step of a phase, and returns its findings; none at the end of the phase.
+    /// Takes the next step of a phase and returns its findings, or `None` at the end of the phase.
     pub(super) fn go_on(&mut self, system: &BoundedCluster, phase: &mut Phase) -> Option<Findings> {
         loop {
             let (servers, in_flight) =
@@ -91,23 +91,24 @@ impl Walk {
         }
     }
 
-    /// Returns how close its last state is to each target of the system's queries.
+    /// Returns how close the last state is to each target of the system's queries.
     pub(super) fn closeness(&self, system: &BoundedCluster) -> Vec<Closeness> {
         let servers = self.servers().collect_vec();
         system.goals().closeness(State::new(&servers, &self.history, Reads::of(&self.history)))
     }
 
-    /// Returns the highest term, which is the part of the bounds that runs use up first.
+    /// Returns the highest term of any server. Runs exhaust the bound on terms before the other bounds.
     pub(super) fn term(&self) -> Term {
         self.servers().map(|it| it.server.current_term()).max().unwrap_or(Term::ZERO)
     }
 
-    /// Takes the possible step that is nearest to an action of another run. Returns its findings.
+    /// Takes the enabled step that best matches an action of another run, and returns its findings.
     pub(super) fn follow(&mut self, system: &BoundedCluster, action: &Action) -> Option<Findings> {
         self.act(system, nearest(action, self.network.keys().map(Rc::as_ref)))
     }
 
-    /// Returns none, and stays as it is, if the action is not possible within the bounds or changes nothing.
+    /// Performs an action and returns its findings. Returns `None`, and leaves the run unchanged, if the action is not
+    /// enabled within the bounds or has no effect.
     fn act(&mut self, system: &BoundedCluster, mut action: Action) -> Option<Findings> {
         let bounds = &system.config().bounds;
         let mut room = bounds.in_flight.saturating_sub(self.network.values().sum());
@@ -152,7 +153,8 @@ impl Walk {
         Some(findings)
     }
 
-    /// Returns an action of a server as the bounds have it. They name the commands, the reads and the memberships.
+    /// Returns the enabled local action that matches `wanted`, and the budgets used after it. The bounds determine the
+    /// commands, read ids and memberships, so for those actions any enabled action of the same kind matches.
     fn local(&self, system: &BoundedCluster, wanted: &Action) -> Option<(NumberedAction, Used)> {
         let id = wanted.server()?;
         let mut possible = system.actions(&self.servers[place(id)], self.used);
