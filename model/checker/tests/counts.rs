@@ -8,16 +8,19 @@ use std::sync::Arc;
 use itertools::Itertools;
 use raft_checker::bounded_network::Counts;
 use raft_checker::bounded_network::level_bfs::{Goal, LevelOutcome};
-use raft_checker::bounded_network::stateright::{Strategy, search as stateright_search};
+use raft_checker::bounded_network::stateright::{
+    Strategy, property_names, search as stateright_search,
+};
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
-use raft_checker::config::BoundedConfig;
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
 use raft_checker::search;
 use raft_checker::search::bounded_cluster::bounded_model;
 use raft_checker::stateright_model::StaterightModel;
 use raft_core::{Bytes, Index, Paper, ReadId, Rule, Rules};
 use raft_trace::Action;
+use raft_view::properties::{Property, PropertySet};
 use rustc_hash::FxHashSet;
 use stateright::{Checker, Model};
 
@@ -360,4 +363,30 @@ fn symmetry_hides_no_violation() {
     };
     assert!(found_at(false).is_some());
     assert_eq!(found_at(true), found_at(false));
+}
+
+#[test]
+fn stateright_sees_the_properties_of_figure_3_by_name() {
+    let config = Catalog::embedded().unwrap().find("figure-3").unwrap();
+    let names = [
+        "election-safety",
+        "leader-append-only",
+        "log-matching",
+        "leader-completeness",
+        "state-machine-safety",
+        "every other property holds",
+    ];
+    assert_eq!(property_names(&Arc::new(bounded_model(&config, true, Paper))), names);
+}
+
+#[test]
+fn naming_properties_changes_neither_the_counts_nor_the_violation() {
+    let explore = |properties: Option<PropertySet>| {
+        let mut config = config(ELECTION);
+        config.properties = properties;
+        let model = Arc::new(bounded_model(&config, true, VotesForAll));
+        let outcome = stateright_search(&model, Strategy::Dfs, 1, &Control::default());
+        (outcome.counts, outcome.violation.expect("a server votes twice").broken)
+    };
+    assert_eq!(explore(Some(Property::ALL.into_iter().collect())), explore(None));
 }

@@ -103,6 +103,12 @@ pub trait System: Send + Sync {
         u64::MAX
     }
 
+    /// Returns the name and the bit of each property that stateright should check under its own name. Each name costs
+    /// time in every state, so only the first five are used. All other properties share one condition.
+    fn named_properties(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
     /// Returns whether the system has turned out to have an infinite state space. Then a search over any network
     /// gives up.
     fn is_endless(&self) -> bool {

@@ -47,6 +47,39 @@ struct Adapter<S: System> {
     /// Whether the search is a simulation. A stop request is then reported to stateright as a violation, because
     /// nothing else ends a simulation.
     simulates: bool,
+    /// The name and the bit of each property that has its own condition.
+    named: Vec<(&'static str, u64)>,
+    /// The bits of all other properties.
+    unnamed: u64,
+}
+
+/// The maximum number of properties with their own condition. For every state, stateright looks up every condition in a
+/// shared table. With a condition for each property of the Raft checker, that cost a fifth of the time.
+const MAX_NAMED: usize = 5;
+
+impl<S: System> Adapter<S> {
+    fn new(model: &Arc<Model<S>>, simulates: bool) -> Adapter<S> {
+        let counters = Arc::new(Counters {
+            threads: (0..COUNTERS).map(|_| ThreadCounters::default()).collect(),
+            stop: AtomicBool::new(false),
+            violated: AtomicBool::new(false),
+        });
+        let mut named = model.system().named_properties();
+        named.truncate(MAX_NAMED);
+        let unnamed = named.iter().fold(u64::MAX, |rest, &(_, bit)| rest & !bit);
+        Adapter { model: Arc::clone(model), counters, simulates, named, unnamed }
+    }
+
+    /// The condition of the `N`th named property. Stateright takes function pointers, which cannot capture an index.
+    fn named_holds<const N: usize>(&self, state: &State) -> bool {
+        self.holds(self.named[N].1, state)
+    }
+
+    /// Returns whether the step to a state violated none of the properties in `bits`. Once a violation is ending the
+    /// search, this is always true, so that a state that is still queued does not replace the counterexample.
+    fn holds(&self, bits: u64, state: &State) -> bool {
+        state.broken & bits == 0 || self.counters.violated.load(Ordering::Relaxed)
+    }
 }
 
 /// The counts that stateright does not keep. Each thread has its own counters, because contention on a shared counter
@@ -54,6 +87,8 @@ struct Adapter<S: System> {
 struct Counters {
     threads: Vec<ThreadCounters>,
     stop: AtomicBool,
+    /// Whether the search is ending because stateright has recorded a violation.
+    violated: AtomicBool,
 }
 
 #[derive(Default)]
@@ -99,6 +134,13 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
         if self.counters.stop.load(Ordering::Relaxed) {
             return;
         }
+        // Stateright stops at once only if all of its conditions fail. Otherwise it would expand a violating state, and
+        // the counts and findings would depend on which properties are named.
+        if state.broken != 0 && !self.simulates && !self.model.system().examines() {
+            self.counters.violated.store(true, Ordering::Relaxed);
+            self.counters.stop.store(true, Ordering::Relaxed);
+            return;
+        }
         let mine = self.counters.mine();
         mine.expanded.fetch_add(1, Ordering::Relaxed);
         mine.orbit.fetch_add(u64::from(state.orbit), Ordering::Relaxed);
@@ -127,10 +169,20 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
     }
 
     fn properties(&self) -> Vec<Condition<Self>> {
-        // There is one condition for all properties. Stateright looks up every condition in a
-        // shared table for every state, which cost a fifth of the time with one condition for each
-        // property.
-        let mut conditions = vec![Condition::always(HOLDS, |_, state: &State| state.broken == 0)];
+        let predicates: [fn(&Self, &State) -> bool; MAX_NAMED] = [
+            Self::named_holds::<0>,
+            Self::named_holds::<1>,
+            Self::named_holds::<2>,
+            Self::named_holds::<3>,
+            Self::named_holds::<4>,
+        ];
+        let mut conditions: Vec<Condition<Self>> = Vec::new();
+        for (&(name, _), holds) in self.named.iter().zip(predicates) {
+            conditions.push(Condition::always(name, holds));
+        }
+        conditions.push(Condition::always(OTHERS_HOLD, |adapter: &Self, state: &State| {
+            adapter.holds(adapter.unnamed, state)
+        }));
         if self.model.system().examines() {
             let examined = |adapter: &Self, state: &State| {
                 if adapter.counters.stop.load(Ordering::Relaxed) {
@@ -152,8 +204,8 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
     }
 }
 
-/// The condition that the step to a state broke no property.
-const HOLDS: &str = "every property holds";
+/// The condition that the step to a state violated none of the properties that have no condition of their own.
+const OTHERS_HOLD: &str = "every other property holds";
 
 /// The condition that [`System::examine`] finds nothing that is broken.
 const EXAMINED: &str = "nothing is broken in the examined state";
@@ -164,6 +216,12 @@ const GOES_ON: &str = "the simulation goes on";
 /// The interval at which limits are checked and progress is reported.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Returns the names of the properties that stateright checks in an exhaustive search of a model.
+#[doc(hidden)]
+pub fn property_names<S: System + 'static>(model: &Arc<Model<S>>) -> Vec<&'static str> {
+    Adapter::new(model, false).properties().iter().map(|condition| condition.name).collect()
+}
+
 /// Runs one of stateright's strategies.
 pub fn search<S: System + 'static>(
     model: &Arc<Model<S>>,
@@ -171,15 +229,8 @@ pub fn search<S: System + 'static>(
     threads: usize,
     control: &Control,
 ) -> Outcome<S> {
-    let counters = Arc::new(Counters {
-        threads: (0..COUNTERS).map(|_| ThreadCounters::default()).collect(),
-        stop: AtomicBool::new(false),
-    });
-    let adapter = Adapter {
-        model: Arc::clone(model),
-        counters: Arc::clone(&counters),
-        simulates: matches!(strategy, Strategy::Simulation { .. }),
-    };
+    let adapter = Adapter::new(model, matches!(strategy, Strategy::Simulation { .. }));
+    let counters = Arc::clone(&adapter.counters);
     let builder =
         adapter.checker().threads(threads.max(1)).finish_when(HasDiscoveries::AnyFailures);
     match strategy {
@@ -239,7 +290,7 @@ fn supervise<S: System + 'static>(
     let discoveries = checker.discoveries().into_iter();
     let found = discoveries
         .filter(|(condition, _)| *condition != GOES_ON)
-        .min_by_key(|(_, path)| path.clone().into_vec().len());
+        .min_by_key(|(condition, path)| (path.clone().into_vec().len(), *condition));
     let violation = found.map(|(_, path)| {
         let broken = model.examine(path.last_state(), &mut Findings::default());
         let steps = path.into_vec().into_iter();
