@@ -54,7 +54,12 @@ pub fn walk(
         for projected in Projected::of(&trace) {
             walks.steps += projected.actions.len() as u64;
             let tried = |projected: &Projected<'_>| {
-                projected.replay(refinement, Effort::default(), control, &mut ReplayCounts::default())
+                projected.replay(
+                    refinement,
+                    Effort::default(),
+                    control,
+                    &mut ReplayCounts::default(),
+                )
             };
             if let Some(found) = tried(&projected) {
                 return (walks, Some(shrink(&projected, found, 1, tried)));

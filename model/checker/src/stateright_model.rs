@@ -20,9 +20,9 @@ use stateright::{Model, Path, Property as Condition};
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Used};
-use crate::cluster::script::Start;
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
+use crate::config::script::Start;
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::runs::replay::Replay;
 

@@ -14,8 +14,9 @@ use raft_checker::runs::lenient::{Condition, Test};
 use raft_checker::search;
 use raft_checker::search::action_coverage::ActionCoverage;
 use raft_checker::search::bounded_cluster::{
-    BoundedCluster, BoundedModel, actions, as_actions, bounded_model, plain_action, plain_cluster,
+    BoundedCluster, BoundedModel, as_actions, bounded_model, plain_cluster,
 };
+use raft_checker::search::run_translation::{actions, plain_action};
 use raft_checker::stateright_model::StaterightModel;
 use raft_core::Paper;
 use raft_explore::bounded_network::monitored::{Monitor, Monitored, Seen, SeenStep};

@@ -207,8 +207,11 @@ fn describe(smallest: &Outcome) -> String {
 
 fn keep(outcome: &Outcome, again: &str) -> Kept {
     let whole = raft_conform::simulated_run::trace(outcome);
-    let replayed =
-        raft_conform::trace::replay(&whole, &Control::default(), &raft_conform::Progress::default());
+    let replayed = raft_conform::trace::replay(
+        &whole,
+        &Control::default(),
+        &raft_conform::Progress::default(),
+    );
     let (trace, shown) = match replayed {
         Ok((_, Some(found))) => {
             let shown = raft_conform::show::divergence(&whole.about, &found, again);

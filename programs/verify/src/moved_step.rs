@@ -42,7 +42,9 @@ fn below_a_power(offset: u64) -> String {
 
 fn first(name: &str, expected: &Value, found: &Value) -> Option<(&'static str, Vec<String>)> {
     let first = differences(name, expected, found).into_iter().next()?;
-    let show = |it: Option<&Value>| it.map_or("nothing".into(), |it| cut(&it.to_string(), MAX_VALUE_WIDTH));
+    let show = |it: Option<&Value>| {
+        it.map_or("nothing".into(), |it| cut(&it.to_string(), MAX_VALUE_WIDTH))
+    };
     let (expected, found) = (show(first.left), show(first.right));
     Some(("differs", vec![first.path, format!("expected {expected}"), format!("found {found}")]))
 }
@@ -72,7 +74,8 @@ mod tests {
     #[test]
     fn the_offsets_and_the_first_field_that_differs_are_named() {
         let initial_members = [NodeId(1), NodeId(2)].into();
-        let config = Config::new(NodeId(1), initial_members, Limits::default(), LeaderStability::off());
+        let config =
+            Config::new(NodeId(1), initial_members, Limits::default(), LeaderStability::off());
         let message = Message::AppendEntries(AppendEntries {
             term: Term(1),
             prev_log: LogPosition::default(),

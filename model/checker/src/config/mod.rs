@@ -9,6 +9,7 @@
 //! | [`claim`] | the sentence that states the scope of a verdict |
 //! | [`features`] | which pairs of Raft's features the configurations cover |
 //! | `trivial_queries` | detects settings that can make a query hold trivially |
+//! | `script` | a fixed sequence of actions that leads to the initial state of a search |
 //!
 //! A configuration is validated when it is parsed. Its fields are public, so code that modifies them should call
 //! [`QueriedConfig::validate`].
@@ -23,6 +24,7 @@ pub(crate) mod embedded;
 pub mod features;
 mod file;
 mod recovering_toml;
+pub(crate) mod script;
 pub(crate) mod trivial_queries;
 
 pub use bounded_config::{BoundedConfig, ConfigError, Tier};

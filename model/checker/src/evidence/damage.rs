@@ -20,7 +20,8 @@ use crate::check::trace;
 use crate::config::BoundedConfig;
 use crate::evidence::mutants::Mutant;
 use crate::runs::replay::{Replay, ReplayError, ReplayedStep};
-use crate::search::bounded_cluster::{actions, bounded_model};
+use crate::search::bounded_cluster::bounded_model;
+use crate::search::run_translation::actions;
 
 /// The safety properties that users rely on. `CommittedOnMajority` is among them because a committed entry that is not
 /// on a majority can be lost with a single disk.

@@ -11,8 +11,8 @@ use raft_view::history::History;
 
 use super::cancellation::Cancellation;
 use super::formula::{
-    Domain, EntryKind, Field, Formula, MAX_VARIABLES, Name, Number, Operand, Place, Quantifier,
-    MemberKind, Sequence, Server, Status, Variable,
+    Domain, EntryKind, Field, Formula, MAX_VARIABLES, MemberKind, Name, Number, Operand, Place,
+    Quantifier, Sequence, Server, Status, Variable,
 };
 use super::reads::Reads;
 use crate::cluster::place;
@@ -93,7 +93,9 @@ impl<'s> State<'s> {
                     |it| self.number(it) == self.number(&Number::Of(*server, Field::Term));
                 self.has_status(*server, *status) && term.as_ref().is_none_or(is_current)
             }
-            Formula::Member(server, kind, other) => self.member_kind(*server, *other) == Some(*kind),
+            Formula::Member(server, kind, other) => {
+                self.member_kind(*server, *other) == Some(*kind)
+            }
             Formula::VotedFor(server, candidate) => {
                 self.vote(*server) == candidate.map(|it| self.id(it))
             }
@@ -225,9 +227,12 @@ impl<'s> State<'s> {
     pub(super) fn member_kind(&self, server: Server, other: Server) -> Option<MemberKind> {
         let id = self.id(server);
         match self.membership(other) {
-            Some(it) if it.voters.contains(&id) || it.old_voters.contains(&id) => Some(MemberKind::Voter),
+            Some(it) if it.voters.contains(&id) || it.old_voters.contains(&id) => {
+                Some(MemberKind::Voter)
+            }
             Some(it) => it.learners.contains(&id).then_some(MemberKind::Learner),
-            None => (self.is_initial_member(id) && self.is_initial_member(self.id(other))).then_some(MemberKind::Voter),
+            None => (self.is_initial_member(id) && self.is_initial_member(self.id(other)))
+                .then_some(MemberKind::Voter),
         }
     }
 

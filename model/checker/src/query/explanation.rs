@@ -7,8 +7,8 @@ use raft_view::notation::describe_entry;
 
 use super::evaluation::State;
 use super::formula::{
-    Domain, Field, Formula, Number, Operand, Place, Quantifier, MemberKind, Sequence, Server, Status,
-    Variable,
+    Domain, Field, Formula, MemberKind, Number, Operand, Place, Quantifier, Sequence, Server,
+    Status, Variable,
 };
 
 /// The maximum number of values in one explanation.

@@ -9,7 +9,8 @@ use raft_core::{Entry, NodeId};
 
 use super::formula::{
     Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, Liveness,
-    MAX_VARIABLES, Number, Operand, Place, Quantifier, MemberKind, Sequence, Server, Status, Variable,
+    MAX_VARIABLES, MemberKind, Number, Operand, Place, Quantifier, Sequence, Server, Status,
+    Variable,
 };
 use super::notation;
 use super::ranges::blind_spot;

@@ -114,7 +114,8 @@ impl<'a> Tokens<'a> {
     }
 
     fn quoted(&self) -> Option<String> {
-        Some(self.peek().chars().take(MAX_QUOTED_CHARS).collect()).filter(|it: &String| !it.is_empty())
+        Some(self.peek().chars().take(MAX_QUOTED_CHARS).collect())
+            .filter(|it: &String| !it.is_empty())
     }
 }
 

@@ -8,7 +8,7 @@ use raft_trace::Settings;
 use raft_view::notation::describe_entry;
 
 use super::formula::{
-    Comparison, EntryKind, Field, Formula, Number, Operand, Place, Quantifier, MemberKind, Status,
+    Comparison, EntryKind, Field, Formula, MemberKind, Number, Operand, Place, Quantifier, Status,
 };
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, value};

@@ -10,8 +10,8 @@ use raft_trace::{Action, Settings};
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
-use crate::cluster::script::Start;
 use crate::config::BoundedConfig;
+use crate::config::script::Start;
 use crate::search::bounded_cluster::{BoundedCluster, restart_after};
 
 impl BoundedCluster {

@@ -18,9 +18,8 @@ use serde::Serialize;
 use super::Mutant;
 use crate::check::trace;
 use crate::config::BoundedConfig;
-use crate::search::bounded_cluster::{
-    BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
-};
+use crate::search::bounded_cluster::{BoundedCluster, bounded_model, broken_properties};
+use crate::search::run_translation::{actions, any_network_actions};
 
 /// The result of model-checking one mutant.
 #[derive(Clone, Debug, Serialize)]
