@@ -1,5 +1,5 @@
-//! The command line of `cargo verify`. Both stages, the single-step check and the cluster check, parse the same
-//! arguments.
+//! The command line of `cargo verify`. Both stages, the check of single-server transitions and the check of whole
+//! clusters, parse the same arguments.
 
 use std::path::PathBuf;
 
@@ -14,11 +14,11 @@ const EXIT_CODES: &str = "\
 Exit codes: 0 everything holds, 1 a violation, 2 a usage error, 4 behaviour differs from the baseline,
 5 vacuous, 6 incomplete, 101 the code does not compile. The tutorial is docs/verifying-a-change.md.";
 
-/// Verify raft-core as it is in this clone: single steps, kept counterexamples, then small clusters
+/// Verify raft-core as it is in this clone: single-server transitions, stored regression traces, then small clusters
 #[derive(Debug, Parser)]
 #[command(name = "verify", bin_name = PROGRAM, after_help = EXIT_CODES, args_conflicts_with_subcommands = true)]
 pub struct Args {
-    /// Explore only five small configurations, and stop at a wrong step without searching for a run
+    /// Explore only five small configurations, and stop at a faulty transition without seeking a cluster counterexample
     #[arg(long)]
     pub quick: bool,
 
@@ -63,11 +63,12 @@ pub struct KeepArgs {
     #[arg(value_name = "TRACE")]
     pub trace: PathBuf,
 
-    /// Name of the kept file, without an extension [default: that of the trace]
+    /// File name for the regression trace, without an extension [default: the name of the given trace]
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
 }
 
-/// The environment variable through which the first stage tells the second which slice of the single-step check
-/// contains a faulty step. It is empty if every step passed.
+/// The environment variable through which the first stage of `cargo verify` tells the second where it found a faulty
+/// single-server transition. The value is the name of a slice (a group of the checked transitions), or empty if every
+/// transition passed.
 pub const WRONG_SLICE: &str = "RAFT_VERIFY_WRONG_SLICE";

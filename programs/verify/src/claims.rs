@@ -15,8 +15,8 @@ const TESTED: &str = "Tested, not proved: that the Rust code matches that model 
 const TRUSTED: &str = "Trusted: that messages are not forged and fsync is durable; Lean, the compilers \
     and this checker.";
 
-/// Formats the summary. `missing` lists the proof checks that have not passed for the current sources; if there are
-/// any, the summary says that the proof does not cover this code.
+/// Formats the summary. `missing` lists the checks (the Lean proof, and differential testing against its model) that
+/// have not passed for the current sources; if there are any, the summary says that the proof does not cover this code.
 pub fn claims(missing: &[Check]) -> String {
     let not_covered = match missing.first() {
         None => return [PROVED, TESTED, TRUSTED].map(paragraph).concat(),

@@ -1,5 +1,5 @@
-//! The entry point of `cargo verify`. It runs the single-step check, and only then has cargo build and run the model
-//! checker, so that the first verdict does not wait for the larger build.
+//! The entry point of `cargo verify`. It checks the transitions of a single server, and only then invokes cargo to
+//! build and run the model checker, so that the first verdict does not wait for the larger build.
 
 use std::io;
 use std::process::{Command, ExitCode};
@@ -17,7 +17,8 @@ use crate::args::{self, Args, WRONG_SLICE};
 use crate::steps::{Options, Steps};
 use crate::wrong_step;
 
-/// The final message of `bless` when a check fails.
+/// The final message of `cargo verify bless`, which accepts the current behaviour as the new baseline, when a check
+/// fails.
 pub const NOT_BLESSED: &str = "\nNothing was accepted: `bless` needs every check to hold.\n";
 
 pub fn main() -> ExitCode {
@@ -34,8 +35,8 @@ pub fn main() -> ExitCode {
     ExitCode::from(code)
 }
 
-/// Runs the single-step check if the subcommand needs it, and then the second stage unless that check ends the run.
-/// Returns the exit code.
+/// Checks the transitions of a single server if the subcommand needs that. Then starts the second stage (the cluster
+/// model checker), unless the first check ends the run. Returns the exit code.
 fn run(args: &Args) -> io::Result<u8> {
     let mut wrong_slice = "";
     let is_bless = matches!(args.command, Some(args::Command::Bless { .. }));
@@ -69,8 +70,9 @@ fn exec(mut command: Command) -> io::Result<u8> {
     Ok(code.unwrap_or(Exit::Internal.code()))
 }
 
-/// Formats the verdict of the single-step check. A faulty step is shown in full only if the run ends here (`is_last`).
-/// Otherwise the second stage shows it, after searching for a cluster-level counterexample.
+/// Formats the verdict on the single-server transitions. A faulty transition is shown in full only if the run ends here
+/// (`is_last`). Otherwise the second stage (the cluster model checker) shows it, after searching for a cluster-level
+/// counterexample.
 fn verdict(steps: &Steps, is_last: bool) -> String {
     let line = |text: &str| wrap(text, "") + "\n";
     match steps.failure() {

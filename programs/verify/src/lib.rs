@@ -1,11 +1,12 @@
-//! The first stage of `cargo verify`: it checks single steps of raft-core against the obligations that the safety proof
-//! assumes, and against progress obligations. This crate does not depend on the model checker, so after an edit its
-//! verdict arrives long before the model checker has compiled. The second stage is `raft-verify-clusters`.
+//! The first stage of `cargo verify`: it checks each step (one transition of one raft-core server) against the
+//! conditions that the safety proof assumes, and against conditions that require the server to make progress. This
+//! crate does not depend on the model checker, so after an edit its verdict arrives long before the model checker has
+//! compiled. The second stage is `raft-verify-clusters`.
 //!
 //! # The life of a run
 //!
 //! 1. `command` parses the command line, which `args` defines. `figure-3` and `keep` go straight to the second stage.
-//! 2. `steps` has raft-steps enumerate the states and inputs of one server, and turns the results into a verdict.
+//! 2. `steps` calls raft-steps to enumerate the states and inputs of one server, and turns the results into a verdict.
 //! 3. If a step is faulty, `--quick` and `bless` stop here, and `wrong_step` explains the step. `moved_step` adds the
 //!    details for a step that fails only with large numbers.
 //! 4. Otherwise `command` replaces this process with `cargo run --example verify-clusters`, which model-checks

@@ -1,5 +1,6 @@
-//! Explains a step that is correct with small numbers, but behaves differently when its indexes, terms, read rounds and
-//! write marks are shifted up by large offsets. The usual cause is a narrowing cast or a threshold.
+//! Explains a single-server transition that is correct with small numbers, but behaves differently when its indexes,
+//! terms, read rounds and write marks (sequence numbers of disk writes) are shifted up by large offsets. The usual
+//! cause is a narrowing cast or a comparison with a constant.
 
 use raft_steps::{Case, Difference, Offsets};
 use raft_support::difference::differences;
@@ -10,8 +11,9 @@ use serde_json::{Value, json};
 /// The maximum number of characters printed for a value.
 const MAX_VALUE_WIDTH: usize = 76;
 
-/// Returns the report sections that follow the description of the unshifted step, each as a heading and its lines: the
-/// offsets, the first differing field of the effects, and the first differing field of the node.
+/// Describes how a transition changes when its numbers are shifted up by large offsets. Returns the report sections
+/// that follow the description of the original transition, each as a heading and its lines: the offsets, the first
+/// differing field of the effects, and the first differing field of the node.
 pub(crate) fn describe(
     case: &Case,
     protocol: &dyn Protocol,

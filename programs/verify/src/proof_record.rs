@@ -1,8 +1,8 @@
 //! Tracks whether the Lean proof covers the current sources of raft-core.
 //!
-//! It does if two checks have passed, both of which need Lean: differential testing of raft-core against the Lean
-//! model, and the proof about that model. Each check records a hash of the sources that it read. A program that runs
-//! without Lean may claim the proof only if both recorded hashes match the current sources.
+//! The proof covers them if two checks have passed, both of which need Lean: differential testing of raft-core against
+//! the Lean model, and the proof about that model. Each check records a hash of the sources that it read. A program
+//! that runs without Lean may claim the proof only if both recorded hashes match the current sources.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -23,9 +23,9 @@ const PROOF: &str = "specs/proof";
 /// One of the two checks that must pass before the proof can be said to cover raft-core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
-    /// Differential testing found raft-core equal to the model.
+    /// Differential testing found that raft-core behaves like its Lean model.
     Compared,
-    /// Lean accepted the proof of the model.
+    /// Lean accepted the safety proof about the model of raft-core.
     Proved,
 }
 
@@ -57,8 +57,8 @@ impl Check {
     }
 }
 
-/// The contents of raft-core's source files, the proof's source files and the record file, keyed by path relative to
-/// the repository root.
+/// The contents of raft-core's source files, the proof's source files and the file of recorded hashes, keyed by path
+/// relative to the repository root.
 #[derive(Clone, Debug, Default)]
 pub struct Sources(BTreeMap<String, String>);
 
@@ -69,7 +69,8 @@ impl<'a> FromIterator<&'a (&'a str, &'a str)> for Sources {
 }
 
 impl Sources {
-    /// Reads the sources from the repository at `root`. A missing record file is treated as empty.
+    /// Reads the sources from the repository at `root`. If the file of recorded hashes is missing, it is treated as
+    /// empty.
     pub fn read(root: &Path) -> io::Result<Sources> {
         let (mut files, mut open) = (BTreeMap::new(), vec![CORE.to_owned(), PROOF.to_owned()]);
         while let Some(folder) = open.pop() {
@@ -120,15 +121,15 @@ impl Sources {
         let lines = Check::ALL.map(|it| if it == check { Some(self.line(it)) } else { kept(it) });
         let text =
             lines.into_iter().flatten().fold(HEAD.to_owned(), |text, line| text + &line + "\n");
-        // Do not rewrite an unchanged record: some programs embed the file, and cargo would rebuild them.
+        // Do not rewrite the file if it is unchanged: some programs embed the file, and cargo would rebuild them.
         if text == former {
             return Ok(());
         }
         Destination::new(&path, path.exists())?.write(text.as_bytes())
     }
 
-    /// Returns the record line for `check`: its key and the hash of the sources that it reads. The hash ignores comment
-    /// lines, blank lines and line endings.
+    /// Returns the line for `check` in the file of recorded hashes: the check's key and the hash of the sources that it
+    /// reads. The hash ignores comment lines, blank lines and line endings.
     fn line(&self, check: Check) -> String {
         let mut hash = Sha256::new();
         for (path, text) in self.0.iter().filter(|(path, _)| check.reads(path)) {

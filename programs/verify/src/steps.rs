@@ -1,8 +1,9 @@
-//! Runs the single-step check and formats its verdict.
+//! Checks the transitions (*steps*) of a single server, and formats the verdict.
 //!
-//! The check enumerates every step of one raft-core server up to a size bound, and tests it against the safety and
-//! progress obligations. The enumeration is divided into named *slices*, each with its own bounds, and is followed by
-//! random steps. Random steps alone never give the verdict HOLDS.
+//! The check enumerates every step of one raft-core server up to a size bound, and tests it against the *obligations*:
+//! the conditions that the safety proof assumes, and conditions that require progress. The enumeration is divided into
+//! named *slices*, each with its own bounds, and is followed by random steps. Random steps alone never give the verdict
+//! HOLDS.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -21,18 +22,20 @@ use raft_view::obligations::Obligation;
 use raft_view::protocol::Protocol;
 use raft_view::verdict::Verdict;
 
-/// The name that selects the random steps, used in the same way as the name of a slice.
+/// The name that selects the randomly generated transitions. It is accepted wherever the name of a slice (a group of
+/// exhaustively enumerated transitions) is.
 pub const RANDOM: &str = "random";
 
-/// The default number of random states.
+/// The default number of randomly generated server states whose transitions are checked.
 pub const RANDOM_STATES: u64 = 50_000;
 
-/// The options of the single-step check.
+/// The options for checking the transitions of a single server.
 pub struct Options {
-    /// The names of the slices to check. An empty list selects all slices and the random steps.
+    /// The names of the slices (groups of enumerated transitions) to check. An empty list selects all slices and the
+    /// randomly generated transitions.
     pub names: Vec<String>,
     pub scale: Scale,
-    /// The number of random states.
+    /// The number of randomly generated server states whose transitions are checked.
     pub random: u64,
     pub seed: u64,
     pub threads: usize,
@@ -40,15 +43,16 @@ pub struct Options {
     pub shard: Shard,
 }
 
-/// The results of the single-step check, one row per slice. The check stops at the first step that violates safety.
+/// The results of checking single-server transitions, with one row per slice (a named group of transitions). The check
+/// stops at the first transition that violates safety.
 pub struct Steps {
     pub rows: Vec<Row>,
-    /// Whether the options selected all slices instead of naming a subset.
+    /// Whether the options selected all groups of transitions instead of naming a subset.
     is_whole: bool,
     pub shard: Shard,
 }
 
-/// The result of one slice, or of the random steps.
+/// The result for one slice (a named group of enumerated transitions), or for the randomly generated transitions.
 pub struct Row {
     pub name: &'static str,
     pub about: &'static str,
@@ -64,14 +68,16 @@ impl Row {
 }
 
 impl Options {
-    /// Returns options that select all slices at their default size, and the random steps.
+    /// Returns options that select every group of enumerated transitions at its default size, and the random
+    /// transitions.
     pub fn all(threads: usize) -> Options {
         let (names, scale, shard) = (Vec::new(), Scale::DEFAULT, Shard::default());
         Options { names, scale, random: RANDOM_STATES, seed: 0, threads, time_limit: None, shard }
     }
 }
 
-/// Returns the name, description and size bounds of every slice, followed by the same for the random steps.
+/// Returns the name, description and size bounds of every slice (group of enumerated transitions), followed by the same
+/// for the randomly generated transitions.
 pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
     let mut all: Vec<_> = slices(scale).iter().map(|it| (it.name, it.about, it.size)).collect();
     all.push((RANDOM, "everything, random", scale.of_sample()));
@@ -79,7 +85,8 @@ pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
 }
 
 impl Steps {
-    /// Checks the selected slices exhaustively, and then the random steps if they are selected.
+    /// Checks the selected groups of single-server transitions exhaustively, and then the randomly generated
+    /// transitions if they are selected.
     pub fn check(
         options: &Options,
         protocol: &(dyn Protocol + Sync),
@@ -113,8 +120,8 @@ impl Steps {
         Steps { rows, is_whole: names.is_empty(), shard }
     }
 
-    /// Returns the row with a safety violation if there is one, or else the first row that violates a progress
-    /// obligation.
+    /// Returns the row with a safety violation if there is one, or else the first row in which a transition fails to
+    /// make the required progress.
     fn wrong_row(&self) -> Option<&Row> {
         let is_unsafe = self.rows.last().filter(|row| row.outcome.failure.is_some());
         is_unsafe.or_else(|| self.rows.iter().find(|row| row.failure().is_some()))
@@ -124,7 +131,7 @@ impl Steps {
         self.wrong_row()?.failure()
     }
 
-    /// Returns the name of the slice that contains the reported faulty step, if there is one.
+    /// Returns the name of the slice (group of transitions) that contains the reported faulty transition, if any.
     pub fn wrong_slice(&self) -> Option<&'static str> {
         self.wrong_row().map(|row| row.name)
     }
@@ -156,8 +163,8 @@ impl Steps {
         self.slices().map(|row| of(&row.outcome)).sum()
     }
 
-    /// Formats the scope of the check: the number of steps enumerated, their size bounds, and how many were repeated
-    /// with large indexes, terms and rounds.
+    /// Formats the scope of the check: the number of single-server transitions enumerated, their size bounds, and how
+    /// many were repeated with large indexes, terms and read rounds.
     pub fn enumerated(&self) -> String {
         format!(
             "{}. A sample of {} of them behaves identically with indexes, terms and rounds shifted up as far as \

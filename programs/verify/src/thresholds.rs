@@ -1,4 +1,5 @@
-//! Scans raft-core's source for possible numeric thresholds: number literals, narrow integer types and multiplications.
+//! Scans raft-core's source for possible numeric thresholds (values at which its behaviour may change): number
+//! literals, narrow integer types and multiplications.
 //!
 //! If no generated test input crosses a threshold, the code behind it never runs, and differential testing wrongly
 //! reports that raft-core matches its Lean model. Every threshold must therefore be declared, with a value that the
@@ -13,17 +14,18 @@ use raft_support::text_width::{WIDTH, cut};
 use crate::proof_record::Sources;
 use crate::tokens::{Token, tokens};
 
-/// The file that declares the thresholds, relative to the repository root.
+/// The file that declares the numeric thresholds in raft-core's source (values at which its behaviour may change). The
+/// path is relative to the repository root.
 pub const DECLARATIONS: &str = "specs/thresholds.txt";
 
-/// A quantity that a threshold can limit, such as entries or bytes, with the largest thresholds that differential
-/// testing reliably crosses.
+/// A quantity that a numeric limit in raft-core can apply to, such as entries or bytes, with the largest limits that
+/// the inputs of differential testing reliably exceed.
 #[derive(Clone, Copy, Debug)]
 pub struct Unit {
     pub name: &'static str,
-    /// The largest threshold crossed by the sampled differential tests that run before a merge.
+    /// The largest limit exceeded by the inputs of the sampled differential tests that run before a merge.
     pub in_sample: u64,
-    /// The largest threshold crossed when the tests also generate production-sized states.
+    /// The largest limit exceeded when the differential tests also generate production-sized states.
     pub in_production: u64,
 }
 
@@ -36,17 +38,20 @@ pub const UNITS: [Unit; 6] = [
     Unit { name: "servers", in_sample: 128, in_production: 128 },
 ];
 
-/// The result of a scan.
+/// The result of scanning raft-core's source for numeric thresholds (values at which its behaviour may change).
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Thresholds {
-    /// One line for each threshold that is not declared, and for each declaration that is wrong.
+    /// One message for each numeric threshold that `specs/thresholds.txt` does not declare, and for each declaration
+    /// that is wrong.
     pub problems: Vec<String>,
-    /// Whether some declared threshold is so large that only production-sized states cross it.
+    /// Whether some declared threshold is so large that differential testing exceeds it only with production-sized
+    /// states.
     pub needs_production_size: bool,
 }
 
 impl Thresholds {
-    /// Scans the raft-core files in `sources`, using the declarations of the repository at `root`.
+    /// Scans the raft-core files in `sources` for numeric thresholds, and compares them with those declared in the
+    /// repository at `root`.
     pub fn read(root: &Path, sources: &Sources) -> io::Result<Thresholds> {
         let declarations = match fs::read_to_string(root.join(DECLARATIONS)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -78,7 +83,8 @@ impl Thresholds {
         found
     }
 
-    /// Validates a declaration of the form `UNIT VALUE CODE`, and returns its `CODE` part.
+    /// Validates a line of the threshold declarations, which has the form `UNIT VALUE CODE`, and returns its `CODE`
+    /// part.
     fn declare<'l>(&mut self, line: &'l str) -> Result<&'l str, String> {
         let column = |text: &'l str| {
             text.trim_start().split_once(char::is_whitespace).ok_or("expected UNIT VALUE CODE")
@@ -110,7 +116,7 @@ impl Thresholds {
         Ok(code)
     }
 
-    /// Formats the problems, one per line.
+    /// Formats the undeclared thresholds and the invalid declarations, one per line.
     pub fn list(&self) -> String {
         self.problems
             .iter()
@@ -119,8 +125,8 @@ impl Thresholds {
     }
 }
 
-/// Returns the line number and text of each source line with an undeclared threshold. A declaration covers a single
-/// occurrence in the code, so it is removed from `declared` once it has matched.
+/// Returns the line number and text of each source line with an undeclared numeric threshold. A declaration covers a
+/// single occurrence in the code, so it is removed from `declared` once it has matched.
 fn undeclared<'s>(source: &'s str, declared: &mut Vec<Vec<Token<'_>>>) -> Vec<(usize, &'s str)> {
     let (all, mut place, mut lines) = (tokens(source), 0, Vec::new());
     while let Some(token) = all.get(place) {
@@ -149,8 +155,9 @@ fn undeclared<'s>(source: &'s str, declared: &mut Vec<Vec<Token<'_>>>) -> Vec<(u
     lines
 }
 
-/// Returns whether `token` may be part of a threshold, given the source text before and after it. Relies on rustfmt's
-/// layout, in which a binary operator is followed by a space.
+/// Returns whether `token` may be part of a numeric threshold (a number literal, a narrow integer type or a
+/// multiplication), given the source text before and after it. Relies on rustfmt's layout, in which a binary operator
+/// is followed by a space.
 fn may_be_threshold(before: &str, token: &str, after: &str) -> bool {
     const NARROW: [&str; 10] =
         ["u8", "u16", "u32", "i8", "i16", "i32", "i64", "isize", "f32", "f64"];

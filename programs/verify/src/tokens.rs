@@ -1,4 +1,5 @@
-//! A minimal Rust tokenizer for the threshold scan. It skips comments, string literals and character literals.
+//! A minimal Rust tokenizer, used to find number literals, narrow integer types and multiplications in raft-core's
+//! source. It skips comments, string literals and character literals.
 
 /// An identifier, a keyword, a number, or a single punctuation character.
 #[derive(Clone, Copy, Debug)]

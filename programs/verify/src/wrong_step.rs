@@ -1,4 +1,4 @@
-//! Formats the report on a step that failed the single-step check.
+//! Formats the report on a step (one transition of one server) that violates a safety or progress requirement.
 
 use std::fmt::Write as _;
 
@@ -9,8 +9,9 @@ use raft_view::protocol::Protocol;
 
 use crate::moved_step;
 
-/// Formats the violated requirement, the step itself, and the Raft rules that raft-core evaluates during that step. The
-/// step is executed by `mutant` if given, and otherwise by raft-core.
+/// Formats the violated requirement, the single-server step that violates it, and the Raft rules that raft-core
+/// evaluates during that step. The step is executed by `mutant` (raft-core with an injected bug) if given, and
+/// otherwise by raft-core.
 pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Protocol>) -> String {
     let (title, sentence) = match fault {
         Fault::Broken(obligation, _) => (

@@ -1,7 +1,8 @@
 //! A recursive descent parser for predicates. `docs/query-language.md` has the grammar.
 //!
 //! It also resolves variables to slots, rejects unknown servers and variables used in the wrong domain, and collects
-//! the formula's [`Footprint`]. The evaluator relies on the server ids and slots being in range.
+//! the formula's [`Footprint`] (what it can observe of a state). The evaluator relies on the server ids and slots being
+//! in range.
 
 use std::ops::Range;
 
@@ -61,7 +62,7 @@ pub(crate) fn server_number(name: &str) -> Option<u64> {
 
 pub(crate) struct Parser<'a> {
     pub(crate) tokens: Tokens<'a>,
-    /// The footprint of everything parsed so far.
+    /// What the formulas parsed so far can observe of a state.
     pub(crate) footprint: Footprint,
     servers: u64,
     scope: Vec<Variable>,
@@ -84,7 +85,8 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// Parses a top-level predicate. If it uses `old`, it becomes an action property.
+    /// Parses a top-level predicate. If it uses `old`, it becomes an action property, which relates the states before
+    /// and after a step.
     pub(crate) fn whole_predicate(&mut self) -> Parsed {
         let formula = self.predicate()?;
         let is_action = self.footprint.sees(Aspect::Steps);
@@ -530,7 +532,8 @@ impl<'a> Parser<'a> {
         if !self.tokens.peek().starts_with(['+', '-']) {
             return Ok(number);
         }
-        // The lexer makes `-1` a single token, because it can also be a no-op entry.
+        // The lexer makes `-1` a single token, because it is also the notation for a no-op log entry of term 1. So the
+        // sign may be part of the number's token.
         let sign = if !self.tokens.accept("+") && self.tokens.accept("-") { -1 } else { 1 };
         let amount = self
             .tokens
@@ -605,7 +608,7 @@ impl<'a> Parser<'a> {
         self.scope.iter().any(|it| it.name == name)
     }
 
-    /// Returns the slot of a variable.
+    /// Returns the slot of a variable: the position at which the evaluator stores its value.
     fn variable(&self, name: &str, domain: Domain) -> Option<usize> {
         self.scope.iter().position(|it| !name.is_empty() && it.name == name && it.domain == domain)
     }

@@ -73,7 +73,7 @@ fn kind(action: &Action) -> &'static str {
     }
 }
 
-/// The local transitions of a complete search.
+/// The single-server transitions of a complete search.
 pub struct ActionCoverage<'a> {
     /// The configuration.
     pub config: &'a BoundedConfig,

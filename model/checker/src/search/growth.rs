@@ -1,8 +1,9 @@
 //! Detects a field of a server that grows without bound, which would keep a search from terminating.
 //!
-//! Over any network, heartbeats and duplicates are unbounded, and crashes, snapshots and transfers may be. The search
-//! terminates only if they lead to finitely many server states. A change to raft-core can break that, for example by
-//! counting heartbeats, or by starting a new term at each restart. The search then gives up and names the field.
+//! In the unbounded network model, heartbeats and duplicates are unbounded, and crashes, snapshots and transfers may
+//! be. The search terminates only if they lead to finitely many server states. A change to raft-core can break that,
+//! for example by counting heartbeats, or by starting a new term at each restart. The search then gives up and names
+//! the field.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};

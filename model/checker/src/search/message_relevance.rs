@@ -1,6 +1,6 @@
-//! A state-space reduction for any network, where every sent message stays deliverable forever. It classifies a message
-//! as dead (it can no longer affect its receiver) or as equivalent to a simpler message, and the search removes such
-//! messages.
+//! A state-space reduction for the unbounded network model, where every sent message stays deliverable forever. It
+//! classifies a message as dead (it can no longer affect its receiver) or as equivalent to a simpler message, and the
+//! search removes such messages.
 //!
 //! The rules compare a message with the receiver's disk, because a crash can undo its volatile state. Each rule is a
 //! claim about all future states, and the search validates these claims against the code that it has explored.

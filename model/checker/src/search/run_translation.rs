@@ -1,8 +1,9 @@
 //! Translates a run that a search has found into [`Action`]s, which a plain [`Cluster`] can replay.
 //!
-//! A search begins after the configuration's script, and over any network it takes two shortcuts: a delivered message
-//! stays in flight, and a crash may be one step with its restart. The translation prepends the script and makes both
-//! shortcuts explicit, so the result replays from the first boot of the cluster.
+//! A search begins after the configuration's script (a fixed prefix of actions), and in the unbounded network model it
+//! takes two shortcuts: a delivered message stays in flight, and a crash may be one step with its restart. The
+//! translation prepends the script and makes both shortcuts explicit, so the result replays from the first boot of the
+//! cluster.
 
 use raft_core::NodeId;
 use raft_explore::RunStep;
@@ -43,9 +44,9 @@ pub fn plain_action(step: RunStep<BoundedCluster>) -> Action {
     }
 }
 
-/// Returns the actions of the configuration's script, followed by the steps of a run over any network. In the plain
-/// cluster, a delivery removes the message from the network, so a message that is delivered again later is duplicated
-/// first. If crashes are unbounded, each crash is followed by its restart.
+/// Returns the actions of the configuration's script, followed by the steps of a run over the unbounded network model.
+/// In the plain cluster, a delivery removes the message from the network, so a message that is delivered again later is
+/// duplicated first. If crashes are unbounded, each crash is followed by its restart.
 pub fn any_network_actions(
     config: &BoundedConfig,
     protocol: &dyn Protocol,
@@ -71,8 +72,8 @@ fn plain_actions(
     all
 }
 
-/// Translates `steps`, a run over any network that starts in `cluster`, for the plain cluster. Inserts a duplication
-/// before each delivery of a message's last copy if the run delivers that message again later.
+/// Translates `steps`, a run over the unbounded network model that starts in `cluster`, for the plain cluster. Inserts
+/// a duplication before each delivery of a message's last copy if the run delivers that message again later.
 pub(crate) fn with_repetitions(
     settings: &Settings,
     protocol: &dyn Protocol,

@@ -1,4 +1,4 @@
-//! Formats the differences between the results of a check and the baseline.
+//! Formats the differences between the results of model checking and the baseline (the last accepted results).
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -9,11 +9,12 @@ use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_cli::quantity::count;
 use raft_support::text_width::wrap;
 
-/// The maximum number of changed transition classes, and of changed rules, to print per configuration.
+/// The maximum number of changed Raft rules, and of changed transition classes, to print per configuration. A class
+/// groups the single-server transitions that have the same role, kind of input and kinds of effects.
 const MAX_SHOWN: usize = 12;
 
-/// Formats the differences from the baseline, and names `bless`, the command that accepts them. `compared` is the
-/// number of configurations compared. `has_signals` is false for a baseline from an earlier release, which did not
+/// Formats the differences from the baseline, and suggests the command line `bless`, which accepts them. `compared` is
+/// the number of configurations compared. `has_signals` is false for a baseline from an earlier release, which did not
 /// record timers and replies.
 pub(crate) fn show(
     changes: &[Changes],
@@ -48,7 +49,7 @@ pub(crate) fn show(
     out
 }
 
-/// Formats the differences that `bless` has just written into the baseline.
+/// Formats the differences that the `bless` subcommand has just accepted and written into the baseline.
 pub(crate) fn accepted(changes: &[Changes], compared: usize, baseline: &Path) -> String {
     let mut out = String::from("\n");
     for change in changes {

@@ -1,7 +1,8 @@
-//! Model-checks configurations and compares the results with the baseline, to detect a change of behaviour that
-//! violates no property. It can also list every local transition (one action of one server in one state) in a file.
+//! Model-checks configurations and compares the results with the baseline (the last accepted results), to detect a
+//! change of behaviour that violates no property. It can also list every local transition (one action of one server in
+//! one state) in a file.
 //!
-//! Only configurations whose verdict is HOLDS are compared, or can become part of a new baseline.
+//! Only configurations whose verdict is HOLDS are compared, and only they can become part of a new baseline.
 
 use std::path::PathBuf;
 
@@ -37,8 +38,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Creates a comparison with `baseline`, if given. If `transitions` is given, [`Comparison::write`] lists all local
-    /// transitions in that file.
+    /// Creates a comparison with `baseline`, if given. If `transitions` is given, [`Comparison::write`] lists all
+    /// explored single-server transitions in that file.
     pub fn new(
         baseline: Option<(PathBuf, Baseline)>,
         transitions: Option<Destination>,
@@ -47,8 +48,8 @@ impl Comparison {
         Comparison { baseline, transitions, lines, changes, entries, blessed_core: None }
     }
 
-    /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place`
-    /// labels the progress line.
+    /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place` is
+    /// the label shown in the progress line.
     pub fn explore(
         &mut self,
         task: &Task<'_>,
@@ -127,11 +128,12 @@ impl Comparison {
         self.baseline.as_ref()?.1.get(&config.name, options.network.unwrap_or(config.network))
     }
 
-    /// Finds a concrete transition to show before and after the change.
+    /// Finds a single-server transition whose old and new results illustrate a difference from the baseline.
     ///
-    /// The baseline stores only one example per class of transitions, and a change seldom affects that example. In that
-    /// case, the transitions of the changed classes are run again on the version of raft-core that produced the
-    /// baseline, and the first transition with a different result becomes the example.
+    /// The baseline stores only one example per class of transitions (same role, kind of input and kinds of effects),
+    /// and a code change seldom affects that example. If the example is unaffected, the transitions of the changed
+    /// classes are run again on the version of raft-core that produced the baseline, and the first transition with a
+    /// different result becomes the example.
     fn find_example(
         &mut self,
         changes: &mut Changes,
@@ -184,7 +186,7 @@ impl Comparison {
         &self.entries
     }
 
-    /// Writes the list of local transitions, if the user asked for that file.
+    /// Writes the list of explored single-server transitions, if the user asked for that file.
     pub fn write(&self) -> Result<(), Error> {
         let Some(file) = &self.transitions else { return Ok(()) };
         Ok(file.write(self.lines.concat().as_bytes())?)

@@ -1,4 +1,5 @@
-//! `cargo verify bless`: model-checks configurations and records the results as the new baseline.
+//! `cargo verify bless`: model-checks configurations and records the results as the new baseline, with which later runs
+//! are compared.
 
 use std::path::Path;
 
@@ -22,7 +23,8 @@ pub struct Selection {
     pub chosen: Vec<QueriedConfig>,
     /// Whether to also update every other configuration that is already in the baseline.
     pub with_accepted: bool,
-    /// Whether to delete the baseline entries of configurations that are no longer in the catalog.
+    /// Whether to delete the baseline entries of configurations that are no longer in the catalog of named
+    /// configurations.
     pub removes_unknown: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Builds the version of raft-core that produced the baseline, and runs it as a child process, so that a report can
-//! show the same transition before and after a change.
+//! Builds the version of raft-core that produced the baseline (the last accepted model-checking results), and runs it
+//! as a child process, so that a report can show the same transition before and after a change.
 //!
 //! The sources come from the last git commit that changed the baseline file. Only raft-core is compiled, which takes
 //! seconds. Nodes and inputs are exchanged as JSON, so the two versions stay compatible when a field with a default
@@ -25,13 +25,14 @@ const CORE: &str = "model/core/src";
 /// The child process that runs the baseline's version of raft-core.
 pub(crate) struct BlessedCore {
     process: RefCell<(ProcessGroup, BufReader<ChildStdout>)>,
-    /// Whether a call has failed, for example because its input contains a message type that the old version does not
-    /// know.
+    /// Whether a call to the child process has failed, for example because its input contains a message type that the
+    /// old version does not know.
     has_failed: Cell<bool>,
 }
 
 impl BlessedCore {
-    /// Compiles the old raft-core and starts the child process. The error is an explanation for the user.
+    /// Compiles the version of raft-core that produced the baseline, and starts the child process. The error is an
+    /// explanation for the user.
     pub(crate) fn start(baseline: &Path) -> Result<BlessedCore, String> {
         let project = write_project(baseline)?;
         let mut build = cargo();
@@ -50,8 +51,8 @@ impl BlessedCore {
         Ok(BlessedCore { process: RefCell::new((group, answers)), has_failed: Cell::new(false) })
     }
 
-    /// Returns whether the child process has answered every call since the previous call of this method, and resets
-    /// that flag.
+    /// Returns whether the child process has answered every call since the previous call of this method, and clears the
+    /// record of failed calls.
     pub(crate) fn has_answered(&self) -> bool {
         !self.has_failed.take()
     }

@@ -1,5 +1,6 @@
-//! The entry point of the second stage of `cargo verify`. It dispatches the subcommands. Without a subcommand, it
-//! replays the regression corpus, model-checks the configurations, and prints the overall verdict.
+//! The entry point of the second stage of `cargo verify`, which checks whole clusters. It dispatches the subcommands.
+//! Without a subcommand, it replays the stored regression traces, model-checks the configurations, and prints the
+//! overall verdict.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -151,8 +152,9 @@ impl Verification<'_> {
         })
     }
 
-    /// Reruns the slice in which the first stage found a faulty step, and reports that step. Returns false if the
-    /// search for a cluster-level counterexample found none, so the regular configurations should still be checked.
+    /// Reports the single-server transition that failed in the first stage of `cargo verify`. To find it again, reruns
+    /// `slice`, the named group of transitions that contains it. Returns false if the search for a cluster-level
+    /// counterexample finds none, in which case the regular configurations should still be checked.
     fn report_wrong_step(&mut self, slice: &str) -> Result<bool, Error> {
         let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
         let options = Options { names: vec![slice.to_owned()], ..Options::all(threads) };
@@ -182,8 +184,8 @@ impl Verification<'_> {
         Ok(chosen)
     }
 
-    /// Formats the summary of a run in which every check passed. If the behaviour differs from the baseline, that
-    /// notice comes last; otherwise the HOLDS line does.
+    /// Formats the summary of a run in which every check passed. It ends with the differences from the baseline if
+    /// there are any, and otherwise with the HOLDS line.
     fn ending(&self, total: &Total<'_>, comparison: &Comparison, sources: &Sources) -> String {
         let (details, holds) = if self.is_quick {
             let holds = format!(

@@ -20,7 +20,8 @@ use raft_view::verdict::{Network, Report};
 /// The directory in which counterexample traces are saved, or the error that makes it unusable.
 pub struct Traces {
     folder: Result<PathBuf, FileError>,
-    /// The program to name when suggesting the `keep` subcommand: `raftcheck` or `cargo verify`.
+    /// The program to name when suggesting the `keep` subcommand, which stores a trace as a regression test:
+    /// `raftcheck` or `cargo verify`.
     program: &'static str,
 }
 
@@ -59,8 +60,8 @@ impl Traces {
         self.store_text(&report.name.clone(), &text, report)
     }
 
-    /// Saves a counterexample for raft-core or for a mutant. Returns a hint with the commands that replay it and keep
-    /// it as a regression test.
+    /// Saves a counterexample for raft-core or for a mutant (raft-core with an injected bug). Returns a hint with the
+    /// commands that replay the counterexample and store it as a regression test.
     pub fn store_and_advise(
         &self,
         name: &str,
@@ -219,7 +220,8 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     }
 }
 
-/// The cluster settings of a run, and the implementation (raft-core or a mutant) that its servers execute.
+/// The cluster settings of a run, and the implementation (raft-core, or a mutant with an injected bug) that its servers
+/// execute.
 pub type Servers<'a> = (&'a Settings, &'a dyn Protocol);
 
 /// Prints a run as a table of at most `width` columns, followed by an explanation of its violation, if any, and the

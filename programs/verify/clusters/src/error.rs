@@ -32,7 +32,8 @@ impl From<ConfigErrors> for Error {
 }
 
 impl Error {
-    /// Creates the error for an unusable input. `path` is the input's file, or a name if it has no file.
+    /// Creates the error for an unusable input. `path` is the input's file, or a descriptive name if the input is not a
+    /// file.
     pub(crate) fn unusable(path: impl Into<PathBuf>, reason: &impl ToString) -> Error {
         Error::Unusable { path: path.into(), reason: reason.to_string() }
     }

@@ -15,7 +15,8 @@ use crate::verdict::Total;
 use crate::watch::{SearchArgs, Watch};
 use crate::{overview, table};
 
-/// The configuration in which stateright checks the paper's Figure 3.
+/// The name of the configuration in which the stateright model checker checks the safety properties of the Raft paper's
+/// Figure 3.
 pub(crate) const NAME: &str = "figure-3";
 
 const NEXT: &str =

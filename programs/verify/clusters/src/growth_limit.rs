@@ -1,4 +1,5 @@
-//! Aborts the search of a built-in configuration when it grows far beyond the size recorded in the baseline.
+//! Aborts the search of a built-in configuration when it grows far beyond the size recorded in the baseline (the last
+//! accepted results).
 //!
 //! A bug in raft-core can make the state space infinite without violating any property. With this limit, that
 //! configuration is reported as INCOMPLETE and the remaining configurations still run.
@@ -43,8 +44,9 @@ impl GrowthLimit {
             || elapsed > MAX_TIME
     }
 
-    /// If the search was stopped with the memory-limit reason, which is also how this limit stops it, replaces the
-    /// report's reason for INCOMPLETE with a message about the baseline.
+    /// If the report gives the memory limit as its reason for INCOMPLETE, replaces that reason with a message that the
+    /// search outgrew the baseline. This is needed because the growth limit stops a search with the same reason as the
+    /// memory limit.
     pub fn explain(self, report: &mut Report) {
         if report.incomplete_because == Some(StopReason::MemoryLimit.sentence()) {
             let sentence = format!(

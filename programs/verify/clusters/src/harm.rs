@@ -1,7 +1,8 @@
-//! Follows up on a failure of the single-step check by searching for a cluster-level counterexample.
+//! Searches for a cluster-level counterexample after a transition of a single server has failed its check.
 //!
-//! The single-step check also covers unreachable states, so a step that violates a proof obligation is not necessarily
-//! a bug. A run of a whole cluster from empty disks that ends in a violation shows that it is.
+//! The check of single-server transitions also covers unreachable states, so a transition that violates a proof
+//! obligation (a condition that the safety proof assumes of every transition) is not necessarily a bug. A run of a
+//! whole cluster from empty disks that ends in a violation confirms the bug.
 
 use std::time::{Duration, Instant};
 
@@ -23,11 +24,12 @@ use raft_view::protocol::Protocol;
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
 
-/// The time limits of the search: per configuration, and for starting any further configuration.
+/// The time limit for searching one configuration, and the total time after which no further configuration is started.
 const MAX_TIME_PER_CONFIG: Duration = Duration::from_secs(8);
 const MAX_TOTAL_TIME: Duration = Duration::from_secs(24);
 
-/// The inputs of a search for a cluster-level counterexample. Without a `mutant`, the servers run raft-core.
+/// The inputs of a search for a cluster-level counterexample. The servers run `mutant` (raft-core with an injected bug)
+/// if given, and otherwise raft-core.
 pub struct HarmSearch<'a> {
     pub catalog: &'a Catalog,
     pub traces: &'a Traces,
@@ -36,15 +38,16 @@ pub struct HarmSearch<'a> {
     pub interrupt: &'a Interrupt,
 }
 
-/// Formats the report on a faulty step of raft-core, or of `mutant` if given.
+/// Formats the report on a single-server transition that failed its check. The server runs `mutant` if given, and
+/// otherwise raft-core.
 pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>) -> String {
     wrong_step::explain(wrong, mutant.map(|it| it as &dyn Protocol))
 }
 
 impl HarmSearch<'_> {
-    /// Prints a faulty step, and a cluster-level counterexample if the search finds one. If it finds none, a notice
-    /// precedes the step, because the code may be correct and the obligation too strict. Returns false in that case:
-    /// other configurations may still yield a counterexample.
+    /// Prints a single-server transition that failed its check, and a cluster-level counterexample if the search finds
+    /// one. If the search finds none, the output says so first, because the code may be correct and the violated
+    /// requirement too strict. Returns false in that case: other configurations may still yield a counterexample.
     pub fn report(&self, out: &mut Output, wrong: &WrongStep) -> Result<bool, Error> {
         let step = explain(wrong, self.mutant);
         if let Fault::Moved(_) = wrong.fault {
@@ -64,8 +67,8 @@ impl HarmSearch<'_> {
         }
     }
 
-    /// Searches the configurations that suit this fault. Returns the first counterexample with the name of its
-    /// configuration, or else the names of all configurations searched.
+    /// Searches the configurations that are likely to expose the faulty transition `wrong` in a cluster. Returns the
+    /// first counterexample with the name of its configuration, or else the names of all configurations searched.
     fn search(&self, wrong: &WrongStep) -> Result<(String, ClusterTrace), Vec<String>> {
         let interrupt = self.interrupt;
         let (began, mut progress, mut tried) = (Instant::now(), Progress::new(), Vec::new());

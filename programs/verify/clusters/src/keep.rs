@@ -20,7 +20,7 @@ use crate::counterexample::show_without_rules;
 use crate::error::Error;
 use crate::queries::violating;
 
-/// Copies a trace into the regression corpus of the repository in the current directory, and reports whether the
+/// Copies a trace into the stored regression traces of the repository in the current directory, and reports whether the
 /// current raft-core still fails on it.
 pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     let folder = Path::new(FOLDER);

@@ -1,18 +1,18 @@
-//! The second stage of `cargo verify`: it model-checks clusters of raft-core, compares the results with the baseline,
-//! and prints the verdict. The first stage, `raft-verify`, checks single steps and then starts this program. To keep
-//! the build short, this crate depends on none of the code that tests other Raft implementations or the production
-//! server.
+//! The second stage of `cargo verify`: it model-checks clusters of raft-core, compares the results with the baseline
+//! (the last accepted results), and prints the verdict. The first stage, `raft-verify`, checks the transitions of a
+//! single server and then starts this program. To keep the build short, this crate depends on none of the code that
+//! tests other Raft implementations or the production server.
 //!
 //! # The life of a run
 //!
-//! `cargo verify figure-3` is the shortest path. `command` dispatches to `figure_3`, which passes one configuration to
-//! raft-checker's `check_task`, and prints the report with `overview` and `verdict`.
+//! `cargo verify figure-3` takes the shortest path through the code. `command` dispatches to `figure_3`, which passes
+//! one configuration to raft-checker's `check_task`, and prints the report with `overview` and `verdict`.
 //!
 //! `cargo verify` without a subcommand does the following, in `command`:
 //!
 //! 1. `keep` replays the regression corpus of saved counterexamples.
-//! 2. If the first stage found a faulty step, `harm` searches for a cluster-level counterexample. Finding one ends the
-//!    run.
+//! 2. If the first stage found a faulty transition, `harm` searches for a cluster-level counterexample. Finding one
+//!    ends the run.
 //! 3. `baseline_comparison` model-checks each configuration, and compares the result with `specs/baseline.toml`.
 //!    Meanwhile `watch` shows progress and enforces the limits.
 //! 4. `counterexample` saves and prints any violation.

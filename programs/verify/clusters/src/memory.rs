@@ -13,13 +13,13 @@ const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 /// Measures the resident memory of this process and, optionally, of its descendants.
 #[derive(Default)]
 pub struct Memory {
-    /// When the descendant processes are next measured, and their total bytes at the last measurement. `None` if
-    /// descendants are not counted.
+    /// The time at which the next measurement of the descendant processes is due, and their total memory in bytes at
+    /// the last measurement. `None` if descendants are not counted.
     descendants: Option<(Instant, u64)>,
 }
 
 impl Memory {
-    /// Returns a gauge that on Linux also counts all processes that descend from this one.
+    /// Creates a `Memory` that, on Linux, also counts the memory of all descendants of this process.
     pub fn with_descendants() -> Memory {
         Memory { descendants: Some((Instant::now(), 0)) }
     }

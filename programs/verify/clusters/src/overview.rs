@@ -48,8 +48,8 @@ pub fn cluster(config: &BoundedConfig, report: &Report) -> String {
     )
 }
 
-/// Formats a table with a row for each property of Figure 3, and a line that counts the other properties. Every tested
-/// property is shown as HOLDS, so call this only if there was no violation.
+/// Formats a table with a row for each property of Figure 3, and a line with the number of other properties tested.
+/// Every tested property is shown as HOLDS, so call this only if there was no violation.
 pub(crate) fn properties(tested: PropertySet) -> String {
     let rows = FIGURE_3.map(|(property, name, witness)| {
         if tested.contains(property) {

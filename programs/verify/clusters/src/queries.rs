@@ -20,7 +20,8 @@ use raft_view::verdict::Verdict;
 use crate::counterexample::Traces;
 use crate::error::Error;
 
-/// Saves the query's counterexample or example, if it has one, in a new trace file, and records the path in the report.
+/// Saves the query's counterexample, or its example run to a reachable state, if there is one, in a new trace file, and
+/// records the path in the report.
 pub fn store(
     report: &mut QueryReport,
     mutant: Option<&Mutant>,
@@ -141,8 +142,8 @@ fn kind(query: &Query) -> &'static str {
     }
 }
 
-/// Returns a VACUOUS message for each action that the configuration's bounds allow but that never occurred in the
-/// search.
+/// Returns a message with the verdict VACUOUS for each kind of action that the configuration's bounds allow but that
+/// never occurred in the search.
 pub fn idle_actions(
     Checked { report, idle_actions, .. }: &Checked,
 ) -> impl Iterator<Item = String> {

@@ -1,5 +1,6 @@
-//! The last phase of `cargo verify bless`: regenerates the golden files and other generated files that depend on
-//! raft-core's behaviour, and lists the tasks that the developer must still do by hand.
+//! The last part of `cargo verify bless`, the command that accepts a change of behaviour. It regenerates the golden
+//! files and other generated files that depend on raft-core's behaviour, and lists the tasks that the developer must
+//! still do by hand.
 
 use std::process::Stdio;
 
@@ -24,8 +25,9 @@ const COMMANDS: [(&str, &str); 2] = [
     ("the rule map", "run --locked --bin raftcheck -- coverage --write specs/rules.md"),
 ];
 
-/// Regenerates the files and prints the remaining manual tasks. `missing` lists the proof checks that have not passed
-/// for the current sources. Returns INCOMPLETE if a command fails for a reason other than a failed test.
+/// Regenerates the files and prints the remaining manual tasks. `missing` lists the checks (the Lean proof, and
+/// differential testing against its model) that have not passed for the current sources. Returns INCOMPLETE if a
+/// command fails for a reason other than a failed test.
 pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Error> {
     let (mut out, mut left) = (Output::stdout(), Vec::new());
     for (files, arguments) in COMMANDS {
@@ -59,8 +61,9 @@ pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Er
     Ok(Exit::Fine)
 }
 
-/// Parses the output of `cargo test` into the name of each failed test and the first line of its error. Even in bless
-/// mode, a golden script fails if the change has made one of its commands impossible.
+/// Parses the output of `cargo test` into the name of each failed test and the first line of its error. Even while
+/// golden files are being regenerated, a scripted test fails if the change to raft-core has made one of its commands
+/// impossible.
 fn failed_tests(printed: &str) -> Vec<(&str, &str)> {
     let failures = printed.split("\n---- ").skip(1).filter_map(|it| it.split_once(" stdout ----"));
     let is_reason = |line: &&str| !line.is_empty() && !line.starts_with("thread '");

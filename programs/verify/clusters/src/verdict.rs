@@ -27,7 +27,7 @@ pub struct Total<'a> {
     /// The differences from the baseline.
     pub changes: &'a [Changes],
     pub queries: &'a [QueryReport],
-    /// Whether the user supplied queries or overrode the configuration. The summary then mentions the built-in
+    /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
     /// properties only briefly.
     is_brief: bool,
     is_simulation: bool,
@@ -121,8 +121,9 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Formats the table of properties and their witnesses, or returns an empty string if the table would not help to
-    /// explain the verdict. `next` is a suggested next command, appended if the verdict is HOLDS.
+    /// Formats the table of properties and their witnesses (the situations that test them non-vacuously), or returns an
+    /// empty string if the table would not help to explain the verdict. `next` is a suggested next command, appended if
+    /// the verdict is HOLDS.
     pub fn properties(&self, next: &str) -> String {
         let all = || table::witnesses(self.reports) + "\n";
         match self.verdict() {
@@ -272,8 +273,9 @@ pub fn exit(verdict: Verdict) -> Exit {
     }
 }
 
-/// Formats the final line of `cargo verify`: the worse of the single-step verdict and the cluster verdict, followed by
-/// the outcome of each check. `clusters` is `None` if the cluster check was skipped.
+/// Formats the final line of `cargo verify`: the worse of the verdicts on single-server transitions (`steps`) and on
+/// whole clusters (`clusters`), followed by the outcome of each check. `clusters` is `None` if the cluster check was
+/// skipped.
 pub fn overall(steps: Verdict, clusters: Option<Verdict>) -> String {
     let worst = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous]
         .into_iter()

@@ -58,7 +58,8 @@ pub struct Watch<'a> {
     pub default_memory_limit: Option<u64>,
 }
 
-/// The maximum number of progress samples per search. On reaching it, every second sample is dropped.
+/// The maximum number of progress samples per search. When a search reaches this number, every second sample is
+/// dropped.
 const MAX_SAMPLES: usize = 200;
 
 impl<'a> Watch<'a> {
@@ -76,7 +77,7 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Also counts the memory of child processes, such as the drivers that run other Raft implementations.
+    /// Also counts the memory of child processes, such as the adapter programs that run other Raft implementations.
     pub fn with_drivers(self) -> Watch<'a> {
         // A `ulimit` applies to each process separately, so it cannot be compared with the sum over all processes.
         Watch { memory: Memory::with_descendants(), ulimit: Ulimit::default(), ..self }
@@ -159,8 +160,8 @@ impl<'a> Watch<'a> {
         self.progress.clear();
     }
 
-    /// Stops every running search that has reached a limit, or all of them if `wanted` is false. Shows the progress of
-    /// the earliest running search.
+    /// Stops every running search that has reached a limit, or all running searches if `wanted` is false. Shows the
+    /// progress of the earliest running search.
     fn look<'n>(
         &mut self,
         running: &BTreeMap<usize, (Instant, Arc<Control>)>,

@@ -1,5 +1,5 @@
 //! Chooses the state from which a simulation resumes: either a rarely visited state, or a state that comes close to
-//! satisfying a query's goal.
+//! satisfying a goal: a formula for which a query needs a run, such as a negated invariant.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,15 @@ use crate::search::bounded_cluster::BoundedCluster;
 /// The capacity of each coverage archive.
 const MAX_STATES: usize = 1 << 13;
 
-/// The capacity for one level of closeness, which is divided among the goals.
+/// The number of states archived per closeness score (how nearly a state satisfies a query's formula). It is divided
+/// among the formulas.
 const MAX_CLOSE_STATES: usize = 1 << 9;
 
 pub(super) struct Guidance {
     /// One archive per level of detail. The useful level depends on the goal, so every archive sees every state.
     by_coverage: [Archive; Detail::ALL.len()],
-    /// For each goal, one archive per level of closeness seen so far. Keeping only the closest states often leads to a
-    /// dead end.
+    /// For each formula that the search tries to satisfy, one archive per closeness score (how nearly a state satisfies
+    /// it) seen so far. Keeping only the closest states often leads to a dead end.
     by_goal: Vec<BTreeMap<Closeness, Archive>>,
 }
 

@@ -1,7 +1,8 @@
 //! Guided random simulation of a configuration, for bounds that are too large for an exhaustive search.
 //!
 //! The steps come from the [generator](crate::runs::generator) of the property tests. Each iteration extends an earlier
-//! run, which the [guidance] chooses, by a few phases. So a prefix that is hard to reach has to be found only once.
+//! run, which the [guidance] chooses, by a few phases (stretches of random steps, each under one network partition). So
+//! a prefix that is hard to reach has to be found only once.
 //!
 //! Each thread has its own seed and archives, so its runs do not depend on timing.
 
@@ -35,7 +36,8 @@ const FIRST_ROUND: u64 = 1000;
 pub(crate) struct Simulated {
     pub(crate) steps: u64,
     pub(crate) findings: Findings,
-    /// For each violated bit of the findings, a shrunk run that violates it. The run starts after the script.
+    /// For each violated property or query, identified by its bit in `Findings`, a shrunk run that violates it. The run
+    /// starts after the configuration's script (the fixed prefix of every run).
     pub(crate) runs: Vec<(u64, Vec<Action>)>,
 }
 
@@ -43,7 +45,8 @@ pub(crate) struct Simulated {
 pub(crate) struct Simulation<'a> {
     /// The system. It uses the bounded network, possibly with bounds so large that they have no effect.
     pub(crate) system: &'a BoundedCluster,
-    /// The bits of reachability queries. Reaching one records an example run, but does not end the search.
+    /// The bits in `Findings` that stand for reachability queries. Satisfying such a query records an example run, but
+    /// does not end the search.
     pub(crate) examples: u64,
     pub(crate) control: &'a Control,
 }
@@ -93,7 +96,7 @@ impl Simulation<'_> {
         seen
     }
 
-    /// Continues an earlier run for a few phases.
+    /// Continues an earlier run for a few phases: stretches of random steps, each under one network partition.
     fn extend(&self, guidance: &mut Guidance, rng: &mut Rng, seen: &mut Simulated) {
         let (mut walk, before) = (guidance.choose(rng), seen.steps);
         'phases: loop {
@@ -122,8 +125,8 @@ impl Simulation<'_> {
         }
     }
 
-    /// Shrinks a run by delta debugging. The result stays within the bounds, violates the same bit, and has no
-    /// removable action.
+    /// Shrinks a run by delta debugging. The result stays within the bounds, violates the same property or query, and
+    /// has no removable action.
     fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
         let (start, _) = Walk::start(self.system);
         loop {

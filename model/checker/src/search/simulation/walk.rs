@@ -21,7 +21,8 @@ use crate::runs::generator::{Partition, Phase};
 use crate::runs::lenient::nearest;
 use crate::search::bounded_cluster::{BoundedCluster, NumberedAction};
 
-/// A run that starts after the script. Clones share their servers and their earlier steps, so they are cheap.
+/// A run that starts after the configuration's script (a fixed prefix of actions). Clones share their servers and their
+/// earlier steps, so they are cheap.
 #[derive(Clone)]
 pub(super) struct Walk {
     servers: Vec<Rc<ViewedServer>>,
@@ -29,7 +30,7 @@ pub(super) struct Walk {
     history: Rc<History>,
     used: Used,
     last: Option<Rc<Step>>,
-    /// The network partition of the run's last phase.
+    /// The network partition in effect during the run's most recent stretch of random steps.
     partition: Partition,
 }
 
@@ -78,7 +79,8 @@ impl Walk {
         phase
     }
 
-    /// Takes the next step of a phase and returns its findings, or `None` at the end of the phase.
+    /// Takes the next step of `phase`, a stretch of random steps under one network partition. Returns the results of
+    /// that step's checks, or `None` at the end of the phase.
     pub(super) fn go_on(&mut self, system: &BoundedCluster, phase: &mut Phase) -> Option<Findings> {
         loop {
             let (servers, in_flight) =
@@ -91,7 +93,8 @@ impl Walk {
         }
     }
 
-    /// Returns how close the last state is to each target of the system's queries.
+    /// Returns how close the last state is to satisfying each formula for which the queries need a run, such as a
+    /// negated invariant.
     pub(super) fn closeness(&self, system: &BoundedCluster) -> Vec<Closeness> {
         let servers = self.servers().collect_vec();
         system.goals().closeness(State::new(&servers, &self.history, Reads::of(&self.history)))
