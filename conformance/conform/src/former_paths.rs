@@ -6,7 +6,7 @@ pub use crate::transition_paths::LocalTransition as Step;
 #[deprecated(note = "renamed to `CompletedTests`")]
 pub type Tried = crate::completed_tests::CompletedTests;
 
-/// Former names in the module `trace`.
-pub(crate) mod trace {
-    pub use crate::trace::{ReplayCounts as Held, replay as hold};
+/// The former name of [`trace_replay`](crate::trace_replay).
+pub mod trace {
+    pub use crate::trace_replay::{ReplayCounts as Held, replay as hold, *};
 }

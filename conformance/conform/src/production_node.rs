@@ -13,7 +13,7 @@ use crate::lockstep::timer_runs;
 use crate::refinement_mapping::Refinement;
 use crate::server_projection::Projected;
 use crate::show;
-use crate::trace::{BadTrace, Effort, ReplayCounts, with_model_snapshots};
+use crate::trace_replay::{BadTrace, Effort, ReplayCounts, with_model_snapshots};
 
 /// The reason why a run was not replayed to its end. `Display` shows it, with the values of both sides.
 #[derive(Clone, Debug)]

@@ -14,7 +14,7 @@ use super::Found;
 use super::fault_variant::stable_hash;
 use super::server_projection::Projected;
 use super::shrink_trace::shrink;
-use super::trace::{Effort, ReplayCounts};
+use super::trace_replay::{Effort, ReplayCounts};
 use crate::refinement_mapping::Refinement;
 
 /// The number of runs.

@@ -17,7 +17,7 @@ use raft_cli::json::{JsonArgs, JsonFile};
 use raft_cli::options::{ThreadsArgs, positive_duration, shell_word};
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
-use raft_conform::trace::replay;
+use raft_conform::trace_replay::replay;
 use raft_conform::{
     CompletedTests, Found, Progress, conform_sample, first_start, log_store, show,
     snapshot_transfer,

@@ -207,7 +207,7 @@ fn describe(smallest: &Outcome) -> String {
 
 fn keep(outcome: &Outcome, again: &str) -> Kept {
     let whole = raft_conform::simulated_run::trace(outcome);
-    let replayed = raft_conform::trace::replay(
+    let replayed = raft_conform::trace_replay::replay(
         &whole,
         &Control::default(),
         &raft_conform::Progress::default(),

@@ -1,6 +1,6 @@
 //! Traces that cannot be used are refused with the reason.
 
-use raft_conform::trace::BadTrace;
+use raft_conform::trace_replay::BadTrace;
 use raft_core::{Bytes, Index, InstallSnapshot, Message, NodeId, ReadRound, Snapshot, Term};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 

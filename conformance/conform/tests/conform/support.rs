@@ -3,7 +3,7 @@
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
-use raft_conform::trace::{BadTrace, ReplayCounts, replay};
+use raft_conform::trace_replay::{BadTrace, ReplayCounts, replay};
 use raft_conform::{Found, Progress};
 use raft_core::{LeaderStability, Limits, NodeId, Paper};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};

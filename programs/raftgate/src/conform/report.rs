@@ -10,7 +10,7 @@ use raft_conform::first_start::FirstStarts;
 use raft_conform::lockstep::Divergence;
 use raft_conform::log_store::LogStores;
 use raft_conform::snapshot_transfer::Scenario;
-use raft_conform::trace::ReplayCounts;
+use raft_conform::trace_replay::ReplayCounts;
 use raft_conform::{Conformed, Found, LeftOut, Transfers, show};
 use raft_support::columns::Columns;
 use raft_support::text_width::wrap;

@@ -26,9 +26,6 @@ use super::{Found, Progress};
 use crate::lockstep::{Lockstep, timer_runs};
 use crate::refinement_mapping::Refinement;
 
-#[doc(hidden)]
-pub use crate::former_paths::trace::*;
-
 /// Selects the tests to run in addition to the comparison after each step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effort {
