@@ -79,9 +79,31 @@ pub struct Subject {
     pub invariant: Option<String>,
     /// The id of the mutant that the servers run.
     pub mutant: Option<String>,
-    /// The liveness property that is violated if the faults end in the last state.
+    /// The liveness property that the trace is about. Without `lasso`, the faults end in the last state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub liveness: Option<String>,
+    /// The marks of a trace that is a lasso. Without `liveness`, it is a lasso of `can-recover`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasso: Option<LassoMarks>,
+}
+
+/// The parts of a lasso: a stem until the faults end, and a fair continuation that ends with one pass of a loop.
+///
+/// The marks of a file are only a claim. Nothing checks them when the file is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LassoMarks {
+    /// The number of steps of the stem. Message losses and the crashes of the servers that stay down follow, and then
+    /// the fair continuation.
+    pub faults_end: usize,
+    /// The number of steps before the loop, which goes on to the end of the trace. `None` if the trace ends with a
+    /// needless election instead.
+    pub loop_start: Option<usize>,
+    /// Whether random timers leave the loop with probability 1.
+    pub can_leave: bool,
+    /// Whether the lasso is a counterexample. If not, it shows why a property holds only with probability 1.
+    pub is_violation: bool,
 }
 
 impl Subject {

@@ -19,5 +19,5 @@ mod file;
 mod node_log;
 
 pub use action::{Action, ApplyMode, DiskMode, Envelope, Settings};
-pub use file::{ClusterTrace, SCHEMA, Subject, TraceError, VERSION, is_blank};
+pub use file::{ClusterTrace, LassoMarks, SCHEMA, Subject, TraceError, VERSION, is_blank};
 pub use node_log::{NODE_LOG_SCHEMA, NODE_LOG_VERSION, NodeDigest, NodeRecord};

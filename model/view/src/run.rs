@@ -19,6 +19,8 @@ pub struct Run {
     pub contradicted: Option<usize>,
     /// Further steps that break an obligation. They are marked like the one that is contradicted.
     pub also_wrong: Vec<usize>,
+    /// The first step of a loop: the steps from there to the end repeat for ever.
+    pub loop_start: Option<usize>,
 }
 
 /// A step of a run.
@@ -77,6 +79,7 @@ impl Run {
             violation: None,
             contradicted: None,
             also_wrong: Vec::new(),
+            loop_start: None,
         }
     }
 
@@ -94,6 +97,11 @@ impl Run {
     /// Returns the servers before a step.
     pub(crate) fn before(&self, step: usize) -> &[View<'static>] {
         step.checked_sub(1).map_or(&self.start, |last| &self.steps[last].after)
+    }
+
+    /// Returns the steps that repeat for ever. The range is empty if there is no loop.
+    pub(crate) fn loop_steps(&self) -> std::ops::Range<usize> {
+        self.loop_start.unwrap_or(self.steps.len())..self.steps.len()
     }
 
     /// Returns whether some server goes down.
