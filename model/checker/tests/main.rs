@@ -15,6 +15,7 @@ mod corpus;
 mod counts;
 mod coverage;
 mod decisive_answers;
+mod fair_runs;
 mod features;
 mod graphs;
 mod invariants;
