@@ -1,16 +1,18 @@
 //! The message of a failed test.
 
+use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::runs::explanation::explain_clauses;
+use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::lenient::{LenientRun, Violation};
 use raft_checker::runs::replay::Replay;
 use raft_core::Paper;
 use raft_support::printable::printable;
 use raft_support::text_width::WIDTH;
-use raft_view::properties::PropertySet;
+use raft_view::properties::{Property, PropertySet};
 use raft_view::run::Run;
 use raft_view::table::table;
 
-/// Shows a run of raft-core as a table, with its violation.
+/// Shows a run of raft-core as a table, with its violation. A violation of `can-recover` is shown as a lasso.
 ///
 /// # Panics
 ///
@@ -18,9 +20,16 @@ use raft_view::table::table;
 pub fn describe(run: &LenientRun<'_>) -> String {
     match run.violation.as_ref().expect("only a run that fails is described") {
         Violation::Condition(reason) => describe_end(run, "Your property fails", reason),
-        Violation::Property(_) => {
+        Violation::Property(property) => {
             let replay = replay(run);
-            with_table(Run::from(&replay), &explain_clauses(&replay, &run.settings, &Paper, WIDTH))
+            let verdict = explain_clauses(&replay, &run.settings, &Paper, WIDTH);
+            let find = || Lasso::find(&run.trace(String::new()), None, &Paper, Fairness::default());
+            let Some(lasso) = (*property == Property::CanRecover).then(find).flatten() else {
+                return with_table(Run::from(&replay), &verdict);
+            };
+            let mut whole = lasso.run(&Paper);
+            (whole.violation, whole.contradicted) = (replay.violation(), replay.contradicted());
+            with_table(whole, &(verdict + &lasso.explain(WIDTH)))
         }
     }
 }

@@ -33,7 +33,8 @@ pub fn table(run: impl Into<Run>, width: usize, colours: bool) -> String {
 /// A step in a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Row {
-    /// `X` if it breaks a property, and `>` if a later step contradicts it, or if it breaks an obligation.
+    /// `X` if it breaks a property, and `>` if a later step contradicts it, or if it breaks an obligation. Otherwise
+    /// `|` if it is a step of a loop.
     pub mark: Option<char>,
     /// Its number.
     pub number: usize,
@@ -52,6 +53,7 @@ pub fn rows(run: &Run, colours: bool) -> Vec<Row> {
     };
     let mut marks = vec![(run.violation.map(|(place, _)| place), 'X'), (run.contradicted, '>')];
     marks.extend(run.also_wrong.iter().map(|place| (Some(*place), '>')));
+    marks.extend(run.loop_steps().map(|place| (Some(place), '|')));
     let rows = run.steps.iter().enumerate().map(|(place, step)| Row {
         mark: marks.iter().find(|(marked, _)| *marked == Some(place)).map(|(_, mark)| *mark),
         number: place + 1,

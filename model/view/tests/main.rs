@@ -3,5 +3,6 @@
 mod clauses;
 mod curve_plot;
 mod log;
+mod loops;
 mod monitor;
 mod snapshot_data;

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use raft_checker::any_network::{Hosts, Scale};
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Checked, Options, QueryReport, Strategy, Task, check_task};
+use raft_checker::check::{
+    Checked, LivenessReport, Options, QueryReport, Strategy, Task, check_task,
+};
 use raft_checker::config::claim::claim;
 use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
 use raft_checker::evidence::baseline::Baseline;
@@ -20,6 +22,7 @@ use raft_support::text_width::wrap;
 use raft_verify_clusters::baseline_comparison::Comparison;
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
+use raft_verify_clusters::liveness::{self, Assumptions};
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
@@ -110,7 +113,8 @@ pub(crate) fn run_watched(
     let traces = Traces::open(args.traces.as_deref())?;
     chosen_configs::save(&chosen, args)?;
 
-    let (mut results, mut not_kept) = (Results { mutant, ..Results::default() }, None);
+    let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
+    let mut not_kept = None;
     for (queried @ QueriedConfig { config, .. }, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
@@ -136,18 +140,14 @@ pub(crate) fn run_watched(
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &configs, changes)
         .with_queries(&results.queries, args.has_overrides())
+        .with_recovery(&results.recovery)
         .of_strategy(options.strategy)
         .verbose(args.verbose);
     let written = json
         .write(&Json { total: total.json(), notes: &results.notes, coverage: &results.coverage })
         .and(junit.write(&check_suite::suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    if total.verdict() == Verdict::Holds && results.fit_in_a_sentence(args) {
-        out.print(&overview::cluster(&configs[0], &results.reports[0]));
-    } else {
-        results.print(&mut out, folder, args, &traces)?;
-        out.print(&total.numbers());
-    }
+    results.print(&mut out, folder, args, &traces, (&configs, &total))?;
     if args.coverage {
         out.print(&action_coverage::tables(&results.coverage, &results.reports));
     }
@@ -181,6 +181,9 @@ struct Results<'a> {
     mutant: Option<&'a Mutant>,
     reports: Vec<Report>,
     queries: Vec<QueryReport>,
+    recovery: Vec<LivenessReport>,
+    /// Whether to save and show the loop of a recovery that holds only with probability 1.
+    shows_loop: bool,
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
     coverage: Vec<Coverage>,
@@ -211,18 +214,23 @@ impl Results<'_> {
 
     /// Adds a result even if its runs cannot be stored.
     fn add(&mut self, checked: Checked, traces: &Traces) -> Result<(), Failure> {
-        let Checked { mut report, mut queries, action_counts: actions, .. } = checked;
+        let Checked { mut report, mut queries, mut recovery, action_counts: actions, .. } = checked;
         self.coverage.extend(
             (!actions.is_empty()).then(|| Coverage { config: report.name.clone(), actions }),
         );
         let stored = traces
-            .store(&mut report)
+            .store(&mut report, recovery.as_mut())
+            .and_then(|()| match recovery.as_mut().filter(|_| self.shows_loop) {
+                Some(recovery) => liveness::store_loop(recovery, traces),
+                None => Ok(()),
+            })
             .map_err(Into::into)
             .and(queries.iter_mut().try_for_each(|it| queries::store(it, self.mutant, traces)));
         let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
         report.trace = report.trace.or_else(|| violated?.trace.clone());
         self.reports.push(report);
         self.queries.extend(queries);
+        self.recovery.extend(recovery);
         Ok(stored?)
     }
 
@@ -238,7 +246,32 @@ impl Results<'_> {
         folder: Option<&Path>,
         args: &CheckArgs,
         traces: &Traces,
+        (configs, total): (&[BoundedConfig], &Total<'_>),
     ) -> Result<(), Failure> {
+        let is_sentence = total.verdict() == Verdict::Holds && self.fit_in_a_sentence(args);
+        let assumptions = &mut Assumptions::default();
+        if is_sentence {
+            out.print(&overview::cluster(&configs[0], &self.reports[0]));
+        } else {
+            self.print_table(out, folder, args, traces);
+            queries::print(out, &self.queries, self.mutant, traces, assumptions)?;
+        }
+        let by_name = |name: &str| by_name(folder, args, name);
+        liveness::print_recovery(out, total, traces, assumptions, &by_name);
+        if !is_sentence {
+            out.print(&total.numbers());
+        }
+        Ok(())
+    }
+
+    /// Prints the table of the configurations, the notes, and a counterexample to a built-in property.
+    fn print_table(
+        &self,
+        out: &mut Output,
+        folder: Option<&Path>,
+        args: &CheckArgs,
+        traces: &Traces,
+    ) {
         out.print(&table::results(&self.reports, strategy(args)));
         let can_save =
             args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
@@ -257,11 +290,11 @@ impl Results<'_> {
             writeln!(out, "{}{}", if place == 0 { "\n" } else { "" }, wrap(note, ""));
         }
         if args.scale.process.unwrap_or_default() == 0 {
-            counterexample::print(out, &self.reports, traces, &|name| by_name(folder, args, name));
+            let by_name = |name: &str| by_name(folder, args, name);
+            counterexample::print(out, &self.reports, &self.recovery, traces, &by_name);
         } else if self.reports.iter().any(|it| it.verdict == Verdict::Violated) {
             writeln!(out, "\nSee the output of process 0 for the counterexample.");
         }
-        Ok(queries::print(out, &self.queries, self.mutant, traces)?)
     }
 }
 

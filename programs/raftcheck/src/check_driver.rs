@@ -107,8 +107,9 @@ fn refuse_options_of_configurations(
         ("--baseline", args.baseline.is_some()),
         ("--transitions", args.transitions.is_some()),
     ];
+    let of_fairness = args.fairness.given().map(|option| (option, true));
     let refuse = |(option, given)| refuse_without_effect(given, option, "with --driver");
-    options.into_iter().try_for_each(refuse)
+    options.into_iter().chain(of_fairness).try_for_each(refuse)
 }
 
 /// The JSON report. Fields that the report of configurations has too mean the same.

@@ -12,6 +12,7 @@ use crate::suite::{Case, Suite};
 
 /// Returns a case for each configuration, and one for a difference from the baseline.
 pub(crate) fn suite(total: &Total<'_>) -> Suite {
+    let probable = total.only_with_probability_one();
     let case = |report: &Report| {
         let reason = report.property.map(Property::name).or(report.incomplete_because);
         let query = total
@@ -20,10 +21,16 @@ pub(crate) fn suite(total: &Total<'_>) -> Suite {
             .find(|it| it.config == report.name && it.verdict == report.verdict);
         let headline = query.map(queries::headline);
         let reason = reason.or(headline.as_deref());
-        let message = [Some(report.verdict.name()), reason].into_iter().flatten().join(": ");
-        let details =
-            report.trace.as_ref().map(|it| format!("raftcheck replay {}", shell_word(it)));
-        Case::new(&report.name, exit(report.verdict), &message, details.unwrap_or_default())
+        let mut message = [Some(report.verdict.name()), reason].into_iter().flatten().join(": ");
+        let probable = probable.iter().filter(|it| it.0 == report.name).map(|it| &it.1).join(", ");
+        if !probable.is_empty() {
+            message =
+                format!("{} (only with probability 1: {probable})", message.trim_end_matches('.'));
+        }
+        let replay = report.trace.as_ref().map(|it| format!("raftcheck replay {}", shell_word(it)));
+        let assumptions = total.liveness(&report.name).into_iter().map(|it| it.assumption.clone());
+        let details = replay.into_iter().chain(assumptions.unique()).join("\n");
+        Case::new(&report.name, exit(report.verdict), &message, details)
     };
     let other = |name, exit, message| Case::new(name, exit, message, String::new());
     let mut cases = total.reports.iter().map(case).collect_vec();

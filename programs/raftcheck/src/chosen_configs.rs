@@ -6,6 +6,7 @@ use raft_checker::query::{Kind, Query};
 use raft_cli::file::Destination;
 use raft_core::NodeId;
 use raft_driver::Recovery;
+use raft_view::properties::Property;
 
 use crate::args::{CheckArgs, NetworkArg};
 use crate::failure::{Failure, refuse_without_effect};
@@ -21,7 +22,7 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
     refuse_without_effect(
         args.baseline.is_some(),
         "--baseline",
-        "with bounds or queries as flags",
+        "with bounds, queries or fairness as flags",
     )?;
     let mut all = if args.names.is_empty() && args.tier.is_none() {
         vec![QueriedConfig::named(CUSTOM)]
@@ -29,7 +30,10 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
         named()?
     };
     for it in &mut all {
-        override_bounds(&mut it.config, args)?;
+        if args.has_bounds_or_queries() {
+            override_bounds(&mut it.config, args)?;
+        }
+        args.fairness.apply(&mut it.fairness);
         it.validate()?;
         for (kind, flag, texts) in [
             (Kind::Invariant, "--invariant", &args.own.invariant),
@@ -52,7 +56,18 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
             "without a query",
         )?;
     }
+    if let Some(option) = args.fairness.given() {
+        let has_effect = all.iter().any(|it| checks_liveness(it, args));
+        refuse_without_effect(!has_effect, option, "without --liveness or --recovery all")?;
+    }
     Ok(all)
+}
+
+fn checks_liveness(queried: &QueriedConfig, args: &CheckArgs) -> bool {
+    let skips_recovery =
+        args.own.mutant.is_some() || args.bounds.except.contains(&Property::CanRecover);
+    (queried.config.recover && !skips_recovery)
+        || queried.queries.iter().any(|it| it.kind == Kind::Liveness)
 }
 
 /// Checks the script of a configuration, and returns a warning if the search can go on without a part of it.

@@ -109,7 +109,7 @@ impl<'t> Drawing<'t> {
         Drawing { explanation, ..Drawing::of_run(&replay.run, "A script") }
     }
 
-    /// Shows the violation of a user's invariant, instead of the built-in properties.
+    /// Shows the violation of a user's invariant, or a lasso, instead of the built-in properties.
     pub(crate) fn with_violation(
         self,
         run: run::Run,
@@ -137,9 +137,18 @@ impl<'t> Drawing<'t> {
             file.write(self.page().as_bytes())?;
         }
         if let Some((file, replay)) = files.itf.as_ref().zip(self.replay) {
-            file.write(raft_tla::itf::write(replay, self.title).as_bytes())?;
+            file.write(self.itf(replay).as_bytes())?;
         }
         Ok(())
+    }
+
+    /// Returns the run in ITF. For a lasso, `loop` is the index of the state in which the loop begins.
+    fn itf(&self, replay: &Replay) -> String {
+        let text = raft_tla::itf::write(replay, self.title);
+        let Some(start) = self.run.loop_start else { return text };
+        let mut trace: serde_json::Value = serde_json::from_str(&text).expect("ITF is JSON");
+        trace["loop"] = start.into();
+        format!("{trace}\n")
     }
 
     /// Returns a page that needs no other file and no server.

@@ -13,7 +13,7 @@ use raft_cli::options::similar;
 use raft_cli::output::Output;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
-use raft_verify_clusters::counterexample::{self, Traces};
+use raft_verify_clusters::counterexample::{ExplainedRun, Traces};
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
@@ -245,15 +245,16 @@ fn report(out: &mut Output, mutant: &Mutant, tried: &trial::Trial) {
 /// Shows the run in which a mutant breaks something.
 fn show(out: &mut Output, mutant: &Mutant, trace: &ClusterTrace) {
     writeln!(out, "{}\n", wrap(&trace.about, "    "));
-    match Replay::run_of_mutant(mutant, &trace.settings, &trace.actions) {
-        Ok(replay) => {
-            counterexample::show(out, &replay, (&trace.settings, mutant), terminal_width());
-        }
+    let replay = match Replay::run_of_mutant(mutant, &trace.settings, &trace.actions) {
+        Ok(replay) => replay,
         Err(error) => {
             writeln!(out, "Cannot replay the counterexample: {error}. Please report this bug.");
+            return;
         }
-    }
+    };
+    let run = ExplainedRun::new(trace, &replay, mutant, None);
+    run.print(out, terminal_width());
     let name = format!("mutant-{}", mutant.id);
-    let advice = Traces::open(None).and_then(|it| it.store_and_advise(&name, trace, Some(mutant)));
+    let advice = Traces::open(None).and_then(|it| it.store_and_advise(&name, &run, Some(mutant)));
     writeln!(out, "\n{}", advice.unwrap_or_else(|error| format!("No trace was saved: {error}.\n")));
 }

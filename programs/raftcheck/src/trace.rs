@@ -7,7 +7,7 @@ use raft_checker::config::Catalog;
 use raft_checker::runs::replay::Replay;
 use raft_cli::name;
 use raft_cli::options::similar;
-use raft_verify_clusters::counterexample;
+use raft_verify_clusters::counterexample::ExplainedRun;
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, Witness};
@@ -39,12 +39,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
             }
             Drawing::of_replay(&replay, &trace.about).write(&files)?;
             writeln!(out, "{}, in {} steps\n", trace.about, trace.actions.len());
-            counterexample::show(
-                &mut out,
-                &replay,
-                (&trace.settings, &raft_core::Paper),
-                args.table.width(),
-            );
+            let run = ExplainedRun::new(&trace, &replay, &raft_core::Paper, None);
+            run.print(&mut out, args.table.width());
             Exit::Fine
         }
         Ok(None) => {

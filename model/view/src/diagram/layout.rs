@@ -50,6 +50,9 @@ const EVENT: i32 = 4;
 /// The least width of the head and the legend.
 const NARROWEST: i32 = 720;
 
+/// The label above the first step of a loop.
+const LOOP: &str = "loop: repeats for ever";
+
 /// A sequence diagram of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Picture {
@@ -162,8 +165,15 @@ impl Text {
 impl Picture {
     /// Makes the picture of a run.
     pub fn of(run: impl Into<Run>, title: &str) -> Picture {
-        let run = &run.into();
-        let rows = rows(run);
+        Picture::with_loop(&run.into(), title).0
+    }
+
+    /// Makes the picture of a run. Also returns the area of the steps that repeat for ever, if there are any.
+    pub(super) fn with_loop(run: &Run, title: &str) -> (Picture, Option<Area>) {
+        let mut rows = rows(run);
+        if let Some(first) = rows.get_mut(run.loop_steps().start) {
+            first.labels.insert(0, Label::Text(LOOP.to_owned(), TextStyle::Action));
+        }
         let start = start(&run.start);
         let mut picture = Picture::default();
         picture.place_lanes(run, &rows, &start);
@@ -189,7 +199,8 @@ impl Picture {
         }
         picture.name_lanes(end + 2 * LINE);
         picture.height = end + 3 * LINE;
-        picture
+        let of_loop = places.get(run.loop_steps().start).zip(places.last());
+        (picture, of_loop.map(|(first, last)| Area { bottom: last.bottom, ..*first }))
     }
 
     fn place_lanes(&mut self, run: &Run, rows: &[Row], start: &[Vec<Label>]) {
@@ -233,6 +244,9 @@ impl Picture {
         }
         if let Some(earlier) = run.contradicted {
             let _ = write!(outcome, ", and contradicts step {}", earlier + 1);
+        }
+        if let Some(first) = run.loop_steps().next() {
+            let _ = write!(outcome, "; the shaded steps, from step {}, repeat for ever", first + 1);
         }
         self.write(&outcome, TextStyle::Detail, at)
     }

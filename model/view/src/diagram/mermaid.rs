@@ -8,7 +8,8 @@ use super::labels::names;
 use crate::run::{Fate, Message, Run};
 
 /// Returns the run as a Mermaid sequence diagram. Lost messages end in a cross. Notes say when a
-/// server is down, which step breaks a property, and which earlier step that contradicts.
+/// server is down, which step breaks a property, and which earlier step that contradicts. The steps
+/// that repeat for ever are in a `loop` block.
 pub fn mermaid(run: impl Into<Run>) -> String {
     let run = &run.into();
     let mut out = "sequenceDiagram\n".to_owned();
@@ -19,6 +20,9 @@ pub fn mermaid(run: impl Into<Run>) -> String {
     for (place, step) in run.steps.iter().enumerate() {
         let number = place + 1;
         let to = step.server;
+        if run.loop_start == Some(place) {
+            out.push_str("    loop for ever\n");
+        }
         let _ = match &step.message {
             Some(Message { from, text, fate: Fate::Delivered, .. }) => {
                 writeln!(out, "    {from}->>{to}: {number} {}", escape(text))
@@ -44,6 +48,9 @@ pub fn mermaid(run: impl Into<Run>) -> String {
             }
         }
         write_marks(&mut out, run, place);
+    }
+    if !run.loop_steps().is_empty() {
+        out.push_str("    end\n");
     }
     for (server, since) in run.start.iter().zip(down_since) {
         if let Some(first) = since {

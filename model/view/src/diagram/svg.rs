@@ -49,6 +49,9 @@ const COLOURS: [(&str, &str, &str); 18] = [
     (".entry{fill:", term_colours::INK, term_colours::INK),
 ];
 
+/// The colour of the band behind a loop. It is translucent, so it suits both themes and needs no rule.
+const LOOP_COLOUR: &str = "#8250df";
+
 /// The rules that do not depend on the theme.
 const FORMS: &str = "\
 .raft-run .lifeline,.raft-run .message,.raft-run .lost,.raft-run .ring{fill:none}
@@ -62,10 +65,11 @@ const FORMS: &str = "\
 /// Returns the run as an SVG picture: a lane for each server, time going down. The title describes
 /// the run and may be empty.
 pub fn svg(run: impl Into<Run>, title: &str, theme: Theme) -> String {
-    write_picture(&Picture::of(run, title), theme)
+    let (picture, of_loop) = Picture::with_loop(&run.into(), title);
+    write_picture(&picture, of_loop, theme)
 }
 
-fn write_picture(picture: &Picture, theme: Theme) -> String {
+fn write_picture(picture: &Picture, of_loop: Option<Area>, theme: Theme) -> String {
     let Picture { width, height, .. } = picture;
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"raft-run\" \
@@ -74,6 +78,14 @@ fn write_picture(picture: &Picture, theme: Theme) -> String {
          <rect class=\"paper\" width=\"{width}\" height=\"{height}\"/>\n",
         style_sheet(theme)
     );
+    if let Some(area) = of_loop {
+        let _ = writeln!(
+            out,
+            "<g fill=\"{LOOP_COLOUR}\" fill-opacity=\"0.12\" stroke=\"{LOOP_COLOUR}\">"
+        );
+        write_area(&mut out, "loop-band", area);
+        out.push_str("</g>\n");
+    }
     for band in &picture.bands {
         let class = match band.mark {
             Mark::Violation => "violation-band",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use clap::ValueEnum;
+use raft_checker::node_properties::fair_runs::{Deliveries, Fairness};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
 use raft_trace::{ApplyMode, DiskMode};
@@ -56,6 +57,9 @@ pub(crate) struct CheckArgs {
     #[command(flatten, next_help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) own: OwnArgs,
 
+    #[command(flatten, next_help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) fairness: FairnessArgs,
+
     /// Show every property with its witness, and the statistics of the search
     #[arg(long, short, conflicts_with = "driver", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) verbose: bool,
@@ -105,7 +109,8 @@ pub(crate) struct OwnArgs {
     #[arg(long, value_name = "PREDICATE")]
     pub(crate) reachable: Vec<String>,
 
-    /// Must come true once the faults end: 'eventually anybody leads', or 'P leads to Q'; may be repeated
+    /// Must come true once the faults end, in every fair run or else with probability 1: 'eventually anybody leads', or
+    /// 'P leads to Q'; may be repeated
     #[arg(long, value_name = "PROPERTY")]
     pub(crate) liveness: Vec<String>,
 
@@ -154,9 +159,49 @@ pub(crate) struct OwnArgs {
     pub(crate) save: Option<PathBuf>,
 }
 
+/// The options that say which runs count for liveness queries and for recovery.
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct FairnessArgs {
+    /// For liveness and recovery: the order in which messages arrive once the faults end [default: any]
+    #[arg(long, value_enum, value_name = "ORDER")]
+    deliveries: Option<DeliveriesArg>,
+
+    /// For liveness and recovery: assume that all servers restart, not only a majority
+    #[arg(long)]
+    all_up: bool,
+
+    /// For liveness and recovery: demand every fair run, so that holding only with probability 1 is a violation
+    #[arg(long)]
+    every_run: bool,
+}
+
+impl FairnessArgs {
+    /// Returns the first of these options that is given.
+    pub(crate) fn given(&self) -> Option<&'static str> {
+        let all = [
+            ("--deliveries", self.deliveries.is_some()),
+            ("--all-up", self.all_up),
+            ("--every-run", self.every_run),
+        ];
+        all.into_iter().find(|(_, is_given)| *is_given).map(|(option, _)| option)
+    }
+
+    /// Overrides the settings of a configuration with the options that are given.
+    pub(crate) fn apply(&self, fairness: &mut Fairness) {
+        fairness.deliveries = self.deliveries.map_or(fairness.deliveries, Into::into);
+        fairness.all_up |= self.all_up;
+        fairness.every_run |= self.every_run;
+    }
+}
+
 impl CheckArgs {
     /// Returns whether flags define the configuration or change a named one.
     pub(crate) fn has_overrides(&self) -> bool {
+        self.has_bounds_or_queries() || self.fairness.given().is_some()
+    }
+
+    /// Like [`has_overrides`](CheckArgs::has_overrides), but ignores the options for fairness.
+    pub(crate) fn has_bounds_or_queries(&self) -> bool {
         self.bounds != BoundsArgs::default() || self.own != OwnArgs::default()
     }
 }
@@ -207,6 +252,23 @@ impl From<NetworkArg> for Network {
         match network {
             NetworkArg::Any => Network::Any,
             NetworkArg::Bounded => Network::Bounded,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum DeliveriesArg {
+    /// In any order
+    Any,
+    /// In rounds: all messages in flight, in any order, before those sent meanwhile; a smaller search
+    Rounds,
+}
+
+impl From<DeliveriesArg> for Deliveries {
+    fn from(deliveries: DeliveriesArg) -> Deliveries {
+        match deliveries {
+            DeliveriesArg::Any => Deliveries::Any,
+            DeliveriesArg::Rounds => Deliveries::Rounds,
         }
     }
 }

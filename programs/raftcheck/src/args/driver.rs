@@ -93,7 +93,8 @@ pub(crate) struct BoundsArgs {
     #[arg(long, requires = "driver")]
     no_failing_calls: bool,
 
-    /// States from which to check that the cluster can recover (bounded liveness) [default: none; all for a driver]
+    /// States from which the cluster must recover once the faults end: raft-core in every fair run or else with
+    /// probability 1, a driver under one fair schedule [default: none; all for a driver]
     #[arg(long, value_enum, value_name = "STATES")]
     recovery: Option<RecoveryArg>,
 

@@ -7,7 +7,7 @@ const violation = rows.find((row) => row.mark === "X");
 
 const lines = rows.map(({ mark, number, action, servers }) => {
   const cells = [`${mark ?? ""}\u00a0${number}`, action, ...servers].map((text) => make("td", {}, spellNoOps(text)));
-  return make("tr", { class: mark === "X" ? "violation" : "", click: () => show(number) }, ...cells);
+  return make("tr", { class: { X: "violation", "|": "loop" }[mark] ?? "", click: () => show(number) }, ...cells);
 });
 
 function show(place) {

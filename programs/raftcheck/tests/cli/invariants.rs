@@ -191,7 +191,9 @@ fn a_violated_liveness_property_is_saved_and_has_a_trace_that_replays() {
     for arguments in [&flags[..], &["check", "own.toml"], &replay] {
         let output = raftcheck(arguments, folder.path());
         assert_exit(&output, 1);
-        assert!(stdout(&output).contains("Waits for ever: `n1 leads`."), "{}", stdout(&output));
+        let text = stdout(&output);
+        assert!(text.contains("`eventually n1 leads` is VIOLATED."), "{text}");
+        assert!(text.contains("`n1 leads`") && text.contains("\n| "), "{text}");
     }
 }
 

@@ -14,6 +14,7 @@ mod init;
 mod invariants;
 mod keep;
 mod kubernetes;
+mod liveness;
 mod obligations;
 mod options;
 mod output;

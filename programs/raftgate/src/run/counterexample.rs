@@ -8,9 +8,11 @@ use raft_checker::evidence::rule_map;
 use raft_checker::runs::replay::{Replay, ReplayedStep};
 use raft_checker::runs::trace_file;
 use raft_core::Rule;
+use raft_trace::Subject;
 use raft_view::diagram::{Theme, mermaid, svg};
 use raft_view::notation::{describe_action, describe_server};
 use raft_view::properties::Property;
+use raft_view::run::Run;
 use raft_view::server_state::ServerState;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -93,12 +95,21 @@ pub(crate) fn of_report(report: &Value) -> Vec<Counterexample> {
 }
 
 fn read(configuration: &str, path: &Path) -> Option<Counterexample> {
-    let trace = trace_file::read(path).ok()?;
-    of_run(configuration, path, &Replay::run(&trace.settings, &trace.actions).ok()?)
+    let text = raft_cli::text::read(path).ok()?;
+    let (trace, subject) = (trace_file::parse(&text).ok()?, Subject::of(&text).unwrap_or_default());
+    let replay = Replay::run(&trace.settings, &trace.actions).ok()?;
+    let mut run = Run::from(&replay);
+    if let Some(marks) = subject.lasso.filter(|it| it.is_violation && subject.liveness.is_none()) {
+        // As in the output of `raftcheck check`, the violating step is the last one before the faults end.
+        let place = marks.faults_end.saturating_sub(1).min(run.steps.len().checked_sub(1)?);
+        run.violation = Some((place, [Property::CanRecover].into_iter().collect()));
+        (run.contradicted, run.loop_start) = (None, marks.loop_start);
+    }
+    of_run(configuration, path, &replay, run)
 }
 
-fn of_run(configuration: &str, path: &Path, replay: &Replay) -> Option<Counterexample> {
-    let (place, broken) = replay.violation()?;
+fn of_run(configuration: &str, path: &Path, replay: &Replay, run: Run) -> Option<Counterexample> {
+    let (place, broken) = run.violation?;
     let describe = |servers: &[_]| servers.iter().map(describe_server).collect::<Vec<_>>();
     let step = |step: &ReplayedStep| RunStep {
         action: describe_action(&step.action),
@@ -119,9 +130,9 @@ fn of_run(configuration: &str, path: &Path, replay: &Replay) -> Option<Counterex
         steps: replay.steps.iter().map(step).collect(),
         states: states.collect(),
         violation: place + 1,
-        contradicts: replay.contradicted().map(|earlier| earlier + 1),
-        svg: svg(replay, "", Theme::Auto),
-        mermaid: mermaid(replay),
+        contradicts: run.contradicted.map(|earlier| earlier + 1),
+        svg: svg(run.clone(), "", Theme::Auto),
+        mermaid: mermaid(run),
     })
 }
 

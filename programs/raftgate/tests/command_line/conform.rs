@@ -4,7 +4,13 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Output;
 
+use raft_checker::config::QueriedConfig;
+use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::query::{Kind, Query};
+use raft_checker::runs::lasso::Lasso;
+use raft_core::Paper;
 use raft_testing::{corpus, json, stderr, stdout};
+use raft_trace::ClusterTrace;
 
 use super::conform_traces::too_many_reads;
 
@@ -78,6 +84,23 @@ fn a_trace_that_conforms_ends_with_0() {
     assert_eq!(output.status.code(), Some(0), "{out}{}", stderr(&output));
     assert!(out.contains("CONFORMS: "), "{out}");
     fits(&out);
+}
+
+#[test]
+fn a_saved_lasso_replays_on_the_production_node() {
+    let settings = QueriedConfig::named("lasso").config.settings;
+    let query = Query::parse(Kind::Liveness, "eventually n1 leads", settings.servers).unwrap();
+    let stem = ClusterTrace { settings, about: String::new(), actions: Vec::new() };
+    let lasso = Lasso::find(&stem, Some(&query), &Paper, Fairness::default());
+    let lasso = lasso.expect("another server can lead for ever");
+    assert!(lasso.marks.loop_start.is_some());
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("lasso.jsonl");
+    fs::write(&path, lasso.to_bytes(query.subject())).expect("it can be written");
+    let output = conform(&["--trace", &path.display().to_string()]);
+    let out = stdout(&output);
+    assert_eq!(output.status.code(), Some(0), "{out}{}", stderr(&output));
+    assert!(out.contains("CONFORMS: "), "{out}");
 }
 
 #[test]

@@ -67,12 +67,19 @@ fn show_configuration(out: &mut String, changes: &Changes) {
         let _ = writeln!(out, "    is not in the baseline\n");
         return;
     }
+    let (of_liveness, counts): (Vec<_>, Vec<_>) =
+        counts.iter().partition(|it| it.liveness_property().is_some());
+    for change in &of_liveness {
+        let _ = writeln!(out, "{}", wrap(&liveness(change), "  "));
+    }
     match example {
         Some(step) => show_step(out, step),
         None if transitions.is_empty() => {}
         None => out.push_str("  the baseline's example transitions are unchanged\n"),
     }
-    out.push_str("  counts\n");
+    if of_liveness.is_empty() || changes.other_states || !counts.is_empty() {
+        out.push_str("  counts\n");
+    }
     if changes.other_states && counts.is_empty() {
         let _ = writeln!(out, "    the number of states is unchanged, but the states differ");
     }
@@ -122,6 +129,17 @@ fn show_rest(out: &mut String, all: usize, what: &str) {
     if all > MAX_SHOWN {
         let _ = writeln!(out, "    and {} more {what}", all - MAX_SHOWN);
     }
+}
+
+fn liveness(change: &Change<u64>) -> String {
+    let how = |in_every_fair_run: u64| {
+        if in_every_fair_run == 0 { "only with probability 1" } else { "in every fair run" }
+    };
+    let property = change.liveness_property().unwrap_or(&change.name);
+    let before =
+        change.before.map_or("was not checked".to_owned(), |it| format!("held {}", how(it)));
+    let now = change.now.map_or("is not checked".to_owned(), |it| format!("holds {}", how(it)));
+    format!("{property} {before}, and now {now}")
 }
 
 fn numbers(change: &Change<u64>) -> String {

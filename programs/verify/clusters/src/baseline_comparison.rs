@@ -8,11 +8,12 @@ use std::path::PathBuf;
 
 use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Checked, Options, Strategy, Task, check_task};
+use raft_checker::check::{Checked, LivenessReport, Options, Strategy, Task, check_task};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, QueriedConfig};
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
+use raft_checker::node_properties::fair_runs::Answer;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
@@ -75,7 +76,8 @@ impl Comparison {
         checked.report.peak_bytes = peak_bytes;
         let listed = std::mem::take(&mut behaviour.listed);
         let entry = Entry::new(&checked.report, behaviour);
-        if let Some(entry) = entry.filter(|_| checked.report.verdict == Verdict::Holds) {
+        if let Some(mut entry) = entry.filter(|_| checked.report.verdict == Verdict::Holds) {
+            record_liveness(&mut entry, &checked);
             if let Some(mut changes) = Changes::between(before, &entry, &listed) {
                 self.find_example(&mut changes, config, &transitions);
                 self.changes.extend(self.baseline.is_some().then_some(changes));
@@ -90,17 +92,18 @@ impl Comparison {
 
     /// Model-checks each configuration with the search options of the baseline, and prints its table row when it
     /// finishes. Stops after the first violation. If `limits_growth` is set, a search that grows far beyond its size in
-    /// the baseline is aborted.
+    /// the baseline is aborted. Returns the reports, and the answers for `can-recover`.
     pub(crate) fn explore_each(
         &mut self,
         chosen: &[QueriedConfig],
         limits_growth: bool,
         watch: &mut Watch<'_>,
         out: &mut Output,
-    ) -> Result<Vec<Report>, Error> {
+    ) -> Result<(Vec<Report>, Vec<LivenessReport>), Error> {
         let strategy = Strategy::Stateright(stateright::Strategy::Dfs);
         let options = Options { strategy, threads: watch.threads(), symmetry: true, network: None };
         let mut reports: Vec<Report> = Vec::new();
+        let mut recovery = Vec::new();
         out.print(&table::header());
         for task in chosen.iter().map(Task::new) {
             if watch.is_interrupted()
@@ -114,6 +117,7 @@ impl Comparison {
             let checked = self.explore(&task, &place, options, watch)?;
             let idle: String =
                 queries::idle_actions(&checked).map(|it| wrap(&it, "") + "\n").collect();
+            recovery.extend(checked.recovery);
             let mut report = checked.report;
             if let Some(limit) = watch.growth_limit {
                 limit.explain(&mut report);
@@ -121,7 +125,7 @@ impl Comparison {
             out.print(&(table::row(&report, strategy) + &idle));
             reports.push(report);
         }
-        Ok(reports)
+        Ok((reports, recovery))
     }
 
     fn accepted(&self, config: &BoundedConfig, options: Options) -> Option<&Entry> {
@@ -190,6 +194,17 @@ impl Comparison {
     pub fn write(&self) -> Result<(), Error> {
         let Some(file) = &self.transitions else { return Ok(()) };
         Ok(file.write(self.lines.concat().as_bytes())?)
+    }
+}
+
+/// Adds the answers for `can-recover` and for the liveness queries to a baseline entry. The queries are numbered, because
+/// not every query has a name.
+fn record_liveness(entry: &mut Entry, checked: &Checked) {
+    let of_queries = (1..).zip(checked.queries.iter().filter_map(|it| it.liveness.as_ref()));
+    let of_queries = of_queries.map(|(number, it)| (format!("liveness-query-{number}"), it));
+    let of_recovery = checked.recovery.iter().map(|it| ("can-recover".to_owned(), it));
+    for (property, report) in of_recovery.chain(of_queries) {
+        entry.record_liveness(&property, report.answer == Answer::EveryFairRun);
     }
 }
 

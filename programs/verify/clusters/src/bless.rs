@@ -57,7 +57,8 @@ pub fn run(
     }
     let mut comparison = Comparison::new(Some((path.to_owned(), baseline.clone())), None);
     let mut out = Output::stdout();
-    let reports = comparison.explore_each(&chosen, false, &mut Watch::new(limits), &mut out)?;
+    let (reports, _) =
+        comparison.explore_each(&chosen, false, &mut Watch::new(limits), &mut out)?;
     let configs = chosen.into_iter().map(|it| it.config).collect_vec();
     let exit = Total::new(&reports, &configs, &[]).exit();
     if exit == Exit::Fine {

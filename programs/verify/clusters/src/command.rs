@@ -28,6 +28,7 @@ use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
 use crate::harm::HarmSearch;
+use crate::liveness::{self, Assumptions};
 use crate::overview::FIGURE_3;
 use crate::verdict::{Total, overall};
 use crate::watch::{SearchArgs, Watch};
@@ -126,11 +127,18 @@ impl Verification<'_> {
         }
         let (chosen, baseline) = (self.configurations()?, Baseline::read(Path::new(BASELINE))?);
         let mut comparison = Comparison::new(Some((BASELINE.into(), baseline)), None);
-        let mut reports = comparison.explore_each(&chosen, true, &mut self.watch, &mut self.out)?;
-        let stored = reports.iter_mut().try_for_each(|report| self.traces.store(report));
-        counterexample::print(&mut self.out, &reports, &self.traces, &|name| Some(name.to_owned()));
+        let (mut reports, mut recovery) =
+            comparison.explore_each(&chosen, true, &mut self.watch, &mut self.out)?;
+        let stored = reports.iter_mut().try_for_each(|report| {
+            let answer = recovery.iter_mut().find(|it| it.config == report.name);
+            self.traces.store(report, answer)
+        });
+        let by_name = |name: &str| Some(name.to_owned());
+        counterexample::print(&mut self.out, &reports, &recovery, &self.traces, &by_name);
         let configs = chosen.into_iter().map(|it| it.config).collect_vec();
-        let total = Total::new(&reports, &configs, comparison.changes());
+        let total = Total::new(&reports, &configs, comparison.changes()).with_recovery(&recovery);
+        let assumptions = &mut Assumptions::default();
+        liveness::print_recovery(&mut self.out, &total, &self.traces, assumptions, &by_name);
         let (sources, thresholds) = read_sources()?;
         let ending = match (steps, total.verdict()) {
             (Verdict::Holds, Verdict::Holds) => {

@@ -2,8 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use raft_checker::check::LivenessReport;
 use raft_checker::evidence::mutants::Mutant;
+use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::runs::corpus::EXTENSION;
+use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;
 use raft_checker::runs::{explanation, trace_file};
 use raft_cli::file::{FileError, probe_folder, write_numbered};
@@ -11,11 +14,14 @@ use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_core::{Paper, Rule};
 use raft_support::text_width;
-use raft_trace::{ClusterTrace, Settings, Subject};
-use raft_view::properties::Property;
+use raft_trace::{ClusterTrace, Subject};
+use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
+use raft_view::run::Run;
 use raft_view::table::table;
 use raft_view::verdict::{Network, Report};
+
+use crate::liveness;
 
 /// The directory in which counterexample traces are saved, or the error that makes it unusable.
 pub struct Traces {
@@ -53,11 +59,38 @@ impl Traces {
         )
     }
 
-    /// Saves the report's counterexample, if it has one, in a new file. Existing files are never overwritten.
-    pub fn store(&self, report: &mut Report) -> Result<(), FileError> {
+    /// Returns an indented line with the command that replays the trace at `path`, or with the reason why no trace was
+    /// saved.
+    pub(crate) fn how_to_replay(&self, path: Option<&str>) -> String {
+        let command = path.map(|it| {
+            format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
+        });
+        command.or_else(|| self.excuse()).map(|line| format!("    {line}\n")).unwrap_or_default()
+    }
+
+    /// Saves the report's counterexample, if it has one, in a new file. Existing files are never overwritten. A violation
+    /// of `can-recover` is saved as the lasso of `recovery`, the answer for the same configuration.
+    pub fn store(
+        &self,
+        report: &mut Report,
+        recovery: Option<&mut LivenessReport>,
+    ) -> Result<(), FileError> {
         let Some(violation) = &report.violation else { return Ok(()) };
-        let text = trace_file::to_bytes(&violation.trace, Subject::default());
-        self.store_text(&report.name.clone(), &text, report)
+        let (name, stem) = (report.name.clone(), &violation.trace);
+        let mut recovery = recovery.filter(|_| report.property == Some(Property::CanRecover));
+        // A distributed or checkpointed search returns only the stem.
+        if let Some(recovery) = recovery.as_deref_mut().filter(|it| it.lasso.is_none()) {
+            recovery.lasso = Lasso::find(stem, None, &Paper, recovery.fairness);
+        }
+        let text = match recovery.as_ref().and_then(|it| it.lasso.as_ref()) {
+            Some(lasso) => lasso.to_bytes(Subject::default()),
+            None => trace_file::to_bytes(stem, Subject::default()),
+        };
+        self.store_text(&name, &text, report)?;
+        if let Some(recovery) = recovery {
+            recovery.trace.clone_from(&report.trace);
+        }
+        Ok(())
     }
 
     /// Saves a counterexample for raft-core or for a mutant (raft-core with an injected bug). Returns a hint with the
@@ -65,13 +98,12 @@ impl Traces {
     pub fn store_and_advise(
         &self,
         name: &str,
-        trace: &ClusterTrace,
+        run: &ExplainedRun<'_>,
         mutant: Option<&Mutant>,
     ) -> Result<String, FileError> {
         let mut subject = Subject::default();
         subject.mutant = mutant.map(|it| it.id.clone());
-        let Some(path) = self.store_file(name, EXTENSION, &trace_file::to_bytes(trace, subject))?
-        else {
+        let Some(path) = self.store_file(name, EXTENSION, &run.to_bytes(subject))? else {
             return Ok(self.excuse().unwrap_or_default() + "\n");
         };
         let path = path.to_string_lossy();
@@ -121,6 +153,7 @@ impl Traces {
 pub fn print(
     out: &mut Output,
     reports: &[Report],
+    recovery: &[LivenessReport],
     traces: &Traces,
     by_name: &dyn Fn(&str) -> Option<String>,
 ) {
@@ -132,7 +165,9 @@ pub fn print(
     let Some(shortest) = violated().min_by_key(order) else {
         return;
     };
-    print_run(out, shortest, by_name);
+    let of_shortest = recovery.iter().find(|it| it.config == shortest.name);
+    let lasso = of_shortest.filter(|_| shortest.property == Some(Property::CanRecover));
+    print_run(out, shortest, lasso.and_then(|it| it.lasso.as_ref()), by_name);
     out.print(&shortest.trace.as_ref().map(|it| traces.how_to_keep(it)).unwrap_or_default());
     if let Some(excuse) = traces.excuse() {
         writeln!(out, "\n{excuse}");
@@ -182,7 +217,12 @@ fn print_never_asked(out: &mut Output, reports: &[Report]) {
     }
 }
 
-fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option<String>) {
+fn print_run(
+    out: &mut Output,
+    report: &Report,
+    lasso: Option<&Lasso>,
+    by_name: &dyn Fn(&str) -> Option<String>,
+) {
     writeln!(out, "\n{} is VIOLATED", report.name);
     let Some(violation) = &report.violation else {
         writeln!(out, "    The search stopped before a trace was built; rerun with higher limits.");
@@ -198,9 +238,11 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
         (false, _) => writeln!(out, "    A shorter counterexample may exist."),
     }
     writeln!(out);
-    match Replay::run(&violation.trace.settings, &violation.trace.actions) {
+    let trace = lasso.map_or_else(|| violation.trace.clone(), liveness::stem);
+    match Replay::run(&trace.settings, &trace.actions) {
         Ok(replay) => {
-            show(out, &replay, (&violation.trace.settings, &Paper), text_width::terminal_width());
+            let run = ExplainedRun::new(&trace, &replay, &Paper, lasso);
+            run.print(out, text_width::terminal_width());
         }
         Err(error) => {
             writeln!(out, "    Cannot replay the trace: {error}. Please report this bug.");
@@ -220,26 +262,91 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option
     }
 }
 
-/// The cluster settings of a run, and the implementation (raft-core, or a mutant with an injected bug) that its servers
-/// execute.
-pub type Servers<'a> = (&'a Settings, &'a dyn Protocol);
-
-/// Prints a run as a table of at most `width` columns, followed by an explanation of its violation, if any, and the
-/// Raft rules that were evaluated.
-pub fn show(out: &mut Output, replay: &Replay, servers: Servers<'_>, width: usize) {
-    show_without_rules(out, replay, servers, width);
-    out.print(&explanation::explain_asked_rules(replay, width));
+/// A run of raft-core or of a mutant, ready to be printed or saved. If it violates `can-recover`, it is the stem of a
+/// lasso, and the whole lasso is shown.
+pub struct ExplainedRun<'a> {
+    trace: &'a ClusterTrace,
+    replay: &'a Replay,
+    protocol: &'a dyn Protocol,
+    lasso: Option<Lasso>,
 }
 
-/// Like [`show`], but omits the list of evaluated Raft rules.
-pub fn show_without_rules(
-    out: &mut Output,
-    replay: &Replay,
-    (settings, protocol): Servers<'_>,
-    width: usize,
-) {
-    if !replay.steps.is_empty() {
-        writeln!(out, "{}", table(replay, width, out.has_colours()));
+impl<'a> ExplainedRun<'a> {
+    /// `replay` must be the replay of `trace` under `protocol`. `lasso` is a counterexample to `can-recover` with that
+    /// stem. If it is `None` and the run violates `can-recover`, a lasso is searched for.
+    pub fn new(
+        trace: &'a ClusterTrace,
+        replay: &'a Replay,
+        protocol: &'a dyn Protocol,
+        lasso: Option<&Lasso>,
+    ) -> ExplainedRun<'a> {
+        let lasso = match lasso {
+            None if is_stuck(replay) => Lasso::find(trace, None, protocol, Fairness::default()),
+            known => known.cloned(),
+        };
+        ExplainedRun { trace, replay, protocol, lasso }
     }
-    out.print(&explanation::explain_clauses(replay, settings, protocol, width));
+
+    /// Returns the lasso, if the run violates `can-recover`.
+    pub fn lasso(&self) -> Option<&Lasso> {
+        self.lasso.as_ref()
+    }
+
+    /// Returns the run for tables and diagrams.
+    pub fn run(&self) -> Run {
+        let Some(lasso) = &self.lasso else { return Run::from(self.replay) };
+        let mut run = lasso.run(self.protocol);
+        let can_recover: PropertySet = [Property::CanRecover].into_iter().collect();
+        let end_of_stem = self.replay.steps.len().checked_sub(1).map(|last| (last, can_recover));
+        run.violation = self.replay.violation().or(end_of_stem);
+        run.contradicted = self.replay.contradicted();
+        run
+    }
+
+    /// Explains the violation, if there is one.
+    pub fn explanation(&self, width: usize) -> String {
+        let ExplainedRun { trace, replay, protocol, .. } = *self;
+        let mut text = explanation::explain_clauses(replay, &trace.settings, protocol, width);
+        let Some(lasso) = &self.lasso else { return text };
+        // A replay assumes the default fairness, under which a loop that random timers leave may be no violation.
+        if !is_stuck(replay) {
+            let when = match replay.steps.len() {
+                0 => "in the initial state".to_owned(),
+                last => format!("at step {last}"),
+            };
+            let sentence = text_width::wrap_to(Property::CanRecover.sentence(), "    ", width);
+            text = format!("{text}X can-recover is violated {when}.\n{sentence}\n");
+        }
+        text + &lasso.explain(width)
+    }
+
+    /// Prints the run as a table of at most `width` columns, followed by an explanation of its violation, if any, and the
+    /// Raft rules that were evaluated.
+    pub fn print(&self, out: &mut Output, width: usize) {
+        self.print_without_rules(out, width);
+        out.print(&explanation::explain_asked_rules(self.replay, width));
+    }
+
+    /// Like [`print`](ExplainedRun::print), but omits the list of evaluated Raft rules.
+    pub fn print_without_rules(&self, out: &mut Output, width: usize) {
+        let run = self.run();
+        if !run.steps.is_empty() {
+            let table = table(run, width, out.has_colours());
+            writeln!(out, "{table}");
+        }
+        out.print(&self.explanation(width));
+    }
+
+    fn to_bytes(&self, subject: Subject) -> Vec<u8> {
+        match &self.lasso {
+            Some(lasso) => lasso.to_bytes(subject),
+            None => trace_file::to_bytes(self.trace, subject),
+        }
+    }
+}
+
+/// Returns whether `can-recover` is among the violations that a replay reports. It is not after a violation of safety.
+fn is_stuck(replay: &Replay) -> bool {
+    let broken = replay.violation().map_or_else(|| replay.broken_in_last_state(), |it| it.1);
+    broken.contains(Property::CanRecover)
 }

@@ -36,7 +36,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> 
     });
     let mut report = checked?.report;
     report.peak_bytes = peak_bytes;
-    let stored = traces.store(&mut report);
+    let stored = traces.store(&mut report, None);
 
     let (reports, configs) = ([report], [chosen.config]);
     let total = Total::new(&reports, &configs, &[]).verbose(args.verbose);
@@ -45,7 +45,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> 
         out.print(&overview::cluster(&configs[0], &reports[0]));
     } else {
         out.print(&table::results(&reports, strategy));
-        counterexample::print(&mut out, &reports, &traces, &|name| Some(name.to_owned()));
+        counterexample::print(&mut out, &reports, &[], &traces, &|name| Some(name.to_owned()));
         out.print(&total.numbers());
     }
     out.print(&total.properties(NEXT));

@@ -21,7 +21,7 @@ use raft_verify::claims::paragraph;
 use raft_verify::wrong_step;
 use raft_view::protocol::Protocol;
 
-use crate::counterexample::{self, Traces};
+use crate::counterexample::{ExplainedRun, Traces};
 use crate::error::Error;
 
 /// The time limit for searching one configuration, and the total time after which no further configuration is started.
@@ -110,13 +110,13 @@ impl HarmSearch<'_> {
         let (replay, cause) =
             damage::replay(trace, self.mutant).map_err(|error| Error::unusable(name, &error))?;
         writeln!(out, "\nA cluster-level counterexample, starting from empty disks ({name}):\n");
-        let servers = (&trace.settings, damage::protocol(self.mutant) as _);
-        counterexample::show_without_rules(out, &replay, servers, terminal_width());
+        let run = ExplainedRun::new(trace, &replay, damage::protocol(self.mutant), None);
+        run.print_without_rules(out, terminal_width());
         if let Some((place, fault)) = cause {
             let cause = format!("Step {} violates {}: {}.", place + 1, fault.name(), fault.wrong());
             writeln!(out, "{}", wrap(&cause, ""));
         }
-        let advice = self.traces.store_and_advise(&format!("{name}-damage"), trace, self.mutant)?;
+        let advice = self.traces.store_and_advise(&format!("{name}-damage"), &run, self.mutant)?;
         write!(out, "\n{advice}");
         Ok(())
     }

@@ -25,7 +25,7 @@
 //! | updating the baseline and the generated files | `bless`, `regenerate` |
 //! | showing how behaviour has changed | `baseline_changes`, `blessed_core` |
 //! | limiting and scheduling searches | `growth_limit`, `memory`, `side_by_side` |
-//! | formatting results and errors | `table`, `queries`, `error` |
+//! | formatting results and errors | `table`, `queries`, `liveness`, `error` |
 //!
 //! The modules are public only so that `raftcheck` can use them. They are hidden from the documentation because they
 //! are not a stable API.
@@ -51,6 +51,8 @@ pub mod growth_limit;
 pub mod harm;
 #[doc(hidden)]
 pub mod keep;
+#[doc(hidden)]
+pub mod liveness;
 #[doc(hidden)]
 pub mod memory;
 #[doc(hidden)]

@@ -4,13 +4,13 @@ use raft_checker::check::{Checked, QueryReport};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::EXTENSION;
+use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::{Replay, ReplayError};
-use raft_cli::options::shell_word;
+use raft_checker::runs::trace_file;
 use raft_cli::output::Output;
 use raft_core::{Paper, Payload};
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
-use raft_view::Viewed as _;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
@@ -19,64 +19,77 @@ use raft_view::verdict::Verdict;
 
 use crate::counterexample::Traces;
 use crate::error::Error;
+use crate::liveness::{self, Assumptions};
 
-/// Saves the query's counterexample, or its example run to a reachable state, if there is one, in a new trace file, and
-/// records the path in the report.
+/// Saves the query's counterexample, its example run to a reachable state, or the lasso that shows why it holds only
+/// with probability 1, in a new trace file, and records the path in the report.
 pub fn store(
     report: &mut QueryReport,
     mutant: Option<&Mutant>,
     traces: &Traces,
 ) -> Result<(), Error> {
-    let Some(run) = &report.run else { return Ok(()) };
-    let (mut subject, mut text) = (report.query.subject(), Vec::new());
+    // A distributed or checkpointed search returns only the stem.
+    if let (Some(stem), Some(answer)) = (&report.run, &mut report.liveness)
+        && answer.lasso.is_none()
+    {
+        answer.lasso = Lasso::find(stem, Some(&report.query), protocol(mutant), answer.fairness);
+    }
+    let mut subject = report.query.subject();
     subject.mutant = mutant.map(|it| it.id.clone());
-    run.write_with(subject, &mut text).expect("a vector takes everything");
-    let path = traces.store_file(
-        &format!("{}-{}", report.config, kind(&report.query)),
-        EXTENSION,
-        &text,
-    )?;
-    report.trace = path.map(|it| it.display().to_string());
+    let text = match (lasso(report), &report.run) {
+        (Some(lasso), _) => lasso.to_bytes(subject),
+        (None, Some(run)) => trace_file::to_bytes(run, subject),
+        (None, None) => return Ok(()),
+    };
+    let name = format!("{}-{}", report.config, kind(&report.query));
+    report.trace = traces.store_file(&name, EXTENSION, &text)?.map(|it| it.display().to_string());
+    if let Some(answer) = &mut report.liveness {
+        answer.trace.clone_from(&report.trace);
+    }
     Ok(())
 }
 
-/// Prints each query with its verdict. A counterexample is printed step by step; for an example of a reachable state,
-/// only the final values and the replay command are printed.
+/// Returns the lasso that belongs to the verdict on a liveness query.
+fn lasso(report: &QueryReport) -> Option<&Lasso> {
+    let is_decided = matches!(report.verdict, Verdict::Holds | Verdict::Violated);
+    report.liveness.as_ref()?.lasso.as_ref().filter(|_| is_decided)
+}
+
+/// Prints each query with its verdict. A counterexample or a lasso is printed step by step; for an example of a
+/// reachable state, only the final values and the replay command are printed.
 pub fn print(
     out: &mut Output,
     reports: &[QueryReport],
     mutant: Option<&Mutant>,
     traces: &Traces,
+    assumptions: &mut Assumptions,
 ) -> Result<(), Error> {
     let mut follows_short_line = false;
     for report in reports {
-        let is_short =
-            report.query.name.is_some() && report.run.is_none() && report.notes.is_empty();
+        let has_details =
+            report.run.is_some() || report.liveness.is_some() || !report.notes.is_empty();
+        let is_short = report.query.name.is_some() && !has_details;
         let gap = if is_short && follows_short_line { "" } else { "\n" };
         follows_short_line = is_short;
         writeln!(out, "{gap}{}", wrap(&headline(report), ""));
+        if let Some(answer) = &report.liveness {
+            assumptions.print(out, &name(&report.query), answer);
+        }
         for note in &report.notes {
             writeln!(out, "{}", wrap(note, "    "));
         }
-        let Some(trace) = &report.run else { continue };
-        let replay = replay(trace, mutant).map_err(|it| Error::unusable(&report.config, &it))?;
-        if report.verdict == Verdict::Violated && !replay.steps.is_empty() {
-            let table = table(violating(&replay), terminal_width(), out.has_colours());
-            writeln!(out, "\n{table}");
+        if let Some(lasso) = lasso(report) {
+            let at_end = report.run.as_ref().map(|it| values(it.actions.len(), &report.values));
+            writeln!(out);
+            liveness::print_lasso(out, lasso, protocol(mutant), &at_end.unwrap_or_default());
+        } else if let Some(trace) = &report.run {
+            let replay =
+                replay(trace, mutant).map_err(|it| Error::unusable(&report.config, &it))?;
+            print_run(out, report, violating(&replay));
+        } else {
+            continue;
         }
-        out.print(&values(&replay, &report.values));
-        if report.verdict == Verdict::Violated {
-            out.print(&no_op_legend(&replay));
-            let protocol = mutant.map_or(&Paper as &dyn Protocol, |it| it);
-            let stall = report.query.describe_stall(trace, protocol, terminal_width());
-            out.print(&stall.map(|it| it + "\n").unwrap_or_default());
-        }
-        let command = report.trace.as_ref().map(|it| {
-            format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
-        });
-        if let Some(line) = command.or(traces.excuse()) {
-            writeln!(out, "    {line}");
-        }
+        out.print(&traces.how_to_replay(report.trace.as_deref()));
         if let Some(path) = report.trace.as_ref().filter(|_| report.verdict == Verdict::Violated) {
             out.print(&traces.how_to_keep(path));
         }
@@ -84,8 +97,22 @@ pub fn print(
     Ok(())
 }
 
-pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport) -> String {
-    let result = match (query.kind, verdict) {
+fn print_run(out: &mut Output, report: &QueryReport, run: Run) {
+    let (steps, legend) = (run.steps.len(), no_op_legend(&run));
+    let is_violated = report.verdict == Verdict::Violated;
+    if is_violated && steps > 0 {
+        let table = table(run, terminal_width(), out.has_colours());
+        writeln!(out, "\n{table}");
+    }
+    out.print(&values(steps, &report.values));
+    if is_violated {
+        out.print(&legend);
+    }
+}
+
+pub fn headline(report: &QueryReport) -> String {
+    let QueryReport { config, query, verdict, reason, .. } = report;
+    let plain = match (query.kind, verdict) {
         (_, Verdict::Incomplete) => "is undecided, because not every state was visited",
         (_, Verdict::Violated) => "is VIOLATED",
         (Kind::Invariant | Kind::Liveness, Verdict::Holds) => "HOLDS",
@@ -93,30 +120,43 @@ pub fn headline(QueryReport { config, query, verdict, reason, .. }: &QueryReport
         (_, Verdict::Holds) => "is REACHABLE",
         (_, Verdict::Vacuous) => "is UNREACHABLE",
     };
-    let reason = reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-    let name = query.name.clone().filter(|_| *verdict != Verdict::Violated);
-    let subject = name.unwrap_or_else(|| format!("`{}`", query.text));
+    let of_liveness = report.liveness.as_ref().map(|it| liveness::result(it, *verdict));
+    let result = of_liveness.as_deref().unwrap_or(plain);
+    let reason = reason.as_ref().filter(|_| *verdict == Verdict::Vacuous);
+    let reason = reason.map(|it| format!(": {it}")).unwrap_or_default();
+    let subject =
+        if *verdict == Verdict::Violated { format!("`{}`", query.text) } else { name(query) };
     format!("{config}: {subject} {result}{reason}.")
+}
+
+/// Returns the name of a query, or its text if it has no name.
+pub(crate) fn name(query: &Query) -> String {
+    query.name.clone().unwrap_or_else(|| format!("`{}`", query.text))
 }
 
 /// Returns a legend for the first no-op entry in the final logs of a run, or an empty string if there is none. The
 /// notation for a no-op entry could be mistaken for a negative number.
-pub fn no_op_legend(replay: &Replay) -> String {
-    let servers = &replay.steps.last().map_or(&replay.start, |it| &it.after).servers;
-    let mut entries = servers.iter().flat_map(|it| it.view().log.entries.into_owned());
+pub fn no_op_legend(run: &Run) -> String {
+    let servers = run.steps.last().map_or(&run.start, |it| &it.after);
+    let mut entries = servers.iter().flat_map(|it| it.log.entries.iter());
     entries.find(|it| it.payload == Payload::Noop).map_or_else(String::new, |it| {
         format!("    The entry -{0} is the no-op that the leader of term {0} appends.\n", it.term)
     })
 }
 
-/// Formats the values of a query's expressions in the final state of a run.
-pub fn values(replay: &Replay, values: &[String]) -> String {
-    let moment = match replay.steps.len() {
+/// Formats the values of a query's expressions after this many steps of a run.
+pub fn values(steps: usize, values: &[String]) -> String {
+    let moment = match steps {
         0 => "In the initial state".to_owned(),
         last => format!("After step {last}"),
     };
     let separator = if values.is_empty() { "" } else { ": " };
     wrap(&format!("{moment}{separator}{}.", values.join(", ")), "    ") + "\n"
+}
+
+/// Returns the mutant if there is one, and otherwise raft-core.
+pub fn protocol(mutant: Option<&Mutant>) -> &dyn Protocol {
+    mutant.map_or(&Paper as &dyn Protocol, |it| it)
 }
 
 pub fn replay(trace: &ClusterTrace, mutant: Option<&Mutant>) -> Result<Replay, ReplayError> {

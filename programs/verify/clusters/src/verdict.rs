@@ -5,9 +5,11 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_checker::check::{QueryReport, Strategy};
+use raft_checker::check::{LivenessReport, QueryReport, Strategy};
 use raft_checker::config::BoundedConfig;
+use raft_checker::control::StopReason;
 use raft_checker::evidence::baseline::Changes;
+use raft_checker::node_properties::fair_runs::Answer;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
@@ -15,7 +17,7 @@ use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
-use crate::{overview, table};
+use crate::{liveness, overview, queries, table};
 
 /// The combined result of all configurations in a run.
 pub struct Total<'a> {
@@ -27,6 +29,8 @@ pub struct Total<'a> {
     /// The differences from the baseline.
     pub changes: &'a [Changes],
     pub queries: &'a [QueryReport],
+    /// The answers for `can-recover`, of the configurations that check it.
+    pub recovery: &'a [LivenessReport],
     /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
     /// properties only briefly.
     is_brief: bool,
@@ -48,6 +52,8 @@ pub struct Json<'a> {
     baseline_changes: &'a [Changes],
     configs: &'a [Report],
     queries: &'a [QueryReport],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    recovery: &'a [LivenessReport],
 }
 
 impl<'a> Total<'a> {
@@ -66,6 +72,7 @@ impl<'a> Total<'a> {
             missed: all(|report| &report.properties_missed),
             changes,
             queries: &[],
+            recovery: &[],
             is_brief: false,
             is_simulation: false,
             is_verbose: true,
@@ -74,6 +81,10 @@ impl<'a> Total<'a> {
 
     pub fn with_queries(self, queries: &'a [QueryReport], has_overrides: bool) -> Total<'a> {
         Total { queries, is_brief: has_overrides || !queries.is_empty(), ..self }
+    }
+
+    pub fn with_recovery(self, recovery: &'a [LivenessReport]) -> Total<'a> {
+        Total { recovery, ..self }
     }
 
     pub fn of_strategy(self, strategy: Strategy) -> Total<'a> {
@@ -118,6 +129,7 @@ impl<'a> Total<'a> {
             baseline_changes: self.changes,
             configs: self.reports,
             queries: self.queries,
+            recovery: self.recovery,
         }
     }
 
@@ -152,18 +164,43 @@ impl<'a> Total<'a> {
             Verdict::Holds if self.is_brief => {
                 let own = if self.queries.is_empty() { "" } else { "your queries, and " };
                 let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
-                let _ = writeln!(
-                    out,
-                    "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested."
-                );
+                out += &self.holds(&format!(
+                    "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested"
+                ));
             }
             Verdict::Vacuous => out += &self.vacuous(),
-            Verdict::Holds => {
-                out += &wrap(&format!("HOLDS: {}", self.what_was_tested()), "");
-                out.push('\n');
-            }
+            Verdict::Holds => out += &self.holds(&format!("HOLDS: {}", self.what_was_tested())),
         }
         out
+    }
+
+    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1.
+    fn holds(&self, claim: &str) -> String {
+        let probable = self.only_with_probability_one().into_iter();
+        let probable = probable.map(|(_, property)| property).unique().join(", ");
+        let limit = if probable.is_empty() { "" } else { "; only with probability 1: " };
+        wrap(&format!("{claim}{limit}{probable}."), "") + "\n"
+    }
+
+    /// Returns the liveness properties that hold with probability 1 but not in every fair run, each after the name of its
+    /// configuration.
+    pub fn only_with_probability_one(&self) -> Vec<(&'a str, String)> {
+        let of_recovery = self.recovery.iter();
+        let of_recovery =
+            of_recovery.filter(|it| liveness::recovery_verdict(self, it) == Some(Verdict::Holds));
+        let of_recovery = of_recovery.map(|it| (it, Property::CanRecover.name().to_owned()));
+        let of_queries = self.queries.iter().filter(|it| it.verdict == Verdict::Holds);
+        let of_queries =
+            of_queries.filter_map(|it| Some((it.liveness.as_ref()?, queries::name(&it.query))));
+        let all = of_recovery.chain(of_queries);
+        let probable = all.filter(|(it, _)| it.answer == Answer::ProbabilityOne);
+        probable.map(|(it, property)| (it.config.as_str(), property)).collect()
+    }
+
+    /// Returns the answers for the liveness properties of a configuration.
+    pub fn liveness(&self, config: &str) -> Vec<&'a LivenessReport> {
+        let of_queries = self.queries.iter().filter_map(|it| it.liveness.as_ref());
+        self.recovery.iter().chain(of_queries).filter(|it| it.config == config).collect()
     }
 
     /// Returns the statistics of the searches.
@@ -221,21 +258,26 @@ impl<'a> Total<'a> {
         };
         let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
         if tested == all {
-            return format!("all {all} properties were tested, {bounds}.");
+            return format!("all {all} properties were tested, {bounds}");
         }
         let counts = format!("{tested} of {all} properties were tested, {bounds}");
         if !self.is_verbose {
-            return counts + ".";
+            return counts;
         }
         format!(
-            "{counts}: {}; not tested here (their witness did not occur): {}.",
+            "{counts}: {}; not tested here (their witness did not occur): {}",
             names(self.tested),
             names(self.not_tested()),
         )
     }
 
     fn incomplete(&self) -> String {
-        let mut out = "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned();
+        let mut incomplete = self.reports.iter().filter(|it| it.verdict == Verdict::Incomplete);
+        let mut out = if self.not_begun.is_empty() && incomplete.all(|it| self.is_undecided(it)) {
+            "INCOMPLETE: a liveness property could not be decided.\n".to_owned()
+        } else {
+            "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned()
+        };
         for report in self.reports {
             if let Some(reason) = report.incomplete_because {
                 let _ = writeln!(out, "{}", wrap(&format!("{}: {reason}", report.name), "    "));
@@ -246,6 +288,23 @@ impl<'a> Total<'a> {
             let _ = writeln!(out, "{}", wrap(&not_begun, "    "));
         }
         out
+    }
+
+    /// Returns whether a configuration is incomplete because of an undecided liveness property, and not because its
+    /// search was stopped.
+    fn is_undecided(&self, report: &Report) -> bool {
+        let because = report.incomplete_because.unwrap_or_default();
+        let stops = [
+            StopReason::TimeLimit,
+            StopReason::MemoryLimit,
+            StopReason::DiskLimit,
+            StopReason::Interrupted,
+        ];
+        let is_stopped = self.is_simulation || stops.iter().any(|it| it.sentence() == because);
+        // Only a search that has visited every state has a hash.
+        let is_cause = |reason: &str| report.states_hash.is_some() || because.contains(reason);
+        let answers = self.liveness(&report.name);
+        !is_stopped && answers.iter().filter_map(|it| it.reason.as_deref()).any(is_cause)
     }
 
     fn vacuous(&self) -> String {

@@ -36,6 +36,10 @@ pub const SCHEMA: u64 = 2;
 /// releases up to 0.4.0 lack it.
 const SIGNALS: &str = "signals";
 
+/// The suffix of the keys under which an entry records the answer for a liveness property: 1 if it holds in every fair
+/// run, and 0 if it holds only with probability 1. Entries written by releases up to 0.5.0 lack these keys.
+const IN_EVERY_FAIR_RUN: &str = "-in-every-fair-run";
+
 const HEAD: &str = "\
 # What the explorations have found, as it was accepted last. Written by `raftcheck bless`; do not edit.
 # Read the difference before you accept it: every changed number is a changed behaviour. `states-hash`
@@ -245,6 +249,12 @@ impl Entry {
         })
     }
 
+    /// Records how a liveness property holds. `property` must be valid as a bare key of TOML.
+    #[doc(hidden)]
+    pub fn record_liveness(&mut self, property: &str, in_every_fair_run: bool) {
+        self.counts.insert(format!("{property}{IN_EVERY_FAIR_RUN}"), in_every_fair_run.into());
+    }
+
     /// Returns whether the example of any class has the same server state and input as `step`.
     pub fn has_example_like(&self, step: &Example) -> bool {
         self.classes.values().any(|class| class.example.has_cause_of(step))
@@ -334,6 +344,14 @@ pub struct Change<T> {
     pub now: Option<T>,
 }
 
+impl Change<u64> {
+    /// Returns the liveness property, if this count is the answer that [`Entry::record_liveness`] has recorded for it.
+    #[doc(hidden)]
+    pub fn liveness_property(&self) -> Option<&str> {
+        self.name.strip_suffix(IN_EVERY_FAIR_RUN)
+    }
+}
+
 /// A transition that differs from the baseline. If both versions are present, they have the same server state and
 /// input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -369,6 +387,7 @@ impl Changes {
         };
         let Some(before) = before else { return Some(changes) };
         changes.counts = differences(&before.counts, &now.counts, |a, b| a == b, |n| *n);
+        changes.counts.retain(|it| it.before.is_some() || it.liveness_property().is_none());
         changes.rules = differences(&before.rules, &now.rules, |a, b| a == b, |answers| *answers);
         let is_same = |a: &Class, b: &Class| (a.count, a.hash) == (b.count, b.hash);
         changes.transitions =
