@@ -24,6 +24,7 @@ use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
 use crate::config::script::Start;
 use crate::node_properties::can_recover::KnownRecoveries;
+use crate::node_properties::property_checks::check_recovery;
 use crate::runs::replay::Replay;
 
 /// The model of a bounded configuration, under the paper's rules.
@@ -83,8 +84,14 @@ impl StaterightModel {
         used: Used,
         (mut broken, mut witnessed): (PropertySet, WitnessSet),
     ) -> StaterightState {
-        if self.config.checks_futures() {
-            let found = self.config.check_futures(&Paper, &cluster, &self.known_recoveries);
+        let config = &self.config;
+        let results = [
+            config.runs_schedules().then(|| config.check_schedules(&Paper, &cluster)),
+            config.recover.then(|| {
+                check_recovery(&config.settings, &Paper, &cluster, &self.known_recoveries)
+            }),
+        ];
+        for found in results.into_iter().flatten() {
             broken.extend(found.0);
             witnessed.extend(found.1);
         }

@@ -20,11 +20,13 @@ use super::task::{Options, Strategy, Task};
 use crate::cluster::asked_rules::Noting;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::Server;
+use crate::node_properties::fair_runs::Outcome;
 use crate::query::goals::Goals;
 use crate::query::{Kind, Query};
 use crate::search::bounded_cluster::{
     BoundedCluster, BoundedModel, as_actions, broken_properties, down_within_steps, model_of,
 };
+use crate::search::fair_graphs::recorded_outcome;
 use crate::search::run_translation::actions;
 use crate::search::simulation::{Simulated, Simulation};
 
@@ -58,6 +60,8 @@ pub(super) struct Explored {
     pub(super) complete: bool,
     /// The field of a server that grows without bound, if the search detected one.
     pub(super) growing_counter: Option<String>,
+    /// What other processes, or this search before its checkpoint, have found in the fair runs of any property.
+    pub(super) outcome_elsewhere: Outcome,
 }
 
 /// Runs the search that `options` select. `scale` applies only to the search over any network.
@@ -74,9 +78,10 @@ pub(super) fn explore(
         (None, Network::Any) => over_any_network(task, options, scale, control, look),
         (None, Network::Bounded) => Ok(over_bounded_network(task, options, control, look)),
     };
-    // Queries are not cancelled in a checkpointed or distributed search: a checkpoint or another process would treat a
+    // Nothing is cancelled in a checkpointed or distributed search: a checkpoint or another process would treat a
     // state whose evaluation was cancelled as checked.
-    if task.queries.is_empty() || scale.checkpoints.is_some() || scale.hosts.is_some() {
+    let may_take_long = task.config.recover || !task.queries.is_empty();
+    if !may_take_long || scale.checkpoints.is_some() || scale.hosts.is_some() {
         return search();
     }
     let mut explored = task.cancellation.during(control, search)?;
@@ -127,6 +132,7 @@ fn by_simulation(
         other_runs: runs.into_iter().map(|(_, run)| run).collect(),
         complete: false,
         growing_counter: None,
+        outcome_elsewhere: Outcome::REACHED,
     }
 }
 
@@ -138,8 +144,10 @@ fn over_any_network(
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
     // The identity ensures that a checkpoint or another process belongs to the same program and configuration.
-    let identity =
-        fingerprint((scale.identity, format!("{:?}", (task.config, task.queries, task.skipped))));
+    let identity = fingerprint((
+        scale.identity,
+        format!("{:?}", (task.config, task.queries, task.skipped, task.fairness)),
+    ));
     let scale = Scale { identity, ..scale.clone() };
     let rules = Noting::default();
     let system = || Arc::new(task.system(Network::Any, Arc::new(rules.clone())).watching_growth());
@@ -197,6 +205,11 @@ fn over_any_network(
         other_runs: Vec::new(),
         complete: outcome.complete,
         growing_counter: system.growing_counter().map(str::to_owned),
+        outcome_elsewhere: if is_partial(&scale) {
+            recorded_outcome(outcome.findings)
+        } else {
+            Outcome::REACHED
+        },
     })
 }
 
@@ -261,6 +274,7 @@ fn over_bounded_network(
         other_runs: Vec::new(),
         complete,
         growing_counter: None,
+        outcome_elsewhere: Outcome::REACHED,
     }
 }
 

@@ -25,6 +25,7 @@ use crate::query::liveness::{Future, Pending};
 use crate::query::run_states::RunStates;
 use crate::search;
 use crate::search::bounded_cluster::{BoundedCluster, model_of};
+use crate::search::fair_graphs::FairGraphs;
 use crate::search::run_translation::actions;
 
 /// Checks the two cases of liveness that the main search misses: states within the script, and faults after the
@@ -39,10 +40,11 @@ pub(super) fn complete(
     for query in task.queries.iter().filter(|it| it.liveness.is_some()) {
         let actions = actions(task.config, &*protocol, Vec::new());
         let script = ClusterTrace { settings: settings.clone(), about: String::new(), actions };
-        let mut run = query.first_evidence(&script, &*protocol).map(|_| script.actions.clone());
+        let mut run = task.first_evidence(query, &script).map(|_| script.actions.clone());
         if run.is_none() && explored.complete && !explored.violated && needs_search(query) {
-            (run, explored.complete) =
-                search(task, query, &script.actions, options.threads, control);
+            let search = || search(task, query, &script.actions, options, control);
+            (run, explored.complete) = task.cancellation.during(control, search);
+            explored.complete &= !task.cancellation.has_happened();
         }
         explored.violated |= run.is_some();
         explored.other_runs.extend(run);
@@ -61,7 +63,7 @@ fn search(
     task: &Task<'_>,
     query: &Query,
     script: &[Action],
-    threads: usize,
+    Options { threads, symmetry, .. }: Options,
     control: &Control,
 ) -> (Option<Vec<Action>>, bool) {
     let Some(liveness) = query.liveness.clone() else { return (None, true) };
@@ -69,13 +71,15 @@ fn search(
     let start = Cluster::boot(&settings, &*protocol);
     let pending = RunStates::of(start, &settings, &*protocol, script).pending(&liveness);
     // Symmetry reduction would rename the servers of a state, but not the servers in the pending obligations.
-    let symmetry = liveness.variables.iter().all(|it| it.domain != Domain::Servers);
+    let symmetry = symmetry && liveness.variables.iter().all(|it| it.domain != Domain::Servers);
     let mut alone = task.clone();
     (alone.queries, alone.skipped) = (std::slice::from_ref(query), PropertySet::all());
     // The system must record the reads of the script, and it does so only if it has a goal.
     let goals = Goals::new(Vec::new(), vec![query.goal.clone()]);
     let system = alone.system_with_goals(Network::Bounded, task.protocol(), goals);
-    let monitor = PendingMonitor { liveness, settings, protocol, known: Mutex::default() };
+    let (graphs, every_run) = (Arc::clone(&task.graphs), task.fairness.every_run);
+    let monitor =
+        PendingMonitor { liveness, settings, protocol, graphs, every_run, known: Mutex::default() };
     let memory = monitor.known().number(pending);
     let model = Arc::new(model_of(system, symmetry));
     let outcome = search::with_monitor(model, (Arc::new(monitor), memory), threads, control);
@@ -88,6 +92,8 @@ struct PendingMonitor {
     liveness: Liveness,
     settings: Settings,
     protocol: SharedProtocol,
+    graphs: Arc<FairGraphs>,
+    every_run: bool,
     known: Mutex<Known>,
 }
 
@@ -131,8 +137,10 @@ impl Monitor<BoundedCluster> for PendingMonitor {
         let mut pending = self.known().sets[usize::try_from(memory).ok()?].clone();
         let (servers, history) = (after.servers(), after.history());
         self.liveness.enter(&mut pending, &servers, history);
-        let future = Future { settings: &self.settings, protocol: &*self.protocol };
-        let stalls = self.liveness.unanswered(future, pending.clone(), &servers, history).is_some();
+        let (runs, every_run) = (self.graphs.of(&self.liveness), self.every_run);
+        let future =
+            Future { settings: &self.settings, protocol: &*self.protocol, runs, every_run };
+        let stalls = self.liveness.judge(future, &pending, &servers, history).is_err();
         let mut known = self.known();
         let next = (!stalls).then(|| known.number(pending));
         known.steps.insert(step, next);

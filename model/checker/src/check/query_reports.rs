@@ -6,15 +6,18 @@ use raft_explore::System as _;
 use raft_explore::any_network::Scale;
 use raft_explore::control::Control;
 use raft_trace::ClusterTrace;
+use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
 use super::exploration::{Explored, explore};
 use super::leads_to;
+use super::liveness_reports::LivenessReport;
 use super::task::{Options, Task};
 use crate::cluster::Cluster;
 use crate::config::BoundedConfig;
 use crate::config::trivial_queries::fixed_by_settings;
+use crate::node_properties::fair_runs::Answer;
 use crate::query::formula::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
 use crate::query::{Kind, Query};
@@ -39,7 +42,11 @@ pub struct QueryReport {
     pub values: Vec<String>,
     /// The path of the trace file for the run. The caller sets it when it writes that file.
     pub trace: Option<String>,
-    /// A run that violates the query or, for a reachability query, reaches its goal.
+    /// For a liveness query, the answer with its assumption and its lasso.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub liveness: Option<LivenessReport>,
+    /// A run that violates the query or, for a reachability query, reaches its goal. For a liveness query, it ends when
+    /// the faults end.
     #[serde(skip)]
     pub run: Option<ClusterTrace>,
 }
@@ -60,10 +67,14 @@ pub(super) fn reports(
         let is_excluded = exclusion.is_some();
         let bit = query.liveness.as_ref().map_or(goals.bit(goal), |it| goals.liveness_bit(it));
         let is_refuted = run.is_some() || explored.findings.broken & bit != 0;
+        let liveness = query.liveness.as_ref();
+        let liveness =
+            liveness.map(|it| LivenessReport::new(task, task.graphs.of(it), explored, is_refuted));
+        let undecided = liveness.as_ref().and_then(|it| it.own_reason);
         let (verdict, reason) = match query.kind {
             Kind::Invariant | Kind::Liveness if is_refuted => (Verdict::Violated, None),
             Kind::Reachable if run.is_some() || was_true(goal) => (Verdict::Holds, None),
-            _ if !is_exhaustive => (Verdict::Incomplete, None),
+            _ if !is_exhaustive || undecided.is_some() => (Verdict::Incomplete, None),
             Kind::Invariant | Kind::Liveness => {
                 let idle = "the bounds ask for an action that never takes effect";
                 let idle = idle_actions.first().map(|_| idle.to_owned());
@@ -88,7 +99,7 @@ pub(super) fn reports(
         };
         let (config, query, values) =
             (config.name.clone(), query.clone(), values.unwrap_or_default());
-        QueryReport { config, query, verdict, reason, notes, values, trace: None, run }
+        QueryReport { config, query, verdict, reason, notes, values, trace: None, liveness, run }
     };
     task.queries.iter().map(report).collect()
 }
@@ -131,6 +142,42 @@ pub(super) fn add_run(
     }
 }
 
+/// Adds the loop to an answer of probability 1, by a second search that demands every fair run.
+pub(super) fn add_loop(
+    QueryReport { query, liveness, .. }: &mut QueryReport,
+    task: &Task<'_>,
+    options: Options,
+    control: &Control,
+) {
+    let Some(report) = liveness.as_mut().filter(|it| it.answer == Answer::ProbabilityOne) else {
+        return;
+    };
+    let strict = Task {
+        queries: std::slice::from_ref(query),
+        skipped: PropertySet::all(),
+        ..task.demanding_every_run()
+    };
+    let Ok(mut explored) = explore(&strict, options, &Scale::default(), control, &mut |_| {})
+    else {
+        return;
+    };
+    leads_to::complete(&strict, options, control, &mut explored);
+    if let Some((mut stem, _)) = deciding_run(&strict, query, &explored) {
+        stem.about =
+            format!("{} has a fair loop in which `{}` fails", task.config.name, query.text);
+        report.add_lasso(task, Some(query), &stem);
+    }
+}
+
+/// Adds the lasso to a violated liveness query, or withdraws the verdict if there is none.
+pub(super) fn add_lasso(report: &mut QueryReport, task: &Task<'_>) {
+    let (Some(liveness), Some(stem)) = (&mut report.liveness, &report.run) else { return };
+    liveness.add_lasso(task, Some(&report.query), stem);
+    if liveness.answer == Answer::Undecided {
+        (report.verdict, report.run, report.values) = (Verdict::Incomplete, None, Vec::new());
+    }
+}
+
 /// Replays the runs of a search on the plain cluster, and returns the first run that decides the query, truncated at
 /// the deciding state. That state may lie within the script.
 fn deciding_run(
@@ -147,7 +194,7 @@ fn deciding_run(
             about: format!("{} {verb} {subject}", task.config.name),
             actions: actions.clone(),
         };
-        let evidence = query.first_evidence(&run, &*task.protocol())?;
+        let evidence = task.first_evidence(query, &run)?;
         run.actions.truncate(evidence.step);
         Some((run, evidence.values))
     })

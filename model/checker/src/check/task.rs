@@ -4,15 +4,19 @@ use std::sync::Arc;
 
 use raft_core::Paper;
 use raft_explore::bounded_network::stateright;
+use raft_trace::ClusterTrace;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 use raft_view::verdict::Network;
 
 use crate::config::{BoundedConfig, QueriedConfig};
-use crate::query::Query;
-use crate::query::cancellation::Cancellation;
+use crate::node_properties::cancellation::Cancellation;
+use crate::node_properties::fair_runs::Fairness;
 use crate::query::goals::Goals;
+use crate::query::liveness::Future;
+use crate::query::{Evidence, Query};
 use crate::search::bounded_cluster::BoundedCluster;
+use crate::search::fair_graphs::FairGraphs;
 
 /// The search strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,19 +66,61 @@ pub struct Task<'a> {
     pub mutant: Option<SharedProtocol>,
     /// Whether to count how often each kind of action takes effect.
     pub counts_actions: bool,
+    /// The settings of the liveness queries and of `can-recover`.
+    pub fairness: Fairness,
     pub(super) cancellation: Arc<Cancellation>,
+    pub(super) graphs: Arc<FairGraphs>,
 }
 
 impl<'a> Task<'a> {
     /// Creates a task that checks the queries and all built-in properties of a [valid](QueriedConfig::validate)
     /// configuration.
     pub fn new(queried: &'a QueriedConfig) -> Task<'a> {
-        Task { queries: &queried.queries, ..Task::without_queries(&queried.config) }
+        Task {
+            queries: &queried.queries,
+            fairness: queried.fairness,
+            ..Task::without_queries(&queried.config)
+        }
     }
 
     pub(crate) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
-        let (skipped, cancellation) = Default::default();
-        Task { config, queries: &[], skipped, mutant: None, counts_actions: false, cancellation }
+        let (skipped, fairness, cancellation) = Default::default();
+        let graphs = FairGraphs::without_queries(config);
+        Task {
+            config,
+            queries: &[],
+            skipped,
+            mutant: None,
+            counts_actions: false,
+            fairness,
+            cancellation,
+            graphs,
+        }
+    }
+
+    /// Returns a copy for one check, which shares no state with other checks of this task.
+    pub(super) fn for_check(&self, symmetry: bool) -> Task<'a> {
+        let cancellation = Arc::default();
+        let graphs = Arc::new(FairGraphs::new(
+            self.config,
+            self.queries,
+            (self.fairness, symmetry),
+            &cancellation,
+        ));
+        Task { cancellation, graphs, ..self.clone() }
+    }
+
+    /// Returns a copy for which every fair loop is a violation.
+    pub(super) fn demanding_every_run(&self) -> Task<'a> {
+        Task { fairness: Fairness { every_run: true, ..self.fairness }, ..self.clone() }
+    }
+
+    /// Returns the evidence for the first step of a run that decides one of the queries.
+    pub(super) fn first_evidence(&self, query: &Query, run: &ClusterTrace) -> Option<Evidence> {
+        let protocol = &*self.protocol();
+        let Some(liveness) = &query.liveness else { return query.first_evidence(run, protocol) };
+        let (runs, every_run) = (self.graphs.of(liveness), self.fairness.every_run);
+        query.first_evidence_in(run, Future { settings: &run.settings, protocol, runs, every_run })
     }
 
     pub(super) fn protocol(&self) -> SharedProtocol {
@@ -99,6 +145,7 @@ impl<'a> Task<'a> {
         );
         let goals = goals.cancelled_by(&self.cancellation);
         let system = system.with_queries(self.queries, goals).skipping(self.skipped);
+        let system = system.with_fair_graphs(Arc::clone(&self.graphs), self.fairness.every_run);
         // A mutant may restart in a state that differs from its disk, so crashes and restarts must not be fused.
         if self.mutant.is_some() { system.with_restarts_apart() } else { system }
     }

@@ -9,13 +9,12 @@ use raft_view::verdict::Network;
 use super::bounded_config::{BoundedConfig, ConfigError, Tier};
 use super::file::{ConfigErrors, QueriedConfig};
 use crate::config::embedded::embedded;
-use crate::query::Query;
 
 /// A set of configurations, sorted by tier and then by name.
 pub struct Catalog {
     configs: Vec<BoundedConfig>,
-    /// The queries of each configuration, in the same order as `configs`.
-    queries: Vec<Vec<Query>>,
+    /// The same configurations, with their queries.
+    queried: Vec<QueriedConfig>,
 }
 
 impl Catalog {
@@ -74,18 +73,11 @@ impl Catalog {
 
     fn sorted(mut all: Vec<QueriedConfig>) -> Catalog {
         all.sort_by_key(|it| (it.config.tier, it.config.name.clone()));
-        let (configs, queries) = all.into_iter().map(|it| (it.config, it.queries)).unzip();
-        Catalog { configs, queries }
+        Catalog { configs: all.iter().map(|it| it.config.clone()).collect(), queried: all }
     }
 
     fn matching(&self, is_wanted: impl Fn(&BoundedConfig) -> bool) -> Vec<QueriedConfig> {
-        let wanted = self.configs.iter().zip(&self.queries).filter(|(config, _)| is_wanted(config));
-        wanted
-            .map(|(config, queries)| QueriedConfig {
-                config: config.clone(),
-                queries: queries.clone(),
-            })
-            .collect()
+        self.queried.iter().filter(|it| is_wanted(&it.config)).cloned().collect()
     }
 
     /// Returns all configurations, the default ones first.

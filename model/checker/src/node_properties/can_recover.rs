@@ -1,26 +1,22 @@
-//! **Can recover** (paper, sections 5.4.3 and 5.6): as long as a majority can talk to each other,
-//! the cluster can elect a leader and make progress.
+//! **Can recover** (paper, sections 5.4.3 and 5.6): as long as a majority can talk to each other, the cluster elects a
+//! leader and makes progress.
 //!
-//! This is bounded liveness, checked in every state under one fair schedule. Exactly: start from the state, lift all
-//! bounds, and do the following for *every* majority, with the other servers down. The majority's servers are called
-//! *live*.
+//! It is checked in [all fair runs](super::fair_runs) from every state, for *every* majority, with the other servers
+//! down. The majority's servers are called *live*. They have recovered when:
 //!
-//! 1. Restart the majority's servers.
-//! 2. In each round, end leadership transfers, let leaders send heartbeats, finish all writes, deliver every message,
-//!    and let leaders check their quorum.
-//! 3. If no live leader made progress, one election timer fires. The servers take turns, voters first, starting with
-//!    the least up-to-date log. A server loses its turn if its timer was reset since the turns began.
-//! 4. When no other work is outstanding, start a new read, and after that propose a new command.
-//!
-//! Within [`rounds`] such rounds, plus one for the read, no work is outstanding:
-//!
-//! - one of the live members leads, and has no transfer or membership change in progress;
+//! - one of them leads, and has no transfer or membership change in progress;
 //! - all live members, learners too, have the same log, and have committed and applied all of it;
 //! - every read that they had accepted is served or refused;
-//! - the new read is served, and the new command is applied.
+//! - a new read was served, and then a new command was applied. Both are sent only when nothing else is outstanding, so
+//!   a leader must need no client command in order to commit or to serve reads (section 8).
 //!
-//! A live leader with the highest term among the live servers must make progress in every round, without another
-//! election.
+//! The property has three clauses:
+//!
+//! 1. *Recovery stays possible*, so random timers bring it about with probability 1.
+//! 2. *Without a membership change, every fair run recovers.* With a change, servers can disagree about who is a member,
+//!    and disturb each other's elections for as long as their timers are unlucky.
+//! 3. *No needless election.* While a live leader has the newest term, its heartbeats keep its live members from timing
+//!    out. A cluster that breaks this may still recover, but only at the price of an election.
 //!
 //! With membership changes, a majority is a set of servers that contains a majority of every configuration that may be
 //! in force: the latest committed configuration, and every later configuration in a log or in a message that may still
@@ -28,30 +24,33 @@
 //!
 //! Witness: a majority recovered from a state in which none of its servers was a leader.
 
-use std::collections::HashSet;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use itertools::Itertools;
-use raft_core::{Bytes, Entry, Index, Membership, Node, NodeId, Payload, ReadId};
+use raft_core::{Bytes, Entry, Index, Membership, Node, NodeId, ReadId};
 use raft_trace::{Action, Settings};
-use raft_view::history::History;
+use raft_view::history::Fact;
 use raft_view::notation::describe_entry;
 pub use raft_view::properties::liveness::rounds_to_recover as rounds;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
-use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Server, leadership};
-use crate::node_properties::fair_schedule::{FairSchedule, Recorded};
-use crate::node_properties::stall::{STALL_ROUNDS, Stall};
-use crate::node_properties::unfolded_server::UnfoldedServer;
+use crate::node_properties::fair_runs::{
+    Case, Deliveries, FairRuns, Fairness, Goal, Outcome, Question, Seen, Servers, Start, Turn,
+    may_be_in_force,
+};
 
 /// The command that is proposed to show that the cluster commits again.
 const COMMAND: &str = "recovered";
 
 /// The id of the read that shows that the cluster serves reads again. A search numbers its own reads from 1.
 const READ: ReadId = ReadId(0);
+
+/// The [milestones](Goal::milestones) of a recovery.
+const READ_SERVED: u8 = 1;
+const COMMAND_ACCEPTED: u8 = 2;
 
 /// A majority that does not recover.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,25 +59,31 @@ pub struct Stuck {
     pub majority: Vec<NodeId>,
 }
 
-/// A cache of the recoveries that have succeeded. It is valid for one protocol and one set of settings.
-///
-/// Many states lead to the same servers once all messages are delivered, and from there the recovery is identical. The
-/// cache stores 64-bit fingerprints, as the search of a bounded network does for its states.
-#[derive(Debug, Default)]
-pub struct KnownRecoveries(Mutex<HashSet<u64>>);
+/// The fair runs that have been searched so far. It is valid for one protocol and one set of settings.
+#[derive(Debug)]
+pub struct KnownRecoveries(pub(crate) FairRuns);
 
-impl KnownRecoveries {
-    fn contains(&self, recovery: u64) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&recovery)
-    }
-
-    fn insert(&self, recovery: u64) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(recovery);
+impl Default for KnownRecoveries {
+    fn default() -> KnownRecoveries {
+        KnownRecoveries(FairRuns::new(Fairness::default(), Vec::new(), Arc::default()))
     }
 }
 
-/// Checks that every majority recovers from a state. Returns whether the witness was reached: some majority had to
-/// elect a leader first.
+impl KnownRecoveries {
+    /// Returns the cheapest search of a single state, for the end of a random run.
+    pub(crate) fn in_rounds() -> KnownRecoveries {
+        KnownRecoveries(FairRuns::of_one_run(Fairness {
+            deliveries: Deliveries::Rounds,
+            ..Fairness::default()
+        }))
+    }
+}
+
+/// Checks that every majority recovers from a state, whether the messages in flight arrive or are lost. Returns whether
+/// the witness was reached: some majority had to elect a leader first.
+///
+/// The search is limited, so that it suits a single state: with more than three servers, messages arrive in
+/// [rounds](Deliveries::Rounds). A state that it cannot decide counts as no violation and no witness.
 ///
 /// # Errors
 ///
@@ -88,10 +93,19 @@ pub fn check(
     protocol: &dyn Protocol,
     cluster: &Cluster,
 ) -> Result<bool, Stuck> {
-    check_unknown(settings, protocol, cluster, &KnownRecoveries::default())
+    let known = KnownRecoveries(FairRuns::of_one_run(Fairness::for_one_run(settings)));
+    let is_witness = check_unknown(settings, protocol, cluster, &known)?;
+    let start = Start {
+        servers: &cluster.servers.iter().collect_vec(),
+        in_flight: &[],
+        history: &cluster.history,
+    };
+    judge(settings, protocol, start, &known, false)?;
+    Ok(is_witness)
 }
 
-/// Checks a state like [`check`], but skips the recoveries that are cached in `known`, and adds new successes to it.
+/// Checks a state like [`check`], but only the runs in which the messages in flight arrive, in every order. It skips the
+/// runs that are in `known`, and adds the others.
 ///
 /// # Errors
 ///
@@ -102,96 +116,45 @@ pub fn check_unknown(
     cluster: &Cluster,
     known: &KnownRecoveries,
 ) -> Result<bool, Stuck> {
-    let in_force = may_be_in_force(cluster);
-    let mut elected = false;
-    for size in 1..=cluster.servers.len() {
-        for majority in cluster.servers.iter().map(|server| server.id).combinations(size) {
-            let decides =
-                |membership: &Arc<Membership>| membership.has_majority(|id| majority.contains(&id));
-            if !in_force.iter().all(decides) {
-                continue;
-            }
-            let mut recovery = Recovery::begin(settings, protocol, cluster, &majority, &in_force);
-            elected |= recovery.leader().is_none();
-            if !recovery.succeeds(known) {
-                return Err(Stuck { majority });
-            }
-        }
-    }
-    Ok(elected)
+    let (servers, in_flight) =
+        (cluster.servers.iter().collect_vec(), cluster.in_flight().collect_vec());
+    let start = Start { servers: &servers, in_flight: &in_flight, history: &cluster.history };
+    judge(settings, protocol, start, known, false).map(|(is_witness, _)| is_witness)
 }
 
-/// Builds the counterexample for a majority that does not recover: reruns its recovery for [`STALL_ROUNDS`] rounds, and
-/// records the steps.
-pub(crate) fn stall(
+/// Returns whether a state is a witness, and the outcome of its fair runs. With `every_run`, a fair loop is a violation
+/// also after a membership change.
+pub(crate) fn judge(
     settings: &Settings,
     protocol: &dyn Protocol,
-    cluster: &Cluster,
-    Stuck { majority }: &Stuck,
-) -> Stall {
-    let mut recovery =
-        Recovery::begin(settings, protocol, cluster, majority, &may_be_in_force(cluster));
-    recovery.schedule.record();
-    let mut is_endless = !recovery.schedule.settle();
-    for _ in 0..STALL_ROUNDS {
-        is_endless = is_endless || recovery.round() == Round::Endless;
-    }
-    let waiting = if is_endless { Some(Waiting::Rest) } else { recovery.waiting() };
-    Stall { waiting: waiting.map(|it| it.to_string()), steps: recovery.schedule.take_recorded() }
+    start: Start<'_>,
+    KnownRecoveries(runs): &KnownRecoveries,
+    every_run: bool,
+) -> Result<(bool, Outcome), Stuck> {
+    let (cases, demands_every_run) = cases(start, Fairness { every_run, ..runs.fairness });
+    let question = Question { settings, protocol, goal: &Recovery::of(settings) };
+    let outcome = runs.judge(question, start, &cases, demands_every_run);
+    let outcome =
+        outcome.map_err(|position| Stuck { majority: cases[position].live.ids().collect() })?;
+    let has_no_leader =
+        |case: &Case| !case.live.places().any(|place| start.servers[place].is_leader());
+    Ok((!outcome.is_undecided() && cases.iter().any(has_no_leader), outcome))
 }
 
-/// Restarts all servers and runs the recovery schedule, without the new read and command, until `is_done` returns true
-/// for a step. Returns `None` in that case, and the recorded steps if the rounds run out first.
-pub(crate) fn without_faults(
-    settings: &Settings,
-    protocol: &dyn Protocol,
-    servers: Vec<Server>,
-    mut is_done: impl FnMut(&Recorded) -> bool,
-) -> Option<Vec<Recorded>> {
-    let max_rounds = rounds(servers.len()) + STALL_ROUNDS;
-    let mut schedule = FairSchedule::new(settings, protocol, servers);
-    schedule.record();
-    schedule.all(|server| Action::Restart { server });
-    let (turns, mut steps) = (Vec::new(), Vec::new());
-    let mut recovery =
-        Recovery { schedule, turns, attempts: 2, needs_read: false, needs_command: false };
-    let mut is_endless = !recovery.schedule.settle();
-    for _ in 0..max_rounds {
-        let new = recovery.schedule.take_recorded();
-        if new.iter().any(&mut is_done) {
-            return None;
-        }
-        steps.extend(new);
-        is_endless = is_endless || recovery.round() == Round::Endless;
-    }
-    Some(steps)
-}
-
-/// Returns the latest committed configuration, and every later configuration in a log, on a disk or in a message in
-/// flight. Messages count because a leader sends an entry before it is durable, so after a crash the entry may exist
-/// only in a message.
-fn may_be_in_force(cluster: &Cluster) -> Vec<Arc<Membership>> {
-    let History { founders, decided, .. } = &cluster.history;
-    let founders = if founders.is_empty() {
-        cluster.servers.iter().map(|server| server.id).collect()
-    } else {
-        founders.clone()
-    };
-    let committed = cluster.history.committed_membership().cloned();
-    let mut all = vec![committed.unwrap_or_else(|| Membership::of_voters(founders).into())];
-    let known = decided.iter().filter(|decided| decided.committed_in.is_some()).count();
-    for view in cluster.servers.iter().map(UnfoldedServer::of) {
-        let later = view.log.iter().skip(known).chain(view.durable.iter().skip(known));
-        all.extend(later.filter_map(Entry::membership).cloned());
-    }
-    let later = cluster.arriving_entries().filter(|(index, _)| index.0 > known as u64);
-    all.extend(later.filter_map(|(_, entry)| entry.membership()).cloned());
-    all
+/// Returns a case for each majority, and whether they must recover in every fair run.
+pub(crate) fn cases(start: Start<'_>, fairness: Fairness) -> (Vec<Case>, bool) {
+    let in_force = may_be_in_force(start.servers, start.in_flight, start.history);
+    let is_unchanged = in_force.len() == 1 && start.history.committed_membership().is_none();
+    let majorities = fairness.live_sets(start.servers.len(), &in_force).into_iter();
+    (
+        majorities.map(|live| Case { live, bindings: Vec::new() }).collect(),
+        fairness.every_run || is_unchanged,
+    )
 }
 
 /// The first condition of a successful recovery that is not met yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Waiting {
+pub(crate) enum Waiting {
     Election,
     Commit(Index, Entry),
     MembershipChange(NodeId),
@@ -199,9 +162,8 @@ enum Waiting {
     Apply(NodeId),
     Transfer(NodeId),
     Read(NodeId, ReadId),
-    NewCommand,
-    NewRead,
-    Rest,
+    NewCommand(NodeId),
+    NewRead(NodeId),
 }
 
 impl fmt::Display for Waiting {
@@ -227,181 +189,56 @@ impl fmt::Display for Waiting {
             Waiting::Read(server, read) => {
                 write!(out, "read {} at {server}, which gets no reply", read.0)
             }
-            Waiting::NewCommand => write!(out, "a new command, which the leader does not accept"),
-            Waiting::NewRead => write!(out, "a new read, which the leader does not serve"),
-            Waiting::Rest => write!(out, "the end of the servers' messages to each other"),
+            Waiting::NewCommand(_) => {
+                write!(out, "a new command, which the leader does not accept")
+            }
+            Waiting::NewRead(_) => write!(out, "a new read, which the leader does not serve"),
         }
     }
 }
 
-/// The outcome of one round of the schedule.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Round {
-    GoesOn,
-    /// The leader with the highest term made no progress.
-    NoProgress,
-    /// The servers never stop sending messages: a livelock.
-    Endless,
-}
-
-/// The recovery of one majority, in progress.
-struct Recovery<'a> {
-    schedule: FairSchedule<'a>,
-    /// The servers whose election timer has yet to fire, as a stack: the next server is last.
-    turns: Vec<NodeId>,
-    /// The number of election timeouts that a server gets in its turn, unless it wins earlier. During a membership
-    /// change, a candidate may not know that another server has become a voter, and so never tells it the new term. The
-    /// new voter then needs a second attempt to get past that term.
-    attempts: usize,
+/// The goal of the property.
+pub(crate) struct Recovery {
     needs_read: bool,
-    needs_command: bool,
 }
 
-impl<'a> Recovery<'a> {
-    fn begin(
-        settings: &'a Settings,
-        protocol: &'a dyn Protocol,
-        cluster: &Cluster,
-        majority: &[NodeId],
-        in_force: &[Arc<Membership>],
-    ) -> Recovery<'a> {
-        let live = cluster.servers.iter().filter(|server| majority.contains(&server.id)).cloned();
-        let mut schedule = FairSchedule::new(settings, protocol, live.collect());
-        schedule.send(cluster.in_flight().cloned());
-        schedule.all(|server| Action::Restart { server });
-        let (attempts, needs_read) = (in_force.len().min(2), settings.limits.reads > 0);
-        Recovery { schedule, turns: Vec::new(), attempts, needs_read, needs_command: true }
-    }
-
-    fn succeeds(&mut self, known: &KnownRecoveries) -> bool {
-        self.schedule.settle();
-        // The rest of the recovery depends only on these values, so they form the cache key.
-        let Recovery { schedule, attempts, .. } = &*self;
-        let recovery = fingerprint((&schedule.servers, &schedule.network, attempts));
-        let succeeds = known.contains(recovery) || self.ends_in_time();
-        if succeeds {
-            known.insert(recovery);
-        }
-        succeeds
-    }
-
-    fn ends_in_time(&mut self) -> bool {
-        for _ in 0..=rounds(self.live().len()) {
-            if self.round() != Round::GoesOn {
-                return false;
+impl Goal for Recovery {
+    fn after_heartbeats(&self, seen: &Seen<'_>) -> Turn {
+        match self.waiting(seen) {
+            None => Turn::Reached,
+            Some(Waiting::NewRead(server)) => Turn::Request(Action::Read { server, id: READ }),
+            Some(Waiting::NewCommand(server)) => {
+                Turn::Request(Action::Propose { server, command: Bytes::from(COMMAND) })
             }
-            if self.waiting().is_none() {
-                return true;
-            }
-        }
-        false
-    }
-
-    fn round(&mut self) -> Round {
-        let before = self.progress();
-        self.schedule.heard_leader.clear();
-        self.schedule.served = None;
-        self.schedule.all(|server| Action::EndTransfer { server });
-        // The new read and command wait until all other work is done, and the read goes first. This checks that a
-        // leader needs no client command in order to commit or to serve reads (section 8).
-        match (self.waiting(), self.leader().map(|leader| leader.id)) {
-            (Some(Waiting::NewCommand), Some(server)) => {
-                self.schedule.act(&Action::Propose { server, command: Bytes::from(COMMAND) });
-            }
-            (Some(Waiting::NewRead), Some(server)) => {
-                self.schedule.act(&Action::Read { server, id: READ });
-            }
-            _ => {}
-        }
-        self.schedule.all(|server| Action::Heartbeat { server });
-        if !self.schedule.settle() {
-            return Round::Endless;
-        }
-        let serves_read = self.needs_read && self.schedule.served == Some(READ);
-        self.needs_read &= !serves_read;
-        self.schedule.all(|server| Action::CheckQuorum { server });
-        if serves_read || self.progress() != before || self.waiting().is_none() {
-            Round::GoesOn
-        } else if self.leads_newest_term() {
-            Round::NoProgress
-        } else {
-            self.time_out()
+            Some(_) => Turn::Wait(followers_of_newest_leader(seen)),
         }
     }
 
-    /// Fires the election timer of the server whose turn is next.
-    fn time_out(&mut self) -> Round {
-        let heard = self.schedule.heard_leader.clone();
-        let mut silent = self.live().iter().filter(|it| !heard.contains(&it.id)).collect_vec();
-        // Voters with stale logs go first, to check that a voter that cannot win does not keep the others from their
-        // turn. Non-voters go last: a non-voter may win and step down repeatedly, and only randomized timeouts end
-        // that.
-        let votes =
-            |server: &Server| server.node().is_some_and(|it| it.membership.is_voter(server.id));
-        silent.sort_by_key(|server| (!votes(server), server.log().last(), server.id));
-        let silent = silent.iter().rev().map(|server| server.id).collect_vec();
-        for &server in &silent {
-            self.schedule.act(&Action::LeaderSilent { server });
-        }
-        self.turns.retain(|server| !self.schedule.restarted.contains(server));
-        if self.turns.is_empty() {
-            self.schedule.start_timers();
-            self.turns = silent;
-        }
-        let Some(server) = self.turns.pop() else { return Round::GoesOn };
-        for _ in 0..self.attempts {
-            if !self.leads_newest_term() {
-                self.schedule.act(&Action::ElectionTimeout { server });
-            }
-            if !self.schedule.settle() {
-                return Round::Endless;
-            }
-        }
-        Round::GoesOn
+    fn milestones(&self, action: &Action, before: &Server, after: &Server, facts: &[Fact]) -> u8 {
+        let serves = facts.iter().any(|it| matches!(it, Fact::ReadServed(READ, _)));
+        let accepts = matches!(action, Action::Propose { .. })
+            && after.log().last_index() > before.log().last_index();
+        (u8::from(serves) * READ_SERVED) | (u8::from(accepts) * COMMAND_ACCEPTED)
     }
+}
 
-    fn live(&self) -> &[Server] {
-        &self.schedule.servers
-    }
-
-    /// Returns the live leader of the highest term.
-    fn leader(&self) -> Option<&Server> {
-        self.live().iter().filter(|server| server.is_leader()).max_by_key(|it| it.current_term())
-    }
-
-    /// Returns whether a live leader has the highest term among the live servers. Such a leader must complete the
-    /// recovery without another election.
-    fn leads_newest_term(&self) -> bool {
-        let terms = self.live().iter().filter_map(Server::node).map(|node| node.current_term);
-        self.leader().is_some_and(|leader| Some(leader.current_term()) >= terms.max())
-    }
-
-    /// Returns the values that change when a leader makes progress: its term, and the commit index, last index and
-    /// number of pending reads of every live server. Returns `None` if there is no leader.
-    fn progress(&self) -> Option<impl PartialEq + use<'a>> {
-        let reached = self.live().iter().filter_map(|server| {
-            let node = server.node()?;
-            Some((node.commit_index, node.log.last_index(), server.pending_reads().count()))
-        });
-        Some((self.leader()?.current_term(), reached.collect_vec()))
+impl Recovery {
+    pub(crate) fn of(settings: &Settings) -> Recovery {
+        Recovery { needs_read: settings.limits.reads > 0 }
     }
 
     /// Returns the first unmet condition of the recovery, or `None` if it is complete. The conditions concern the live
     /// leader with the highest term, and the live members of its configuration.
-    fn waiting(&self) -> Option<Waiting> {
-        let Some((leader, node)) = self.leader().and_then(|it| Some((it, it.node()?))) else {
-            return Some(Waiting::Election);
-        };
+    pub(crate) fn waiting(&self, seen: &Seen<'_>) -> Option<Waiting> {
+        let Some((leader, node)) = leader(seen) else { return Some(Waiting::Election) };
         let uncommitted = node.commit_index.next();
         if let Some(entry) = node.log.entries_from(uncommitted, 1).first() {
             return Some(Waiting::Commit(uncommitted, entry.clone()));
         }
-        let Membership { voters, learners, .. } = &*node.membership;
-        if node.membership.is_joint() || !voters.contains(&leader.id) {
+        if node.membership.is_joint() || !node.membership.voters.contains(&leader.id) {
             return Some(Waiting::MembershipChange(leader.id));
         }
-        let members =
-            || self.live().iter().filter(|it| voters.contains(&it.id) || learners.contains(&it.id));
+        let members = || live(seen).filter(|it| is_member(&node.membership, it.id));
         let has_all =
             |it: &Node| it.log.last() == node.log.last() && it.commit_index == node.commit_index;
         if let Some(behind) = members().find(|it| !it.node().is_some_and(has_all)) {
@@ -413,19 +250,42 @@ impl<'a> Recovery<'a> {
         if let Some(behind) = std::iter::once(leader).chain(members()).find(|it| !has_applied(it)) {
             return Some(Waiting::Apply(behind.id));
         }
-        let is_new = |entry: &Entry| {
-            entry.term == node.current_term
-                && matches!(&entry.payload, Payload::Command(it) if it.as_slice() == COMMAND.as_bytes())
-        };
+        let lacks = |milestone: u8| seen.milestones & milestone == 0;
         let transfer = leadership(node).and_then(|it| it.transfer).map(Waiting::Transfer);
         transfer
             .or_else(|| {
                 members().find_map(|it| Some(Waiting::Read(it.id, it.pending_reads().next()?)))
             })
-            .or_else(|| self.needs_read.then_some(Waiting::NewRead))
             .or_else(|| {
-                let is_missing = self.needs_command && !leader.state_machine.iter().any(is_new);
-                is_missing.then_some(Waiting::NewCommand)
+                (self.needs_read && lacks(READ_SERVED)).then_some(Waiting::NewRead(leader.id))
             })
+            .or_else(|| lacks(COMMAND_ACCEPTED).then_some(Waiting::NewCommand(leader.id)))
     }
+}
+
+fn live<'a>(seen: &Seen<'a>) -> impl Iterator<Item = &'a Server> + use<'a> {
+    let servers = seen.servers;
+    seen.live.places().map(move |place| &servers[place].server)
+}
+
+/// Returns the live leader of the highest term.
+fn leader<'a>(seen: &Seen<'a>) -> Option<(&'a Server, &'a Node)> {
+    let leader =
+        live(seen).filter(|server| server.is_leader()).max_by_key(|it| it.current_term())?;
+    Some((leader, leader.node()?))
+}
+
+fn is_member(membership: &Membership, server: NodeId) -> bool {
+    membership.is_voter(server) || membership.learners.contains(&server)
+}
+
+/// Returns the live members of a leader that has the highest term among the live servers.
+fn followers_of_newest_leader(seen: &Seen<'_>) -> Servers {
+    let is_newest =
+        |(_, node): &(_, &Node)| live(seen).all(|it| it.current_term() <= node.current_term);
+    let Some((_, node)) = leader(seen).filter(is_newest) else { return Servers::NONE };
+    seen.live
+        .places()
+        .filter(|place| is_member(&node.membership, seen.servers[*place].server.id))
+        .collect()
 }

@@ -1,21 +1,16 @@
-//! A deterministic, fault-free scheduler that satisfies the [fairness assumption](FAIRNESS). The bounded liveness
-//! properties run it forward from each state, on a copy of the servers.
+//! One deterministic, fault-free schedule. The properties about leader stability, leadership transfer and cut links run it
+//! forward from each state, on a copy of the servers. [`fair_runs`](super::fair_runs) searches all schedules instead.
 //!
 //! Messages are delivered in FIFO order. A timer fires only when the caller executes its action.
 
 use std::collections::{BTreeSet, VecDeque};
 
-use raft_core::{Message, NodeId, ReadId};
+use raft_core::{Message, NodeId};
 use raft_trace::{Action, Envelope, Settings};
-use raft_view::history::Fact;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::server::{Event, Observer, Server};
 use crate::node_properties::connectivity::Connectivity;
-
-/// The fairness assumption of every liveness property.
-pub const FAIRNESS: &str = "Fairness: once the faults end, no server crashes, every write and apply finishes, every \
-    message on a working link arrives before the next timeout, and every timer that is not reset runs out.";
 
 /// The maximum number of steps that a schedule records. Beyond it, the oldest steps are dropped.
 const MAX_RECORDED_STEPS: usize = 4000;
@@ -36,8 +31,6 @@ pub(crate) struct FairSchedule<'a> {
     pub(crate) restarted: BTreeSet<NodeId>,
     /// The servers that have reset their election timer because of a leader's message since the same call.
     pub(crate) heard_leader: BTreeSet<NodeId>,
-    /// The latest read that was served.
-    pub(crate) served: Option<ReadId>,
     /// The steps since [`FairSchedule::record`] was called, or `None` if recording is off.
     recorded: Option<VecDeque<Recorded>>,
 }
@@ -46,7 +39,6 @@ pub(crate) struct FairSchedule<'a> {
 pub(crate) struct Recorded {
     pub(crate) action: Action,
     pub(crate) resets_timer: bool,
-    pub(crate) facts: Vec<Fact>,
     /// The state of all servers after the step.
     pub(crate) servers: Vec<Server>,
 }
@@ -75,7 +67,6 @@ impl<'a> FairSchedule<'a> {
             links: None,
             restarted: BTreeSet::new(),
             heard_leader: BTreeSet::new(),
-            served: None,
             recorded: None,
         }
     }
@@ -131,17 +122,11 @@ impl<'a> FairSchedule<'a> {
             }
         }
         let Ok(reaction) = reaction else { return false };
-        for fact in &reaction.facts {
-            if let Fact::ReadServed(read, _) = fact {
-                self.served = Some(*read);
-            }
-        }
         self.send(reaction.sent);
         if let Some(recorded) = self.recorded.as_mut().filter(|_| is_shown) {
             recorded.drain(..recorded.len().saturating_sub(MAX_RECORDED_STEPS - 1));
             let (action, servers) = (action.clone(), self.servers.clone());
-            let (resets_timer, facts) = (restarts.0, reaction.facts);
-            recorded.push_back(Recorded { action, resets_timer, facts, servers });
+            recorded.push_back(Recorded { action, resets_timer: restarts.0, servers });
         }
         true
     }

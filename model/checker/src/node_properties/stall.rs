@@ -1,5 +1,5 @@
-//! The counterexample to a liveness property, presented as a lasso: the goal that is never reached, the state that the
-//! fair schedule leads to, and the cycle of steps that then repeats.
+//! The counterexample to a property that runs one schedule: the goal that is never reached, the state that the schedule
+//! leads to, and the cycle of steps that then repeats.
 
 use std::fmt::Write as _;
 use std::mem::discriminant;
@@ -12,7 +12,11 @@ use raft_view::table::{Row, table_of_rows};
 
 use crate::cluster::server::Server;
 use crate::cluster::server_view::describe_server_in_detail;
-use crate::node_properties::fair_schedule::{FAIRNESS, Recorded};
+use crate::node_properties::fair_schedule::Recorded;
+
+/// The assumption of the properties that run the schedule.
+const ONE_SCHEDULE: &str = "This is one fair schedule: no server crashes, every write and apply finishes, the messages on \
+    working links arrive in the order of sending, and every timer that is not reset runs out.";
 
 /// The number of rounds for which a failed schedule is run to build a counterexample, so that its cycle becomes
 /// visible.
@@ -35,7 +39,7 @@ impl Stall {
                 "The cluster makes progress only after more rounds than the property allows.",
             );
         };
-        let mut out = line(&format!("Waits for ever: {waiting}.")) + &line(FAIRNESS);
+        let mut out = line(&format!("Waits for ever: {waiting}.")) + &line(ONE_SCHEDULE);
         let Some((start, cycle)) = self.cycle() else { return out };
         let _ = writeln!(out, "\nUnder that schedule, the servers reach this state:");
         for server in start {

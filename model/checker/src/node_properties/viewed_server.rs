@@ -4,6 +4,7 @@
 //! Invariant: `view` is computed from `server`. So equality, hashing and serialization use only `server`, and a changed
 //! server needs a new `ViewedServer`.
 
+use std::borrow::Borrow;
 use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,12 @@ impl From<Server> for ViewedServer {
 impl From<ViewedServer> for Server {
     fn from(viewed: ViewedServer) -> Server {
         viewed.server
+    }
+}
+
+impl Borrow<Server> for ViewedServer {
+    fn borrow(&self) -> &Server {
+        &self.server
     }
 }
 

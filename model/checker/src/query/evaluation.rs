@@ -9,7 +9,6 @@ use std::ops::Range;
 use raft_core::{Entry, Log, Membership, NodeId, Payload, Role};
 use raft_view::history::History;
 
-use super::cancellation::Cancellation;
 use super::formula::{
     Domain, EntryKind, Field, Formula, MAX_VARIABLES, MemberKind, Name, Number, Operand, Place,
     Quantifier, Sequence, Server, Status, Variable,
@@ -17,6 +16,8 @@ use super::formula::{
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
+use crate::node_properties::cancellation::Cancellation;
+use crate::node_properties::fair_runs::Servers;
 use crate::node_properties::viewed_server::ViewedServer;
 
 /// The number of quantifiers that an evaluation may enter before it becomes cancellable. Short evaluations always
@@ -36,6 +37,8 @@ pub(crate) struct State<'s> {
     last_index: usize,
     /// The value of each variable, by slot: an index, a term, or a position in `servers`.
     pub(super) variables: [usize; MAX_VARIABLES],
+    /// The servers that stay down in a fair run. They refute no `forall`, and count for no other quantifier.
+    pub(super) skipped: Servers,
     quantifiers_entered: u64,
     cancellation: Option<&'s Cancellation>,
     is_cancelled: bool,
@@ -56,6 +59,7 @@ impl<'s> State<'s> {
             reads,
             last_index: last_index(servers, history),
             variables: [0; MAX_VARIABLES],
+            skipped: Servers::NONE,
             quantifiers_entered: 0,
             cancellation: None,
             is_cancelled: false,
@@ -126,7 +130,11 @@ impl<'s> State<'s> {
             return false;
         }
         let mut values = self.domain(variable.domain);
+        let skipped = if variable.domain == Domain::Servers { self.skipped } else { Servers::NONE };
         let mut holds = |value| {
+            if skipped.contains(value) {
+                return quantifier == Quantifier::All;
+            }
             self.variables[variable.slot] = value;
             self.satisfies(body)
         };

@@ -3,27 +3,19 @@
 //! A search reports its results as the two 64-bit masks of [`Findings`]. The built-in properties use the lowest bits,
 //! targets and witnesses use the bits above them, and liveness properties are numbered down from the highest bit.
 
-use std::collections::HashSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use raft_explore::Findings;
-use raft_view::history::History;
 use raft_view::properties::Property;
 
-use super::cancellation::Cancellation;
 use super::closeness::{Closeness, closeness};
 use super::evaluation::State;
 use super::formula::{Formula, Liveness};
-use super::liveness::{Future, Pending};
-use crate::cluster::fingerprint::fingerprint;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::node_properties::cancellation::Cancellation;
 
 /// The maximum number of goals in one search. Each needs one of the 64 bits that the built-in properties leave free.
 pub const MOST_GOALS: usize = 64 - Property::ALL.len();
-
-/// The capacity of the cache of states that have passed the liveness checks.
-const MAX_CACHED_STATES: usize = 1 << 22;
 
 /// The goals of one search: at most [`MOST_GOALS`] formulas of each kind.
 #[derive(Debug, Default)]
@@ -38,9 +30,6 @@ pub(crate) struct Goals {
     /// The liveness properties. A property is reported as violated in a state that triggers it, if the response never
     /// follows.
     liveness: Vec<Liveness>,
-    /// A cache of the fingerprints of states (servers and history) that violate no liveness property. It is cleared
-    /// when full.
-    live: Mutex<HashSet<u64>>,
     has_action_property: bool,
     cancellation: Arc<Cancellation>,
 }
@@ -98,39 +87,8 @@ impl Goals {
         Findings { broken: reached.map(|(bit, _)| bit).sum(), witnessed }
     }
 
-    /// Returns the bits of the liveness properties that a state violates: it triggers them, and the response never
-    /// becomes true when the fair schedule runs from it.
-    pub(crate) fn stalls(
-        &self,
-        future: Future<'_>,
-        servers: &[&ViewedServer],
-        history: &History,
-    ) -> u64 {
-        if self.liveness.is_empty() {
-            return 0;
-        }
-        let state = fingerprint((servers, history));
-        let live = || self.live.lock().unwrap_or_else(PoisonError::into_inner);
-        if live().contains(&state) {
-            return 0;
-        }
-        let stalled = self.liveness_bits().filter(|(_, it)| {
-            let mut pending = Pending::new();
-            it.enter(&mut pending, servers, history);
-            it.unanswered(future, pending, servers, history).is_some()
-        });
-        let stalled = stalled.map(|(bit, _)| bit).sum();
-        if stalled == 0 {
-            let mut live = live();
-            if live.len() == MAX_CACHED_STATES {
-                live.clear();
-            }
-            live.insert(state);
-        }
-        stalled
-    }
-
-    fn liveness_bits(&self) -> impl Iterator<Item = (u64, &Liveness)> {
+    /// Returns the liveness properties with their bits.
+    pub(crate) fn liveness_bits(&self) -> impl Iterator<Item = (u64, &Liveness)> {
         (0..u64::BITS).rev().map(|bit| 1 << bit).zip(&self.liveness)
     }
 

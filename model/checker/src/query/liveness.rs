@@ -1,41 +1,45 @@
-//! Evaluates a [`Liveness`] property as bounded liveness, under the fair schedule of `can-recover`.
+//! Evaluates a [`Liveness`] property in [all fair runs](crate::node_properties::fair_runs).
 //!
 //! Along a run, an assignment of values to the variables becomes *pending* when the trigger is true for it, and stays
-//! pending until the response is true for it. Faults may stop in any state. The messages in flight are then lost, the
-//! servers that are down restart, and the fair schedule runs. The property is violated if an assignment is still
-//! pending at the end.
+//! pending until the response is true for it. The faults may end in any state. The messages in flight are then lost, and
+//! the response of each pending assignment is the goal of the fair runs from there.
+//!
+//! A minority may stay down, but not a server that the query names or that the assignment binds. Quantifiers skip the
+//! servers that stay down, so `everybody applied i` asks for progress of those that can make it.
 
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
+use raft_core::NodeId;
 use raft_trace::Settings;
 use raft_view::checks::broken_by;
-use raft_view::history::History;
+use raft_view::history::{Fact, History};
 use raft_view::protocol::Protocol;
 
 use super::evaluation::State;
 use super::explanation::{Evidence, binding, evidence};
-use super::formula::{Liveness, MAX_VARIABLES};
+use super::formula::{Domain, Liveness, MAX_VARIABLES, Variable};
+use super::precision::precision;
 use super::reads::Reads;
 use crate::cluster::place;
-use crate::node_properties::can_recover::without_faults;
-use crate::node_properties::stall::Stall;
+use crate::cluster::rename::Renaming;
+use crate::node_properties::fair_runs::{
+    Case, FairRuns, Fairness, Goal, Outcome, Precision, Question, Seen, Servers, Start,
+    may_be_in_force,
+};
 use crate::node_properties::viewed_server::ViewedServer;
 
 /// The variable assignments whose trigger was true, and whose response has not been true since.
-pub(crate) type Pending = BTreeSet<[usize; MAX_VARIABLES]>;
+pub(crate) type Pending = BTreeSet<Vec<usize>>;
 
-/// The settings and the protocol, which are needed to run a cluster forward from a state.
+/// All that is needed to search the fair runs from a state, for one query.
 #[derive(Clone, Copy)]
 pub(crate) struct Future<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) protocol: &'a dyn Protocol,
-}
-
-/// A liveness violation: a variable assignment whose response never becomes true, and the run that shows it.
-pub(crate) struct Unanswered {
-    values: [usize; MAX_VARIABLES],
-    pub(crate) stall: Stall,
+    pub(crate) runs: &'a FairRuns,
+    /// Whether a fair loop is a violation even if it can be left.
+    pub(crate) every_run: bool,
 }
 
 impl Liveness {
@@ -50,61 +54,126 @@ impl Liveness {
         let mut state = State::new(servers, history, Reads::of(history));
         let ranges = self.variables.iter().map(|it| state.domain(it.domain)).collect_vec();
         for values in ranges.into_iter().multi_cartesian_product() {
-            state.variables = std::array::from_fn(|slot| values.get(slot).copied().unwrap_or(0));
-            let values = state.variables;
+            state.variables = slots(&values);
             if self.trigger.as_ref().is_none_or(|it| state.satisfies(it)) {
                 pending.insert(values);
             }
         }
-        self.answer(pending, &mut state);
-    }
-
-    fn answer(&self, pending: &mut Pending, state: &mut State<'_>) {
         pending.retain(|values| {
-            state.variables = *values;
+            state.variables = slots(values);
             !state.satisfies(&self.response)
         });
     }
 
-    /// Runs the fair schedule from a state. Returns a violation if some assignment is still pending at the end.
-    pub(crate) fn unanswered(
+    /// Returns a case for each pending assignment and each majority that it permits, the largest majorities first.
+    pub(crate) fn cases(
         &self,
-        Future { settings, protocol }: Future<'_>,
-        mut pending: Pending,
-        servers: &[&ViewedServer],
-        history: &History,
-    ) -> Option<Unanswered> {
-        pending.first()?;
-        let (mut viewed, mut history) =
-            (servers.iter().copied().cloned().collect_vec(), history.clone());
-        let servers = servers.iter().map(|it| it.server.clone()).collect();
-        let steps = without_faults(settings, protocol, servers, |step| {
-            if let Some(at) = step.action.server().map(place) {
-                viewed[at] = ViewedServer::from(step.servers[at].clone());
-            }
-            for fact in &step.facts {
-                let broken = broken_by(history.record(fact));
-                Reads::of_step(std::slice::from_ref(fact), broken).add_to(&mut history);
-            }
-            let now = viewed.iter().collect_vec();
-            self.answer(&mut pending, &mut State::new(&now, &history, Reads::of(&history)));
-            pending.is_empty()
-        })?;
-        let waiting = Some(format!("`{}`", self.response_text));
-        Some(Unanswered { values: pending.pop_first()?, stall: Stall { waiting, steps } })
+        pending: &Pending,
+        start: Start<'_>,
+        fairness: Fairness,
+    ) -> Vec<Case> {
+        let in_force = may_be_in_force(start.servers, start.in_flight, start.history);
+        let majorities = fairness.live_sets(start.servers.len(), &in_force).into_iter().rev();
+        let cases = majorities
+            .cartesian_product(pending)
+            .filter(|(live, values)| self.permits(*live, values));
+        cases.map(|(live, values)| Case { live, bindings: values.clone() }).collect()
     }
 
-    /// Explains why the response is false in `state`, the state after `step` in which the faults stop.
-    pub(super) fn evidence(
+    /// Returns whether all servers are live that the query names, or that these values bind.
+    pub(crate) fn permits(&self, live: Servers, values: &[usize]) -> bool {
+        let bound =
+            self.variables.iter().zip(values).filter(|(it, _)| it.domain == Domain::Servers);
+        self.named
+            .iter()
+            .map(|id| place(*id))
+            .chain(bound.map(|(_, value)| *value))
+            .all(|it| live.contains(it))
+    }
+
+    /// Returns the outcome of the fair runs from a state, for all pending assignments.
+    ///
+    /// # Errors
+    ///
+    /// The first case that violates the property.
+    pub(crate) fn judge(
         &self,
-        found: &Unanswered,
-        mut state: State<'_>,
-        step: usize,
-    ) -> Evidence {
-        state.variables = found.values;
-        let bindings = self.variables.iter().filter_map(|it| binding(&state, it)).collect_vec();
+        Future { settings, protocol, runs, every_run }: Future<'_>,
+        pending: &Pending,
+        servers: &[&ViewedServer],
+        history: &History,
+    ) -> Result<Outcome, Case> {
+        if pending.is_empty() {
+            return Ok(Outcome::REACHED);
+        }
+        let start = Start {
+            servers: &servers.iter().map(|it| &it.server).collect_vec(),
+            in_flight: &[],
+            history,
+        };
+        let mut cases = self.cases(pending, start, runs.fairness);
+        let outcome =
+            runs.judge(Question { settings, protocol, goal: self }, start, &cases, every_run);
+        outcome.map_err(|position| cases.swap_remove(position))
+    }
+
+    /// Explains why the response is false for these values in `state`, the state after `step` in which the faults end.
+    pub(super) fn evidence(&self, values: &[usize], mut state: State<'_>, step: usize) -> Evidence {
+        state.variables = slots(values);
+        let bindings = self.bindings(&state);
         let mut evidence = evidence(state, &self.response, step);
         evidence.values.splice(..0, bindings);
         evidence
     }
+
+    /// Describes the response with the values of its variables, such as `` `s leads` for s = n2 ``.
+    pub(crate) fn waiting(&self, seen: &Seen<'_>) -> String {
+        let bindings = self.bindings(&state_of(seen));
+        let joint = if bindings.is_empty() { "" } else { " for " };
+        format!("`{}`{joint}{}", self.response_text, bindings.join(", "))
+    }
+
+    fn bindings(&self, state: &State<'_>) -> Vec<String> {
+        self.variables.iter().filter_map(|it| binding(state, it)).collect()
+    }
+}
+
+impl Goal for Liveness {
+    fn is_reached(&self, seen: &Seen<'_>) -> bool {
+        state_of(seen).satisfies(&self.response)
+    }
+
+    fn history_after(&self, history: &History, facts: &[Fact]) -> History {
+        let mut history = history.clone();
+        for fact in facts {
+            let broken = broken_by(history.record(fact));
+            Reads::of_step(std::slice::from_ref(fact), broken).add_to(&mut history);
+        }
+        history.terms_won.clear();
+        history.decided.iter_mut().for_each(|it| it.committed_in = None);
+        history
+    }
+
+    fn precision(&self, bindings: &[usize]) -> Precision {
+        precision(self, bindings)
+    }
+
+    fn renamed(&self, bindings: &[usize], renaming: &Renaming) -> Vec<usize> {
+        let renamed = |(variable, value): (&Variable, &usize)| match variable.domain {
+            Domain::Servers => place(renaming.id(NodeId(*value as u64 + 1))),
+            Domain::Indexes { .. } | Domain::Terms => *value,
+        };
+        self.variables.iter().zip(bindings).map(renamed).collect()
+    }
+}
+
+fn slots(values: &[usize]) -> [usize; MAX_VARIABLES] {
+    std::array::from_fn(|slot| values.get(slot).copied().unwrap_or(0))
+}
+
+fn state_of<'a>(seen: &Seen<'a>) -> State<'a> {
+    let mut state = State::new(seen.servers, seen.history, Reads::of(seen.history));
+    (state.variables, state.skipped) =
+        (slots(seen.bindings), Servers::first(seen.servers.len()) - seen.live);
+    state
 }

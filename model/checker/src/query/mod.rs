@@ -10,16 +10,14 @@
 //! | [`text_error`] | errors with a position in the text |
 //! | `formula` | the syntax tree |
 //! | `evaluation` | **where a query is evaluated**: `State::satisfies` |
-//! | `liveness` | the evaluation of `eventually` and `leads to` |
+//! | `liveness`, `precision` | the evaluation of `eventually` and `leads to`, and which numbers they can observe |
 //! | `goals` | the formulas that a search evaluates in every state |
 //! | `run_states` | evaluation along one given run |
 //! | `reads` | the history variables for queries about reads |
 //! | `explanation` | the values that explain a counterexample |
 //! | `vacuity`, `ranges` | warnings that a query may hold without testing anything |
 //! | `closeness` | the heuristic that guides a simulation towards a goal |
-//! | `cancellation` | aborts long evaluations when a search is stopped |
 
-pub(crate) mod cancellation;
 pub(crate) mod closeness;
 pub(crate) mod evaluation;
 mod explanation;
@@ -28,6 +26,7 @@ pub(crate) mod goals;
 pub(crate) mod liveness;
 pub(crate) mod notation;
 pub(crate) mod parser;
+mod precision;
 mod ranges;
 pub(crate) mod reads;
 pub(crate) mod run_states;

@@ -119,7 +119,8 @@ impl<'a> Parser<'a> {
             None => response.clone(),
         };
         let trigger = trigger.map(|(it, _)| it);
-        let liveness = Liveness { variables, trigger, response, response_text };
+        let named = self.footprint.named.clone();
+        let liveness = Liveness { variables, trigger, response, response_text, named };
         Ok((liveness, self.close(0, Quantifier::All, body)))
     }
 

@@ -13,7 +13,6 @@ use super::goals::Goals;
 use super::liveness::{Future, Pending};
 use super::reads::Reads;
 use crate::cluster::Cluster;
-use crate::node_properties::stall::Stall;
 use crate::node_properties::viewed_server::ViewedServer;
 
 /// The states of a run: the servers and the history at the start and after each step. Each history includes the
@@ -82,22 +81,14 @@ impl RunStates {
         pending
     }
 
-    /// Finds the first state of the run from which the fair schedule never produces a pending response. Returns the
-    /// evidence in that state, and the steps that then repeat.
-    pub(crate) fn first_stall(
-        &self,
-        liveness: &Liveness,
-        future: Future<'_>,
-    ) -> Option<(Evidence, Stall)> {
+    /// Returns the evidence for the first state of the run in which the end of the faults violates a liveness property.
+    pub(crate) fn first_stall(&self, liveness: &Liveness, future: Future<'_>) -> Option<Evidence> {
         let mut pending = Pending::new();
         self.0.iter().enumerate().find_map(|(step, (servers, history))| {
             let servers = servers.iter().collect_vec();
             liveness.enter(&mut pending, &servers, history);
-            let found = liveness.unanswered(future, pending.clone(), &servers, history)?;
-            Some((
-                self.with_state(step, step, |it| liveness.evidence(&found, it, step)),
-                found.stall,
-            ))
+            let case = liveness.judge(future, &pending, &servers, history).err()?;
+            Some(self.with_state(step, step, |it| liveness.evidence(&case.bindings, it, step)))
         })
     }
 

@@ -14,7 +14,7 @@ use super::parser::{CONNECTIVES, Parser};
 use super::run_states::RunStates;
 use super::vacuity::premises;
 use crate::cluster::Cluster;
-use crate::node_properties::stall::Stall;
+use crate::node_properties::fair_runs::{FairRuns, Fairness};
 use crate::query::text_error::Mistake;
 
 /// The kind of claim that a query makes about its predicate.
@@ -113,35 +113,22 @@ impl Query {
         trace: &ClusterTrace,
         protocol: &dyn Protocol,
     ) -> Option<Evidence> {
-        match self.kind {
-            Kind::Liveness => self.first_stall(trace, protocol).map(|(evidence, _)| evidence),
-            _ => states(trace, protocol).first_evidence(&self.goal),
+        let (settings, runs) =
+            (&trace.settings, &FairRuns::of_one_run(Fairness::for_one_run(&trace.settings)));
+        self.first_evidence_in(trace, Future { settings, protocol, runs, every_run: false })
+    }
+
+    /// Like [`first_evidence`](Query::first_evidence), but judges a liveness property in the given graph of fair runs.
+    pub(crate) fn first_evidence_in(
+        &self,
+        trace: &ClusterTrace,
+        future: Future<'_>,
+    ) -> Option<Evidence> {
+        let states = states(trace, future.protocol);
+        match &self.liveness {
+            Some(liveness) => states.first_stall(liveness, future),
+            None => states.first_evidence(&self.goal),
         }
-    }
-
-    /// If a run violates the liveness property, describes the response that never comes and the steps that repeat.
-    #[doc(hidden)]
-    pub fn describe_stall(
-        &self,
-        trace: &ClusterTrace,
-        protocol: &dyn Protocol,
-        width: usize,
-    ) -> Option<String> {
-        let (_, stall) = self.first_stall(trace, protocol)?;
-        Some(format!(
-            "    Then the messages in flight are lost, and the faults end.\n{}",
-            stall.describe(width)
-        ))
-    }
-
-    fn first_stall(
-        &self,
-        trace: &ClusterTrace,
-        protocol: &dyn Protocol,
-    ) -> Option<(Evidence, Stall)> {
-        let (liveness, future) =
-            (self.liveness.as_ref()?, Future { settings: &trace.settings, protocol });
-        states(trace, protocol).first_stall(liveness, future)
     }
 
     /// Returns the record of this query that is stored in a counterexample's trace.
@@ -161,11 +148,15 @@ impl Query {
     }
 
     /// Returns an error message if one search cannot check all these queries: there are too many, or two share a name.
-    pub(crate) fn excess(queries: &[Query]) -> Option<String> {
-        let count = queries.len().max(queries.iter().map(|it| it.witnesses().len()).sum());
-        if count > MOST_GOALS {
+    pub(crate) fn excess(queries: &[Query], checks_recovery: bool) -> Option<String> {
+        // The outcomes of fair runs take the two highest bits of the premises.
+        let has_liveness = checks_recovery || queries.iter().any(|it| it.liveness.is_some());
+        let max_premises = MOST_GOALS - 2 * usize::from(has_liveness);
+        if queries.len() > MOST_GOALS
+            || queries.iter().map(|it| it.witnesses().len()).sum::<usize>() > max_premises
+        {
             return Some(format!(
-                "one search checks at most {MOST_GOALS} queries and {MOST_GOALS} premises"
+                "one search checks at most {MOST_GOALS} queries and {max_premises} premises"
             ));
         }
         let name = queries.iter().filter_map(|it| it.name.as_ref()).duplicates().next()?;

@@ -7,11 +7,14 @@ use std::{fmt, io};
 use raft_explore::MAX_SERVERS;
 use raft_support::printable::printable_line;
 use raft_support::text;
-use raft_trace::{ClusterTrace, Subject, TraceError};
+use raft_trace::{Action, ClusterTrace, LassoMarks, Subject, TraceError};
+use raft_view::properties::Property;
 use raft_view::protocol::Protocol;
 
+use super::lasso::Lasso;
 use super::lenient::{Test, Violation};
 use super::trace_file;
+use crate::node_properties::fair_runs::Fairness;
 use crate::query::Query;
 
 /// The folder of the counterexamples, relative to the root of the repository.
@@ -53,6 +56,10 @@ impl fmt::Display for Recurrence {
     }
 }
 
+fn in_backticks(query: &Query) -> String {
+    format!("`{}`", printable_line(&query.text))
+}
+
 /// Returns the paths of the traces in a folder, sorted.
 pub fn paths(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
@@ -91,6 +98,33 @@ impl Counterexample {
         Test::of(protocol).run_actions(settings, actions).trace(about.clone())
     }
 
+    /// Searches the fair runs after the stem of a lasso again, under the weakest settings that show its kind of violation.
+    fn recurrence_of_lasso(
+        &self,
+        marks: LassoMarks,
+        protocol: &dyn Protocol,
+    ) -> Option<Recurrence> {
+        let ClusterTrace { settings, about, actions } = &self.trace;
+        let stem = actions.get(..marks.faults_end)?;
+        let trace = Test::of(protocol).run_actions(settings, stem).trace(about.clone());
+        let mut is_down = vec![false; MAX_SERVERS + 1];
+        for action in
+            actions.iter().filter(|it| matches!(it, Action::Crash { .. } | Action::Restart { .. }))
+        {
+            *is_down.get_mut(usize::try_from(action.server()?.0).ok()?)? =
+                matches!(action, Action::Crash { .. });
+        }
+        let (all_up, every_run) = (!is_down.contains(&true), marks.can_leave);
+        let fairness = Fairness { all_up, every_run, ..Fairness::for_one_run(settings) };
+        Lasso::find(&trace, self.invariant.as_ref(), protocol, fairness)
+            .filter(|it| it.marks.is_violation)?;
+        let violated = self
+            .invariant
+            .as_ref()
+            .map_or_else(|| Property::CanRecover.name().to_owned(), in_backticks);
+        Some(Recurrence { violated, trace })
+    }
+
     /// Serializes the counterexample as a trace file.
     pub fn to_bytes(&self) -> Vec<u8> {
         trace_file::to_bytes(&self.trace, self.subject.clone())
@@ -98,13 +132,22 @@ impl Counterexample {
 
     /// Replays the counterexample, and returns the first violation of its invariant or of a built-in property.
     pub fn recurrence(&self, protocol: &dyn Protocol) -> Option<Recurrence> {
+        if let Some(recurrence) =
+            self.subject.lasso.and_then(|it| self.recurrence_of_lasso(it, protocol))
+        {
+            return Some(recurrence);
+        }
         let run = Test::of(protocol).run_actions(&self.trace.settings, &self.trace.actions);
         let trace = run.trace(self.trace.about.clone());
-        let of_invariant = self.invariant.as_ref().and_then(|invariant| {
-            let steps = invariant.first_evidence(&trace, protocol)?.step;
-            let trace = ClusterTrace { actions: trace.actions[..steps].to_vec(), ..trace.clone() };
-            Some(Recurrence { violated: format!("`{}`", printable_line(&invariant.text)), trace })
-        });
+        let of_invariant =
+            self.invariant.as_ref().filter(|_| self.subject.lasso.is_none()).and_then(
+                |invariant| {
+                    let steps = invariant.first_evidence(&trace, protocol)?.step;
+                    let trace =
+                        ClusterTrace { actions: trace.actions[..steps].to_vec(), ..trace.clone() };
+                    Some(Recurrence { violated: in_backticks(invariant), trace })
+                },
+            );
         of_invariant.or(match run.violation {
             Some(Violation::Property(it)) => {
                 Some(Recurrence { violated: it.name().to_owned(), trace })

@@ -10,9 +10,9 @@ use raft_view::protocol::Protocol;
 use crate::cluster::server::{Event, Observer, Server};
 use crate::node_properties::stall::Stall;
 use crate::node_properties::{
-    UnfoldedServer, can_recover, disk_is_fact, honest_pre_votes, no_captive_leader,
-    one_change_at_a_time, promise_is_durable, reads_end, recovers_on_any_graph, snapshot_prefix,
-    transfer_ends, undisturbed, votes_are_facts,
+    UnfoldedServer, disk_is_fact, honest_pre_votes, no_captive_leader, one_change_at_a_time,
+    promise_is_durable, reads_end, recovers_on_any_graph, snapshot_prefix, transfer_ends,
+    undisturbed, votes_are_facts,
 };
 use crate::runs::replay::Replay;
 
@@ -24,15 +24,12 @@ pub(crate) struct Rerun<'a> {
 }
 
 impl Rerun<'_> {
-    /// Returns the fair schedule from the end of the run that violates a liveness property.
+    /// Returns the schedule from the end of the run that violates a property which runs one schedule.
     pub(crate) fn stall(&self, property: Property) -> Option<Stall> {
         let Rerun { replay, settings, protocol } = *self;
         let end = replay.before(replay.steps.len());
         match property {
-            Property::CanRecover => {
-                Some(can_recover::stall(settings, protocol, end, replay.stuck.as_ref()?))
-            }
-            // If `CanRecover` is violated too, showing its schedule is enough.
+            // If `CanRecover` is violated too, its lasso is enough.
             Property::RecoversOnAnyGraph if replay.stuck.is_none() => Some(
                 recovers_on_any_graph::stall(settings, protocol, end, replay.unsettled.as_ref()?),
             ),

@@ -141,7 +141,7 @@ impl LenientRun<'_> {
         let claims_graphs = recovers_on_any_graph::is_claimed(settings);
         let results = [
             Some(check_stability(settings, protocol, cluster)),
-            Some(check_recovery(settings, protocol, cluster, &KnownRecoveries::default())),
+            Some(check_recovery(settings, protocol, cluster, &KnownRecoveries::in_rounds())),
             claims_graphs.then(|| check_graphs(settings, protocol, cluster)),
         ];
         for (broken, witnessed) in results.into_iter().flatten() {

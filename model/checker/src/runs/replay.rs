@@ -90,6 +90,23 @@ impl Replay {
         mutant: Option<&dyn Protocol>,
     ) -> Result<Replay, ReplayError> {
         let protocol: &dyn Protocol = mutant.unwrap_or(&Paper);
+        let replay = Replay::of_steps(start, settings, actions, mutant)?;
+        let cluster = replay.before(actions.len());
+        let stuck = can_recover::check(settings, protocol, cluster).err();
+        let unsettled = recovers_on_any_graph::is_claimed(settings)
+            .then(|| recovers_on_any_graph::check(settings, protocol, cluster).err())
+            .flatten();
+        let (broken_at_end, _) = check_stability(settings, protocol, cluster);
+        Ok(Replay { stuck, unsettled, broken_at_end, ..replay })
+    }
+
+    /// Like [`run_with`](Replay::run_with), but without the checks that run forward from the last state.
+    pub(crate) fn of_steps(
+        start: Cluster,
+        settings: &Settings,
+        actions: &[Action],
+        mutant: Option<&dyn Protocol>,
+    ) -> Result<Replay, ReplayError> {
         let mut cluster = start.clone();
         let mut steps = Vec::with_capacity(actions.len());
         for (place, action) in actions.iter().enumerate() {
@@ -113,12 +130,13 @@ impl Replay {
                 asked: rules.asked(),
             });
         }
-        let stuck = can_recover::check(settings, protocol, &cluster).err();
-        let unsettled = recovers_on_any_graph::is_claimed(settings)
-            .then(|| recovers_on_any_graph::check(settings, protocol, &cluster).err())
-            .flatten();
-        let (broken_at_end, _) = check_stability(settings, protocol, &cluster);
-        Ok(Replay { start, steps, stuck, unsettled, broken_at_end })
+        Ok(Replay {
+            start,
+            steps,
+            stuck: None,
+            unsettled: None,
+            broken_at_end: PropertySet::default(),
+        })
     }
 
     /// Returns the cluster before a step, counted from 0. If `place` is the number of steps, returns the final cluster.

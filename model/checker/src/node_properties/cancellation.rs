@@ -1,5 +1,5 @@
-//! Cancels long-running evaluations when their search is stopped. Nested quantifiers can take hours in a single state,
-//! and a search checks its limits only between states.
+//! Cancels long-running evaluations when their search is stopped. Nested quantifiers or the fair runs from a single state
+//! can take very long, and a search checks its limits only between states.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -24,7 +24,7 @@ impl Cancellation {
     }
 
     /// Returns whether the calling evaluation must abort, and if so records that an evaluation was aborted.
-    pub(super) fn ends_evaluation(&self) -> bool {
+    pub(crate) fn ends_evaluation(&self) -> bool {
         let is_requested = self.is_requested.load(Relaxed);
         if is_requested {
             self.has_happened.store(true, Relaxed);

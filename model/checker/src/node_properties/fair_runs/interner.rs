@@ -1,0 +1,61 @@
+//! Numbers values in the order of their first appearance, so that a state of the graph is a few integers.
+
+use std::borrow::Borrow;
+use std::hash::{BuildHasher as _, Hash};
+use std::ops::Index;
+
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
+use rustc_hash::FxBuildHasher;
+
+pub(super) struct Interner<T> {
+    values: Vec<T>,
+    ids: HashTable<u32>,
+}
+
+impl<T> Default for Interner<T> {
+    fn default() -> Interner<T> {
+        Interner { values: Vec::new(), ids: HashTable::new() }
+    }
+}
+
+impl<T> Interner<T> {
+    /// Returns the number of the value that equals `key`. If there is none yet, `make` creates it.
+    pub(super) fn intern<K: Eq + Hash + ?Sized>(&mut self, key: &K, make: impl FnOnce() -> T) -> u32
+    where
+        T: Borrow<K>,
+    {
+        let Interner { values, ids } = self;
+        let key_of = |id: &u32| values[*id as usize].borrow();
+        let rehash = |id: &u32| FxBuildHasher.hash_one(key_of(id));
+        match ids.entry(FxBuildHasher.hash_one(key), |id| key_of(id) == key, rehash) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(free) => {
+                let id = u32::try_from(values.len()).expect("the limit on states is far lower");
+                free.insert(id);
+                values.push(make());
+                id
+            }
+        }
+    }
+
+    /// Returns the number of a value, and copies the value if it is new.
+    pub(super) fn id(&mut self, value: &T) -> u32
+    where
+        T: Clone + Eq + Hash,
+    {
+        self.intern(value, || value.clone())
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.values.len()
+    }
+}
+
+impl<T> Index<u32> for Interner<T> {
+    type Output = T;
+
+    fn index(&self, id: u32) -> &T {
+        &self.values[id as usize]
+    }
+}

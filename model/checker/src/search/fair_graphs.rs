@@ -1,0 +1,66 @@
+//! The graphs of fair runs of one check: one for `can-recover`, and one for each liveness query. All searches of the
+//! check share them, so a second search for a counterexample finds its answers ready.
+
+use std::sync::Arc;
+
+use raft_explore::Findings;
+
+use crate::config::BoundedConfig;
+use crate::node_properties::can_recover::KnownRecoveries;
+use crate::node_properties::cancellation::Cancellation;
+use crate::node_properties::fair_runs::{FairRuns, Fairness, Outcome};
+use crate::query::Query;
+use crate::query::formula::Liveness;
+
+/// The bits of [`Findings::witnessed`] that record an outcome for checkpoints and other processes, which do not see the
+/// graphs. They do not say which property had it.
+const SHARED: [(Outcome, u64); 2] = [(Outcome::LOOP, 1 << 63), (Outcome::UNBOUNDED, 1 << 62)];
+
+pub(crate) struct FairGraphs {
+    pub(crate) recoveries: KnownRecoveries,
+    queries: Vec<(Liveness, FairRuns)>,
+}
+
+impl FairGraphs {
+    pub(crate) fn new(
+        config: &BoundedConfig,
+        queries: &[Query],
+        (fairness, symmetry): (Fairness, bool),
+        cancellation: &Arc<Cancellation>,
+    ) -> FairGraphs {
+        let renamings = if symmetry { config.renamings() } else { Vec::new() };
+        let graph = |renamings| FairRuns::new(fairness, renamings, Arc::clone(cancellation));
+        let of_query = |liveness: Liveness| {
+            let mut renamings = renamings.clone();
+            renamings.retain(|it| liveness.named.iter().all(|id| it.id(*id) == *id));
+            (liveness, graph(renamings))
+        };
+        let queries = Query::all_liveness(queries).into_iter().map(of_query).collect();
+        FairGraphs { recoveries: KnownRecoveries(graph(renamings)), queries }
+    }
+
+    /// Returns the graphs of a configuration without queries, under the default settings.
+    pub(crate) fn without_queries(config: &BoundedConfig) -> Arc<FairGraphs> {
+        Arc::new(FairGraphs::new(config, &[], (Fairness::default(), true), &Arc::default()))
+    }
+
+    /// Returns the graph of one of the check's queries.
+    pub(crate) fn of(&self, liveness: &Liveness) -> &FairRuns {
+        let found = self.queries.iter().find(|(it, _)| it == liveness);
+        &found.expect("every query of a check has a graph").1
+    }
+}
+
+/// Encodes an outcome as bits of [`Findings::witnessed`].
+pub(crate) fn as_witnesses(outcome: Outcome) -> u64 {
+    let outcome = if outcome.is_undecided() { outcome | Outcome::UNBOUNDED } else { outcome };
+    SHARED.iter().filter(|(flag, _)| outcome.has(*flag)).map(|(_, bit)| bit).sum()
+}
+
+/// Returns the union of the outcomes that [`as_witnesses`] has recorded.
+pub(crate) fn recorded_outcome(findings: Findings) -> Outcome {
+    SHARED
+        .iter()
+        .filter(|(_, bit)| findings.witnessed & bit != 0)
+        .fold(Outcome::REACHED, |all, (flag, _)| all | *flag)
+}
