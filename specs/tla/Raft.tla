@@ -343,8 +343,12 @@ StartPreVote(s) ==
   IN CountPreVote(Send(t, Voters(Config(t)) \ {t.id}, req), t.id)
 
 \* Thesis 4.2.2: a removed server may be needed until its removal is committed. Choice: so may a
-\* learner, which need not know yet that it has become a voter.
-MayCampaign(s) == \E n \in s.commitIndex..LastIndex(s) : s.id \in Members(ConfigAt(s, n))
+\* learner, which need not know yet that it has become a voter. Neither is needed if its whole log
+\* is committed, because every majority then has a voter with that log.
+MayCampaign(s) ==
+  \/ s.id \in Voters(Config(s))
+  \/ /\ s.commitIndex < LastIndex(s)
+     /\ \E n \in s.commitIndex..LastIndex(s) : s.id \in Members(ConfigAt(s, n))
 
 \* Figure 2, Followers 2 and Candidates 4: at the election timeout, start an election (5.2).
 ElectionTimeout(s) ==

@@ -18,13 +18,16 @@
 //! and the configuration before is committed.
 //!
 //! A leader that is not in `C_new` leads until `C_new` is committed, does not count itself, and then steps
-//! down. If it crashes before, only its log may contain `C_new`, and then nobody else can win. So a server
-//! starts elections as long as it belongs to the latest configuration that it knows to be committed, or to a
-//! later one (thesis, section 4.2.2).
+//! down. If it crashes before, only its log may contain `C_new`, and then nobody else can win. So a removed
+//! server starts elections until it knows that its removal is committed (thesis, section 4.2.2).
 //!
-//! Learners are no exception. A learner that does not know yet that it votes may have the longest log, and
+//! A learner may have to campaign too. If it does not know yet that it votes, it may have the longest log, and
 //! grants no vote to a shorter one. If its vote is needed, nobody else can win. It does not count its own
-//! vote, and leads until everything that it has is committed.
+//! vote, and leads until it has committed an entry of its term.
+//!
+//! A server that does not vote starts no election while it knows that its whole log is committed. Every
+//! majority then contains a voter with all of that log, so this server's log blocks no election. Otherwise a
+//! learner could win, commit its no-op entry and step down again and again, and no voter would ever lead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -173,6 +176,10 @@ impl<R: Rules> Step<'_, R> {
 
     /// Decides whether this server starts elections.
     pub(crate) fn may_campaign(&self) -> bool {
-        !self.holds(Rule::OnlyMembersCampaign, !self.node.may_be_member())
+        let node = &*self.node;
+        let has_uncommitted = node.commit_index < node.log.last_index();
+        let may_be_needed =
+            node.membership.is_voter(node.id()) || (has_uncommitted && node.may_be_member());
+        !self.holds(Rule::OnlyMembersCampaign, !may_be_needed)
     }
 }

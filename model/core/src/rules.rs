@@ -360,7 +360,7 @@ rules! {
         "A leader that is not in the new configuration steps down when that is committed.";
     OnlyMembersCampaign [Election TimeoutNow]
         "thesis 4.2.1 and 4.2.2"
-        "A server that belongs to no configuration in force starts no election.";
+        "A non-voter starts no election, unless it may be a member and has uncommitted entries.";
 }
 
 impl Rule {

@@ -152,6 +152,9 @@ scripts! {
         a_candidate_asks_no_learner
         a_joint_configuration_is_left_only_when_both_majorities_have_it
         a_learner_that_never_answered_has_not_caught_up
+        a_learner_whose_log_is_committed_starts_no_election
+        a_learner_with_an_uncommitted_entry_campaigns_until_it_has_committed
+        a_removed_server_starts_no_election_for_its_uncommitted_entries
         a_change_of_learners_is_under_way_until_it_is_committed
         a_server_that_is_no_member_starts_no_election
         a_change_is_refused_with_its_reason

@@ -21,7 +21,9 @@ end Node
 
 namespace Step
 
-def mayCampaign (s : Step) : Bool := s.node.mayBeMember
+def mayCampaign (s : Step) : Bool :=
+  let hasUncommitted : Bool := s.node.commitIndex < s.node.log.lastIndex
+  s.node.membership.isVoter s.node.id || (hasUncommitted && s.node.mayBeMember)
 
 def hasCommittedInTerm (s : Step) : Bool := s.node.log.termAt s.node.commitIndex = .present s.node.currentTerm
 
