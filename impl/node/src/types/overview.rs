@@ -34,6 +34,7 @@ pub struct RestoreProgress {
 /// The reason why an election timeout has started no election.
 ///
 /// The last four reasons leave the election to better candidates, for at most [`PASSED_OVER`](crate::PASSED_OVER) timeouts in a row.
+/// A learner that knows its whole log to be committed skips every election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]

@@ -6,6 +6,7 @@ mod followers;
 mod former_cluster;
 mod former_names;
 mod leader_alive;
+mod learners;
 mod member_changes;
 mod outcomes;
 mod snapshots;

@@ -24,7 +24,8 @@ use crate::messages::server_health::SpeedHealth;
 use crate::types::SkippedElection;
 
 /// The number of election timeouts in a row after which even a server that drains, restores a snapshot or does
-/// not vote starts an election, because nobody else has become leader.
+/// not vote starts an election, because nobody else has become leader. A server that does not vote starts none if it
+/// knows that its whole log is committed.
 pub const PASSED_OVER: u32 = 10;
 
 /// The longest time of a write that election timeouts take into account.
@@ -69,7 +70,7 @@ impl Elections {
             () if restrictions.participation() != Participation::Full => SkippedElection::Lifecycle,
             () if is_late => SkippedElection::WasPaused,
             () if self.awaits_vote(now, cx, own) => SkippedElection::AwaitsFsync,
-            () if self.left_to_others >= PASSED_OVER => return Ok(()),
+            () if self.has_waited_for_others() => return Ok(()),
             () if restrictions.verdict() == Verdict::Differs => SkippedElection::Diverged,
             () if restrictions.is_draining() => SkippedElection::Draining,
             () if cx.restores() => SkippedElection::Restoring,
@@ -200,6 +201,11 @@ impl Elections {
 
     pub(super) fn skipped(&self) -> Option<SkippedElection> {
         self.skipped
+    }
+
+    /// Returns whether [`PASSED_OVER`] elections were left to other servers without a sign of a leader or a candidate.
+    pub(super) fn has_waited_for_others(&self) -> bool {
+        self.left_to_others >= PASSED_OVER
     }
 
     pub(super) fn assert_invariants(&self, cx: &Context) {

@@ -212,6 +212,12 @@ impl Replica {
         overview.differs = self.restrictions.verdict() == Verdict::Differs;
         overview.restore = self.applying.restore();
         overview.skipped_election = self.elections.skipped();
+        // raft-core ignores the timeouts of a learner whose log is committed, and would name a silent leader for ever.
+        let is_learner = overview.members.learners.contains(&self.cx.node().id());
+        if is_learner && self.elections.has_waited_for_others() {
+            overview.leader = None;
+            overview.skipped_election.get_or_insert(types::SkippedElection::NotVoter);
+        }
         overview
     }
 
