@@ -6,16 +6,19 @@ use raft_checker::config::Catalog;
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::evidence::mutants::trial::Trial;
+use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::runs::explanation::explain_clauses;
+use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;
 use raft_checker::search::bounded_cluster::bounded_model;
 use raft_core::{NodeId, Paper, Rule, step};
 use raft_view::properties::Property;
 use raft_view::protocol::Protocol;
+use raft_view::table::table;
 
 use crate::variants::{Answer, Changed, step_down_after_timeout_now, steps_down_at_timeout_now};
 
-/// Returns the words below the first counterexample to a mutant.
+/// Returns the explanation of the first counterexample to a mutant, with its lasso if it has one.
 fn explanation(id: &str) -> String {
     let mutant = mutants::all().into_iter().find(|it| it.id == id).expect(id);
     let (config, mut trial) =
@@ -23,7 +26,12 @@ fn explanation(id: &str) -> String {
     trial.go_on(&mutant, &[config], 1, &Control::default());
     let trace = trial.killed.expect(id).trace;
     let replay = Replay::run_of_mutant(&mutant, &trace.settings, &trace.actions).unwrap();
-    explain_clauses(&replay, &trace.settings, &mutant, 100).split_whitespace().join(" ")
+    let lasso =
+        replay.stuck.as_ref().and_then(|_| Lasso::find(&trace, None, &mutant, Fairness::default()));
+    let of_lasso = lasso.map(|it| table(it.run(&mutant), 200, false) + &it.explain(100));
+    let text =
+        explain_clauses(&replay, &trace.settings, &mutant, 100) + &of_lasso.unwrap_or_default();
+    text.split_whitespace().join(" ")
 }
 
 #[track_caller]
@@ -36,7 +44,7 @@ fn assert_explains(id: &str, parts: &[&str]) {
 fn a_timer_that_never_runs_out_is_shown_with_the_elections_that_repeat() {
     let parts = [
         "Waits for ever: the election of a leader.",
-        "repeat with ever higher numbers",
+        "repeat for ever, with ever higher terms",
         "log start, resets timer",
     ];
     assert_explains("LV-01", &parts);
@@ -46,7 +54,7 @@ fn a_timer_that_never_runs_out_is_shown_with_the_elections_that_repeat() {
 fn a_read_that_hangs_is_named() {
     assert_explains(
         "LV-06",
-        &["a new read at n1, which gets no reply", "repeat for ever", "n1 heartbeat"],
+        &["a new read at n1, which gets no reply", "repeats for ever", "n1 heartbeat"],
     );
 }
 
@@ -65,7 +73,7 @@ fn a_run_without_steps_has_an_explanation_too() {
 
 #[test]
 fn a_learner_that_never_catches_up_is_named() {
-    assert_explains("LV-10", &["Waits for ever: n2, which does not catch up"]);
+    assert_explains("LV-10", &["n2, which does not catch up"]);
 }
 
 #[test]

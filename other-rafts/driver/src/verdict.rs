@@ -134,6 +134,11 @@ impl Evidence<'_> {
                     .to_owned(),
             );
         }
+        if self.recoveries > 0 {
+            notes.push(
+                "Recovery was tried under one fair schedule, not in all fair runs.".to_owned(),
+            );
+        }
         if self.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
             notes.push(format!("Recovery was tried from a sample of {} states.", self.recoveries));
         }

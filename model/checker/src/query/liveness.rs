@@ -143,6 +143,10 @@ impl Goal for Liveness {
         state_of(seen).satisfies(&self.response)
     }
 
+    fn reads_history(&self) -> bool {
+        true
+    }
+
     fn history_after(&self, history: &History, facts: &[Fact]) -> History {
         let mut history = history.clone();
         for fact in facts {

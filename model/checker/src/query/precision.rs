@@ -67,7 +67,9 @@ impl Survey {
         match formula {
             Formula::Step(inner) | Formula::Not(inner) => self.formula(inner),
             Formula::And(parts) | Formula::Or(parts) => {
-                parts.iter().for_each(|it| self.formula(it))
+                for part in parts {
+                    self.formula(part);
+                }
             }
             Formula::Implies(parts, _) => parts.iter().for_each(|it| self.formula(it)),
             Formula::Quantified(_, variable, body) => {
@@ -88,10 +90,10 @@ impl Survey {
                 self.numbers(left.domain(&self.scope).or(right.domain(&self.scope)), [left, right]);
             }
             Formula::Filled(Place(_, index)) | Formula::OfKind(Place(_, index), _) => {
-                self.numbers(Some(INDEXES), [index])
+                self.numbers(Some(INDEXES), [index]);
             }
             Formula::Entries(Place(_, left), _, Operand::At(Place(_, right))) => {
-                self.numbers(Some(INDEXES), [left, right])
+                self.numbers(Some(INDEXES), [left, right]);
             }
             Formula::Entries(Place(_, index), _, Operand::Literal(entry)) => {
                 self.highest_literal = self.highest_literal.max(entry.term.0);

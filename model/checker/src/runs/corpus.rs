@@ -107,14 +107,9 @@ impl Counterexample {
         let ClusterTrace { settings, about, actions } = &self.trace;
         let stem = actions.get(..marks.faults_end)?;
         let trace = Test::of(protocol).run_actions(settings, stem).trace(about.clone());
-        let mut is_down = vec![false; MAX_SERVERS + 1];
-        for action in
-            actions.iter().filter(|it| matches!(it, Action::Crash { .. } | Action::Restart { .. }))
-        {
-            *is_down.get_mut(usize::try_from(action.server()?.0).ok()?)? =
-                matches!(action, Action::Crash { .. });
-        }
-        let (all_up, every_run) = (!is_down.contains(&true), marks.can_leave);
+        let crashes = actions.iter().filter(|it| matches!(it, Action::Crash { .. })).count();
+        let restarts = actions.iter().filter(|it| matches!(it, Action::Restart { .. })).count();
+        let (all_up, every_run) = (crashes == restarts, marks.can_leave);
         let fairness = Fairness { all_up, every_run, ..Fairness::for_one_run(settings) };
         Lasso::find(&trace, self.invariant.as_ref(), protocol, fairness)
             .filter(|it| it.marks.is_violation)?;

@@ -32,6 +32,8 @@ pub struct Lasso {
     pub marks: LassoMarks,
     is_of_recovery: bool,
     sentences: Vec<String>,
+    /// The steps of the loop that keep an election timer from running out.
+    resets: Vec<usize>,
 }
 
 /// A liveness property in the state where the faults end.
@@ -103,7 +105,8 @@ impl<'a> Stem<'a> {
             None => run.look(bindings, |it| self.recovery.waiting(it)).map(|it| it.to_string()),
         };
         let sentences = sentences(&trace, marks, &run, waiting);
-        Ok((Lasso { trace, marks, is_of_recovery: self.query.is_none(), sentences }, run.live))
+        let is_of_recovery = self.query.is_none();
+        Ok((Lasso { trace, marks, is_of_recovery, sentences, resets: run.resets }, run.live))
     }
 
     /// Returns whether the search shows that the goal stays reachable, whichever order of deliveries it is given.
@@ -205,6 +208,7 @@ impl Lasso {
         let replay =
             Replay::of_steps(Cluster::boot(settings, protocol), settings, actions, Some(protocol));
         let mut run = Run::from(&replay.expect("the steps of a lasso have been tested"));
+        self.resets.iter().for_each(|step| run.steps[*step].text += ", resets timer");
         run.loop_start = self.marks.loop_start.filter(|it| *it < actions.len());
         if self.marks.loop_start.is_none() && self.is_of_recovery {
             run.violation = actions

@@ -8,6 +8,7 @@
 mod cases;
 mod continuations;
 mod faults;
+mod lassos;
 mod oracle;
 mod properties;
 mod steps;

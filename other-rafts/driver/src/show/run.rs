@@ -147,7 +147,7 @@ impl Run {
         let up = stuck.up.iter().map(|id| format!("n{id}")).join(" and ");
         let reason = stuck.reason.trim_end_matches('.');
         let title = format!(
-            "From there on, with {up} up and no new message lost: {reason}. The attempt, {shown}:"
+            "From there on, with {up} up and no new message lost: {reason}. The attempt under one fair schedule, {shown}:"
         );
         let end = run.steps.last().map_or(&run.start, |step| &step.after);
         format!(

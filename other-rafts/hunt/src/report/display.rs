@@ -221,7 +221,7 @@ impl Report {
     fn long_runs(&self) -> String {
         let reach = &self.reach;
         format!(
-            "Long runs: {} with {} steps, and {}. They reached {}, term {}, {}, {} and {}.",
+            "Long runs: {} with {} steps, and {} under one fair schedule. They reached {}, term {}, {}, {} and {}.",
             count(reach.runs),
             count(reach.steps),
             counted_as(reach.recoveries, "recovery attempt", "recovery attempts"),

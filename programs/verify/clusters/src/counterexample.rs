@@ -324,7 +324,10 @@ impl<'a> ExplainedRun<'a> {
     /// Raft rules that were evaluated.
     pub fn print(&self, out: &mut Output, width: usize) {
         self.print_without_rules(out, width);
-        out.print(&explanation::explain_asked_rules(self.replay, width));
+        // The last step before the faults end says nothing about the cause of a loop.
+        if self.lasso.is_none() {
+            out.print(&explanation::explain_asked_rules(self.replay, width));
+        }
     }
 
     /// Like [`print`](ExplainedRun::print), but omits the list of evaluated Raft rules.

@@ -50,9 +50,6 @@ pub(crate) fn result(report: &LivenessReport, verdict: Verdict) -> String {
             "HOLDS with probability 1, but not in every fair run".to_owned()
         }
         (Verdict::Holds, _) => "HOLDS in every fair run".to_owned(),
-        (Verdict::Violated, Answer::ProbabilityOne) => {
-            "is VIOLATED: it holds with probability 1, but every fair run is demanded".to_owned()
-        }
         (Verdict::Violated, _) => "is VIOLATED".to_owned(),
         (Verdict::Vacuous, _) => "is VACUOUS".to_owned(),
         (Verdict::Incomplete, _) => {

@@ -121,7 +121,7 @@ impl Paths<'_> {
             let scheduler = &*self.scheduler;
             let servers = scheduler.states[entry].servers;
             let work =
-                servers.iter().flat_map(|it| scheduler.tables.summary(*it).work.first().copied());
+                servers.iter().filter_map(|it| scheduler.tables.summary(*it).work.first().copied());
             for action in scheduler.in_flight(entry).chain(work).collect_vec() {
                 if !cycle.iter().any(|(_, edge)| edge.action == Some(action)) {
                     cycle.extend(

@@ -26,6 +26,11 @@ pub(crate) trait Goal {
         0
     }
 
+    /// Returns whether [`history_after`](Goal::history_after) needs to be called.
+    fn reads_history(&self) -> bool {
+        false
+    }
+
     /// Records facts in a history, and returns the part of it that the goal reads. The rest would only distinguish
     /// states that behave alike.
     fn history_after(&self, _: &History, _: &[Fact]) -> History {

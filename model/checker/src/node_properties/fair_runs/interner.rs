@@ -10,7 +10,8 @@ use rustc_hash::FxBuildHasher;
 
 pub(super) struct Interner<T> {
     values: Vec<T>,
-    ids: HashTable<u32>,
+    /// Each number with 32 bits of its value's hash, so that the table can grow without reading the values.
+    ids: HashTable<(u32, u32)>,
 }
 
 impl<T> Default for Interner<T> {
@@ -26,13 +27,16 @@ impl<T> Interner<T> {
         T: Borrow<K>,
     {
         let Interner { values, ids } = self;
-        let key_of = |id: &u32| values[*id as usize].borrow();
-        let rehash = |id: &u32| FxBuildHasher.hash_one(key_of(id));
-        match ids.entry(FxBuildHasher.hash_one(key), |id| key_of(id) == key, rehash) {
-            Entry::Occupied(known) => *known.get(),
+        let hash = (FxBuildHasher.hash_one(key) >> 32) as u32;
+        // The table uses both the lowest and the highest bits.
+        let spread = |hash: u32| u64::from(hash) << 32 | u64::from(hash);
+        let is_key =
+            |&(id, other): &(u32, u32)| other == hash && values[id as usize].borrow() == key;
+        match ids.entry(spread(hash), is_key, |(_, hash)| spread(*hash)) {
+            Entry::Occupied(known) => known.get().0,
             Entry::Vacant(free) => {
                 let id = u32::try_from(values.len()).expect("the limit on states is far lower");
-                free.insert(id);
+                free.insert((id, hash));
                 values.push(make());
                 id
             }

@@ -178,7 +178,9 @@ impl Changes {
                 indexes.extend(followers.flat_map(|it| [&mut it.next_index, &mut it.match_index]));
                 indexes.extend(leadership.reads.iter_mut().map(|it| &mut it.read_index));
             }
-            indexes.into_iter().for_each(|index| self.shift(index));
+            for index in indexes {
+                self.shift(index);
+            }
         }
         server
     }
@@ -207,6 +209,12 @@ fn is_unused(state: &Idle<'_>, first: Index, last: Index, fixed_term: Term) -> b
     let indexes = || (first.0..=last.0).map(Index);
     let is_noop = |it: &Entry| it.payload == Payload::Noop && it.term > fixed_term;
     if !indexes().all(|index| reference.log().entry(index).is_some_and(is_noop)) {
+        return false;
+    }
+    // A query can compare a server's term with the terms of entries, so that term marks a place in the log too.
+    let [first_term, last_term] =
+        [first, last].map(|it| reference.log().entry(it).map(|it| it.term));
+    if state.live.iter().any(|it| (first_term..last_term).contains(&Some(it.current_term()))) {
         return false;
     }
     let is_outside = |index: Index| index < first || index >= last;

@@ -168,7 +168,11 @@ impl Tables {
                     .into_iter()
                     .map(|it| self.action(&Action::Deliver(it)))
                     .collect(),
-                facts: local.reaction.facts.into(),
+                facts: if question.goal.reads_history() {
+                    local.reaction.facts.into()
+                } else {
+                    step.facts
+                },
                 resets_timer: local.resets_timer,
                 has_effect: local.has_effect,
             };
@@ -199,9 +203,9 @@ impl Tables {
         if let Some(known) = self.changed.get(&(server, changes)) {
             return *known;
         }
-        let changed = self.server(&self.changes[changes].server(&self.servers[server].server));
-        self.changed.insert((server, changes), changed);
-        changed
+        let after = self.server(&self.changes[changes].server(&self.servers[server].server));
+        self.changed.insert((server, changes), after);
+        after
     }
 
     /// Returns a server after a renaming, which comes with its position among all renamings.

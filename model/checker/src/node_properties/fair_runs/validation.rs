@@ -55,6 +55,8 @@ pub(crate) struct Validated {
     /// Whether the loop returns to exactly its first state, without higher terms or longer logs.
     pub(crate) is_exact: bool,
     pub(crate) is_livelock: bool,
+    /// The steps of the loop, counted from 0, in which a message resets an election timer.
+    pub(crate) resets: Vec<usize>,
     /// The state in which the goal had its last turn, or else the last state.
     servers: Vec<ViewedServer>,
     history: History,
@@ -144,10 +146,12 @@ pub(crate) fn validate(
     {
         return Err(LassoError::Starved(server));
     }
+    let resets = looped.iter().filter(|it| it.resets_timer && !is_timer(&it.action));
+    let resets = resets.map(|it| it.number - 1).collect();
     let (Cluster { servers, history, .. }, milestones) =
         run.last_turn.unwrap_or((run.cluster, run.milestones));
     let servers = servers.into_iter().map(ViewedServer::from).collect();
-    Ok(Validated { live, last_faults, is_exact, is_livelock, servers, history, milestones })
+    Ok(Validated { live, last_faults, is_exact, is_livelock, resets, servers, history, milestones })
 }
 
 struct FairRun<'a> {
