@@ -381,7 +381,7 @@ impl<'a> Parser<'a> {
                 Sequence::Committed(server)
             }
             _ => {
-                self.sees(&[Aspect::Restarts, Aspect::Applying]);
+                self.sees(&[Aspect::Applying]);
                 Sequence::Applied(server)
             }
         }
@@ -518,7 +518,7 @@ impl<'a> Parser<'a> {
             }
             "term" => (Field::Term, &[]),
             "commit" => (Field::Commit, &[Aspect::Restarts]),
-            "applied" => (Field::Applied, &[Aspect::Restarts, Aspect::Applying]),
+            "applied" => (Field::Applied, &[Aspect::Applying]),
             "last" => (Field::Last, &[]),
             "snapshot" => (Field::Snapshot, &[Aspect::Snapshots]),
             "writes" => (Field::Writes, &[Aspect::Disks]),
