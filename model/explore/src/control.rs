@@ -55,6 +55,29 @@ pub struct Progress {
     /// The number of states that wait to be expanded.
     pub queue: AtomicU64,
     waits_for: Mutex<Option<String>>,
+    phase: Mutex<Phase>,
+}
+
+/// What a search is busy with.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Phase {
+    /// It visits states.
+    #[default]
+    States,
+    /// It has visited all states, and counts them.
+    Counting,
+    /// It has visited all states, and checks that the messages which it has removed make no difference.
+    RemovedMessages,
+    /// It builds a counterexample.
+    Counterexample,
+    /// It expands the cells of a merged search. The counts are those of cells.
+    Cells,
+    /// The same with a finer key, after an alarm.
+    FinerCells,
+    /// It looks for real runs to the witnesses or the alarm of a merged search. The counts are those of steps.
+    RandomRuns,
 }
 
 impl Control {
@@ -83,6 +106,25 @@ impl Progress {
     pub fn add(&self, distinct: u64, transitions: u64) {
         self.distinct.fetch_add(distinct, Ordering::Relaxed);
         self.transitions.fetch_add(transitions, Ordering::Relaxed);
+    }
+
+    /// Says what the search is busy with. A phase that counts something else begins at 0.
+    #[doc(hidden)]
+    pub fn enter(&self, phase: Phase) {
+        let before = std::mem::replace(&mut *lock(&self.phase), phase);
+        if before != phase
+            && !matches!(phase, Phase::Counting | Phase::RemovedMessages | Phase::Counterexample)
+        {
+            for count in [&self.distinct, &self.depth, &self.queue] {
+                count.store(0, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// Returns what the search is busy with.
+    #[doc(hidden)]
+    pub fn phase(&self) -> Phase {
+        *lock(&self.phase)
     }
 
     /// Says what the search has to wait for before it can begin.

@@ -10,7 +10,7 @@ use raft_checker::check::{
     Checked, LivenessReport, Options, QueryReport, Strategy, Task, check_task,
 };
 use raft_checker::config::claim::claim;
-use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig};
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
 use raft_cli::file::Destination;
@@ -200,6 +200,7 @@ impl Results<'_> {
         let servers = counted(config.settings.servers, "server");
         self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
         self.notes.push(settings_as_flags::sentence(&config));
+        self.notes.extend(checked.merged.iter().flat_map(|it| it.sentences()));
         self.notes.extend(checked.lost_reductions.iter().cloned());
         self.notes.extend(queries::idle_actions(checked));
         if checked.lines_skipped_by_mutant > 0 {
@@ -330,7 +331,9 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
     )?;
     let network = args.network.map(Network::from);
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
-    let useless_strategy = args.strategy.is_some() && !is_simulation && configs.iter().all(is_any);
+    let useless_strategy =
+        matches!(args.strategy, Some(StrategyArg::Level | StrategyArg::Bfs | StrategyArg::Dfs))
+            && configs.iter().all(is_any);
     refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
     let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
     Ok(Options { strategy: strategy(args), threads, symmetry, network })
@@ -340,6 +343,12 @@ fn task<'a>(queried: &'a QueriedConfig, args: &CheckArgs, mutant: Option<&Mutant
     let mut task = Task::new(queried);
     task.skipped = args.bounds.except.iter().copied().collect();
     task.counts_actions = args.coverage;
+    task.engine = match args.strategy {
+        Some(StrategyArg::Exact) => Engine::Exact,
+        Some(StrategyArg::Merged) => Engine::Merged,
+        _ if args.has_overrides() => Engine::Automatic,
+        _ => task.engine,
+    };
     if let Some(mutant) = mutant {
         // A built-in property would end the search before the user's invariant is put to the test.
         task.skipped = PropertySet::all();
@@ -401,7 +410,9 @@ fn strategy(args: &CheckArgs) -> Strategy {
     match args.strategy.unwrap_or_default() {
         StrategyArg::Level => Strategy::Level,
         StrategyArg::Bfs => Strategy::Stateright(stateright::Strategy::Bfs),
-        StrategyArg::Dfs => Strategy::Stateright(stateright::Strategy::Dfs),
+        StrategyArg::Dfs | StrategyArg::Exact | StrategyArg::Merged => {
+            Strategy::Stateright(stateright::Strategy::Dfs)
+        }
         StrategyArg::Simulation => {
             let seed = args.seed.unwrap_or_default();
             Strategy::Stateright(stateright::Strategy::Simulation { seed })

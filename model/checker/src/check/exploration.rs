@@ -1,5 +1,5 @@
-//! Runs the search that a task's options select: exhaustive over the bounded network (with stateright or in level
-//! order), exhaustive over any network, or a simulation. All of them return an [`Explored`]. After a violation, this
+//! Runs the searches that visit real states: exhaustive over the bounded network (with stateright or in level order),
+//! exhaustive over any network, or a simulation. All of them return an [`Explored`]. After a violation, this
 //! module also searches for a shortest counterexample.
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use raft_explore::any_network::{self, Kept, Scale, SearchError};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
 use raft_explore::bounded_network::path::{self, Path};
 use raft_explore::bounded_network::{Counts, stateright};
-use raft_explore::control::Control;
+use raft_explore::control::{Control, Phase};
 use raft_explore::{Findings, System as _};
 use raft_trace::Action;
 use raft_view::properties::PropertySet;
@@ -21,14 +21,14 @@ use crate::cluster::asked_rules::Noting;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::Server;
 use crate::node_properties::fair_runs::Outcome;
-use crate::query::goals::Goals;
+use crate::query::goals::{Goals, MOST_GOALS};
 use crate::query::{Kind, Query};
 use crate::search::bounded_cluster::{
     BoundedCluster, BoundedModel, as_actions, broken_properties, down_within_steps, model_of,
 };
 use crate::search::fair_graphs::recorded_outcome;
 use crate::search::run_translation::actions;
-use crate::search::simulation::{Simulated, Simulation};
+use crate::search::simulation::{Aim, Simulated, Simulation};
 
 /// A callback that receives the local transitions of a complete search: pairs of a server's state and an action.
 /// Transitions that differ only by a renaming of the servers are passed once.
@@ -64,38 +64,35 @@ pub(super) struct Explored {
     pub(super) outcome_elsewhere: Outcome,
 }
 
-/// Runs the search that `options` select. `scale` applies only to the search over any network.
-pub(super) fn explore(
-    task: &Task<'_>,
-    options: Options,
-    scale: &Scale,
-    control: &Control,
-    look: &mut Look<'_>,
-) -> Result<Explored, SearchError> {
-    let network = options.network.unwrap_or(task.config.network);
-    let mut search = || match (options.strategy.simulation_seed(), network) {
-        (Some(seed), _) => Ok(by_simulation(task, network, seed, options.threads, control)),
-        (None, Network::Any) => over_any_network(task, options, scale, control, look),
-        (None, Network::Bounded) => Ok(over_bounded_network(task, options, control, look)),
-    };
-    // Nothing is cancelled in a checkpointed or distributed search: a checkpoint or another process would treat a
-    // state whose evaluation was cancelled as checked.
-    let may_take_long = task.config.recover || !task.queries.is_empty();
-    if !may_take_long || scale.checkpoints.is_some() || scale.hosts.is_some() {
-        return search();
+impl Explored {
+    /// Returns the result of a search that has found nothing yet.
+    pub(super) fn nothing(network: Network) -> Explored {
+        Explored {
+            network,
+            counts: Counts::default(),
+            kept: None,
+            local_transitions: 0,
+            findings: Findings::default(),
+            blocked: 0,
+            rules_asked: None,
+            violated: false,
+            run: None,
+            other_runs: Vec::new(),
+            complete: false,
+            growing_counter: None,
+            outcome_elsewhere: Outcome::REACHED,
+        }
     }
-    let mut explored = task.cancellation.during(control, search)?;
-    explored.complete &= !task.cancellation.has_happened();
-    Ok(explored)
 }
 
-fn by_simulation(
+/// Runs a simulation. With an aim, it also looks for the premises of the queries.
+pub(super) fn by_simulation(
     task: &Task<'_>,
     network: Network,
-    seed: u64,
-    threads: usize,
+    (seed, threads): (u64, usize),
+    aim: Option<Aim<'_>>,
     control: &Control,
-) -> Explored {
+) -> (Explored, Simulated) {
     let mut config = task.config.clone();
     match (network, config.network) {
         (Network::Any, _) => config.bounds = config.bounds.for_any_network(),
@@ -107,39 +104,39 @@ fn by_simulation(
     let of_kind = |kind| task.queries.iter().filter(move |it| it.kind == kind);
     let targets =
         of_kind(Kind::Invariant).chain(of_kind(Kind::Reachable)).map(|it| it.goal.clone());
-    let goals =
-        Goals::new(targets.collect(), Vec::new()).with_liveness(Query::all_liveness(task.queries));
+    let witnesses = |it: &Query| if aim.is_some() { it.witnesses() } else { Vec::new() };
+    // The simulation is guided only towards targets.
+    let targets = targets.chain(of_kind(Kind::Invariant).flat_map(witnesses)).take(MOST_GOALS);
+    let goals = Goals::new(targets.collect(), task.queries.iter().flat_map(witnesses).collect());
+    let goals = goals.with_liveness(Query::all_liveness(task.queries));
     let examples = goals.targets() & !Query::goals(task.queries).targets();
     let within = Task { config: &config, ..task.clone() };
     let system = &within.system_with_goals(Network::Bounded, task.protocol(), goals);
-    let Simulated { steps, mut findings, runs } =
-        Simulation { system, examples, control }.run(seed, threads);
+    let mut simulated = Simulation { system, examples, aim, control }.run(seed, threads);
+    let (steps, mut findings, runs) =
+        (simulated.steps, simulated.findings, std::mem::take(&mut simulated.runs));
     findings.broken &= !examples;
     let script = actions(&config, &*task.protocol(), Vec::new());
     let runs =
         runs.into_iter().map(|(bit, run)| (bit, [script.clone(), run].concat())).collect_vec();
     let run = runs.iter().find(|(bit, _)| bit & PropertySet::all().bits() != 0);
-    Explored {
-        network,
+    let explored = Explored {
         counts: Counts { distinct: steps, orbit: steps, transitions: steps, ..Counts::default() },
-        kept: None,
-        local_transitions: 0,
         findings,
-        blocked: 0,
-        rules_asked: None,
         violated: findings.broken != 0,
         run: run.cloned().map(|(broken, actions)| FoundRun { actions, broken, shortest: false }),
         other_runs: runs.into_iter().map(|(_, run)| run).collect(),
-        complete: false,
-        growing_counter: None,
-        outcome_elsewhere: Outcome::REACHED,
-    }
+        ..Explored::nothing(network)
+    };
+    (explored, simulated)
 }
 
-fn over_any_network(
+/// Runs the exact search over any network, which gives up after expanding `max_states`.
+pub(super) fn over_any_network(
     task: &Task<'_>,
     options: Options,
     scale: &Scale,
+    max_states: u64,
     control: &Control,
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
@@ -152,7 +149,12 @@ fn over_any_network(
     let rules = Noting::default();
     let system = || Arc::new(task.system(Network::Any, Arc::new(rules.clone())).watching_growth());
     let Options { threads, symmetry, .. } = options;
-    let how = any_network::Options { threads, symmetry, ..any_network::Options::default() };
+    let how = any_network::Options {
+        threads,
+        symmetry,
+        most_expanded: max_states,
+        ..any_network::Options::default()
+    };
     let mut explored = any_network::explore_at_scale(&system(), how, &scale, control)?;
     if !explored.outcome.removals_hold {
         // Pruning dead messages proved unsound for this protocol, so search again and keep all messages. The
@@ -187,7 +189,6 @@ fn over_any_network(
     // This process does not know which rules were consulted in other processes, or before a checkpoint.
     let rules_asked = (!is_partial(&scale)).then(|| rules.asked());
     Ok(Explored {
-        network: Network::Any,
         counts: Counts {
             distinct: outcome.kept.states,
             orbit: outcome.kept.unfolded,
@@ -198,11 +199,9 @@ fn over_any_network(
         kept: Some(outcome.kept),
         local_transitions: outcome.local_transitions,
         findings: outcome.findings,
-        blocked: 0,
         rules_asked,
         violated: outcome.findings.broken & system.ends_search() != 0,
         run,
-        other_runs: Vec::new(),
         complete: outcome.complete,
         growing_counter: system.growing_counter().map(str::to_owned),
         outcome_elsewhere: if is_partial(&scale) {
@@ -210,6 +209,7 @@ fn over_any_network(
         } else {
             Outcome::REACHED
         },
+        ..Explored::nothing(Network::Any)
     })
 }
 
@@ -221,12 +221,13 @@ pub(super) fn is_partial(scale: &Scale) -> bool {
     scale.hosts.is_some() || resumes
 }
 
-fn over_bounded_network(
+pub(super) fn over_bounded_network(
     task: &Task<'_>,
     options: Options,
     control: &Control,
     look: &mut Look<'_>,
 ) -> Explored {
+    control.progress.enter(Phase::States);
     let rules = Noting::default();
     let model = Arc::new(model_of(
         task.system(Network::Bounded, Arc::new(rules.clone())),
@@ -262,19 +263,15 @@ fn over_bounded_network(
         look(&mut as_actions(model.local_transitions()));
     }
     Explored {
-        network: Network::Bounded,
         counts,
-        kept: None,
         local_transitions: model.local_transitions().len() as u64,
         findings,
         blocked: model.blocked(),
         rules_asked: Some(rules.asked()),
         violated,
         run,
-        other_runs: Vec::new(),
         complete,
-        growing_counter: None,
-        outcome_elsewhere: Outcome::REACHED,
+        ..Explored::nothing(Network::Bounded)
     }
 }
 

@@ -6,7 +6,8 @@ use raft_trace::ClusterTrace;
 use raft_view::properties::Property;
 use serde::Serialize;
 
-use super::exploration::{Explored, explore};
+use super::engine::explore;
+use super::exploration::Explored;
 use super::task::{Options, Task};
 use crate::node_properties::fair_runs::{Answer, FairRuns, Fairness, Outcome};
 use crate::query::Query;
@@ -123,7 +124,7 @@ pub(super) fn add_loop_of_recovery(
 ) {
     let strict = Task { queries: &[], ..task.demanding_every_run() };
     let explored = explore(&strict, options, &Scale::default(), control, &mut |_| {});
-    if let Some(mut stem) = explored.ok().and_then(|it| stem_of_recovery(task, &it)) {
+    if let Some(mut stem) = explored.ok().and_then(|(it, _)| stem_of_recovery(task, &it)) {
         stem.about = format!("{} has a fair loop that does not recover", task.config.name);
         report.add_lasso(task, None, &stem);
     }

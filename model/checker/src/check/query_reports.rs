@@ -10,7 +10,8 @@ use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
-use super::exploration::{Explored, explore};
+use super::engine::explore;
+use super::exploration::Explored;
 use super::leads_to;
 use super::liveness_reports::LivenessReport;
 use super::task::{Options, Task};
@@ -136,7 +137,8 @@ pub(super) fn add_run(
     }
     let alone = Task { queries: &[Query { kind, ..report.query.clone() }], ..task.clone() };
     let explored = explore(&alone, options, &Scale::default(), control, &mut |_| {});
-    if let Some((run, values)) = explored.ok().and_then(|it| deciding_run(task, &report.query, &it))
+    if let Some((run, values)) =
+        explored.ok().and_then(|(it, _)| deciding_run(task, &report.query, &it))
     {
         (report.run, report.values) = (Some(run), values);
     }
@@ -157,7 +159,7 @@ pub(super) fn add_loop(
         skipped: PropertySet::all(),
         ..task.demanding_every_run()
     };
-    let Ok(mut explored) = explore(&strict, options, &Scale::default(), control, &mut |_| {})
+    let Ok((mut explored, _)) = explore(&strict, options, &Scale::default(), control, &mut |_| {})
     else {
         return;
     };

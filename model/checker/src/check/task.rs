@@ -9,7 +9,7 @@ use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 use raft_view::verdict::Network;
 
-use crate::config::{BoundedConfig, QueriedConfig};
+use crate::config::{BoundedConfig, Engine, QueriedConfig};
 use crate::node_properties::cancellation::Cancellation;
 use crate::node_properties::fair_runs::Fairness;
 use crate::query::goals::Goals;
@@ -17,6 +17,9 @@ use crate::query::liveness::Future;
 use crate::query::{Evidence, Query};
 use crate::search::bounded_cluster::BoundedCluster;
 use crate::search::fair_graphs::FairGraphs;
+
+/// The number of states that the exact search expands before the merged search takes over: a few seconds.
+const MAX_EXACT_STATES: u64 = 100_000;
 
 /// The search strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +71,12 @@ pub struct Task<'a> {
     pub counts_actions: bool,
     /// The settings of the liveness queries and of `can-recover`.
     pub fairness: Fairness,
+    /// The search over any network. Checkpoints, several processes, and properties that need whole states use the exact
+    /// search in any case.
+    pub engine: Engine,
+    /// The number of states after which [`Engine::Automatic`] switches to the merged search.
+    #[doc(hidden)]
+    pub max_exact_states: u64,
     pub(super) cancellation: Arc<Cancellation>,
     pub(super) graphs: Arc<FairGraphs>,
 }
@@ -79,6 +88,7 @@ impl<'a> Task<'a> {
         Task {
             queries: &queried.queries,
             fairness: queried.fairness,
+            engine: queried.engine.unwrap_or(Engine::Exact),
             ..Task::without_queries(&queried.config)
         }
     }
@@ -93,6 +103,8 @@ impl<'a> Task<'a> {
             mutant: None,
             counts_actions: false,
             fairness,
+            engine: Engine::Exact,
+            max_exact_states: MAX_EXACT_STATES,
             cancellation,
             graphs,
         }
@@ -121,6 +133,12 @@ impl<'a> Task<'a> {
         let Some(liveness) = &query.liveness else { return query.first_evidence(run, protocol) };
         let (runs, every_run) = (self.graphs.of(liveness), self.fairness.every_run);
         query.first_evidence_in(run, Future { settings: &run.settings, protocol, runs, every_run })
+    }
+
+    /// Returns whether an action that the bounds permit must take effect. A configuration that lists its required
+    /// properties already states what it must exercise.
+    pub(super) fn reports_idle_actions(&self) -> bool {
+        self.config.properties.is_none() || !self.queries.is_empty()
     }
 
     pub(super) fn protocol(&self) -> SharedProtocol {

@@ -31,6 +31,6 @@ pub use bounded_config::{BoundedConfig, ConfigError, Tier};
 pub(crate) use bounded_config::{READS_WAITING, wrong_members};
 pub use catalog::Catalog;
 pub(crate) use file::Stability;
-pub use file::{ConfigErrors, QueriedConfig};
+pub use file::{ConfigErrors, Engine, QueriedConfig};
 pub use raft_view::verdict::Network;
 pub(crate) use recovering_toml::with_plain_spaces;

@@ -103,6 +103,16 @@ impl Goals {
         bits(&self.targets).map(|(bit, _)| bit).chain(liveness).sum()
     }
 
+    /// Returns the bits of all witnesses.
+    pub(crate) fn witnesses(&self) -> u64 {
+        bits(&self.witnesses).map(|(bit, _)| bit).sum()
+    }
+
+    /// Returns the targets and the witnesses.
+    pub(crate) fn formulas(&self) -> impl Iterator<Item = &Formula> {
+        self.targets.iter().chain(&self.witnesses)
+    }
+
     /// Returns the bit of a liveness property, or 0 if it is not among these goals.
     pub(crate) fn liveness_bit(&self, wanted: &Liveness) -> u64 {
         self.liveness_bits().find(|(_, it)| *it == wanted).map_or(0, |(bit, _)| bit)

@@ -11,6 +11,7 @@
 //! | `formula` | the syntax tree |
 //! | `evaluation` | **where a query is evaluated**: `State::satisfies` |
 //! | `liveness`, `precision` | the evaluation of `eventually` and `leads to`, and which numbers they can observe |
+//! | `projection` | the parts of a server that a formula reads, for the merged search |
 //! | `goals` | the formulas that a search evaluates in every state |
 //! | `run_states` | evaluation along one given run |
 //! | `reads` | the history variables for queries about reads |
@@ -27,6 +28,7 @@ pub(crate) mod liveness;
 pub(crate) mod notation;
 pub(crate) mod parser;
 mod precision;
+pub(crate) mod projection;
 mod ranges;
 pub(crate) mod reads;
 pub(crate) mod run_states;

@@ -185,7 +185,8 @@ impl Query {
         }
     }
 
-    fn witnesses(&self) -> Vec<Formula> {
+    /// Returns the formulas that some state must satisfy, or else the query is vacuous.
+    pub(crate) fn witnesses(&self) -> Vec<Formula> {
         match self.kind {
             Kind::Invariant | Kind::Liveness => {
                 premises(&self.goal).into_iter().map(|(_, it)| it).collect()

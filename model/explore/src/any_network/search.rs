@@ -18,7 +18,7 @@ use super::recent_states::RecentStates;
 use super::search_loop::{SearchError, SearchLoop};
 use super::state::Tuple;
 use super::{counterexample, merge_results};
-use crate::control::Control;
+use crate::control::{Control, Phase};
 use crate::hash::{content_hash, mix};
 use crate::parallel::{self, in_pool};
 use crate::system::{Findings, Input, RunStep, System};
@@ -194,6 +194,7 @@ pub fn explore_at_scale<S: System>(
     scale: &Scale,
     control: &Control,
 ) -> Result<Exploration<S>, SearchError> {
+    control.progress.enter(Phase::States);
     let pool = parallel::pool(options.threads);
     // Searches with different reductions keep different states. Processes write checkpoints together.
     let identity = mix(scale.identity
@@ -231,7 +232,8 @@ fn sum_up<S: System>(
     complete: bool,
     peers: &mut Peers,
 ) -> Result<Exploration<S>, SearchError> {
-    let Expansion { inboxes, antichains, expanded, steps, observed, .. } = expansion;
+    let Expansion { inboxes, antichains, control, expanded, steps, observed, .. } = expansion;
+    control.progress.enter(Phase::Counting);
     let system = &inboxes.cache.system;
     let kept = if complete {
         antichains.count(&inboxes)
@@ -245,10 +247,12 @@ fn sum_up<S: System>(
     let local_transitions = inboxes.cache.classes(Removed::LeftOut);
     let classes = merge_results::local_transitions(peers, &local_transitions)?;
     let is_due = complete && options.prune && !system.checks_relevance_itself();
+    control.progress.enter(Phase::RemovedMessages);
     let mut removals_hold = !is_due || removals_hold(&inboxes, &antichains.tuples(), peers)?;
     let first = observed.first.iter().min_by_key(|(bit, _)| system.ends_search() & 1 << **bit == 0);
     let mut violation = None;
     if let Some((bit, parent)) = first {
+        control.progress.enter(Phase::Counterexample);
         let chain = merge_results::chain(&inboxes, &antichains, peers, *parent)?;
         let chain = chain.filter(|_| peers.process == 0);
         violation = chain

@@ -318,4 +318,8 @@ pub(crate) enum StrategyArg {
     Dfs,
     /// Coverage-guided random runs for any bounds, for 30 s or until --time-limit; never reports HOLDS
     Simulation,
+    /// Over any network: visit every state, however many there are
+    Exact,
+    /// Over any network: merge runs that agree on the disks. Far faster for large bounds, and used for them by default
+    Merged,
 }

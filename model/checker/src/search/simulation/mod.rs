@@ -11,6 +11,7 @@ mod guidance;
 mod walk;
 
 use std::convert::Infallible;
+use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use fastrand::Rng;
@@ -19,7 +20,9 @@ use raft_explore::Findings;
 use raft_explore::control::Control;
 use raft_support::shrink::delta_debug;
 use raft_trace::Action;
+use raft_view::properties::Witness;
 
+use crate::cluster::server::Server;
 use crate::search::bounded_cluster::BoundedCluster;
 use guidance::Guidance;
 use walk::Walk;
@@ -31,6 +34,9 @@ const MAX_RUN_LENGTH: usize = 1000;
 /// double in length.
 const FIRST_ROUND: u64 = 1000;
 
+/// The number of iterations between two checks of the [`Aim`].
+const AIM_INTERVAL: u64 = 32;
+
 /// The result of a simulation.
 #[derive(Default)]
 pub(crate) struct Simulated {
@@ -39,6 +45,22 @@ pub(crate) struct Simulated {
     /// For each violated property or query, identified by its bit in `Findings`, a shrunk run that violates it. The run
     /// starts after the configuration's script (the fixed prefix of every run).
     pub(crate) runs: Vec<(u64, Vec<Action>)>,
+    /// One step of each kind that took effect, and one that served a read, each with the server before it.
+    effective: Vec<(Server, Action)>,
+}
+
+impl Simulated {
+    pub(crate) fn effective_steps(&self) -> Vec<(&Server, Action)> {
+        self.effective.iter().map(|(server, action)| (server, action.clone())).collect()
+    }
+}
+
+/// What ends a simulation that has found no violation, before its limits do.
+#[derive(Clone, Copy)]
+pub(crate) struct Aim<'a> {
+    /// The most steps that all threads take together.
+    pub(crate) max_steps: u64,
+    pub(crate) is_enough: &'a (dyn Fn(&Simulated) -> bool + Sync),
 }
 
 /// A search by random runs.
@@ -48,6 +70,7 @@ pub(crate) struct Simulation<'a> {
     /// The bits in `Findings` that stand for reachability queries. Satisfying such a query records an example run, but
     /// does not end the search.
     pub(crate) examples: u64,
+    pub(crate) aim: Option<Aim<'a>>,
     pub(crate) control: &'a Control,
 }
 
@@ -58,7 +81,7 @@ impl Simulation<'_> {
         let parts = std::thread::scope(|scope| {
             let spawn = |_| {
                 let mut rng = seeds.fork();
-                scope.spawn(move || self.search(&mut rng, is_found))
+                scope.spawn(move || self.search(&mut rng, threads.max(1), is_found))
             };
             let threads = (0..threads.max(1)).map(spawn).collect_vec();
             let joined = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
@@ -71,23 +94,30 @@ impl Simulation<'_> {
             all.steps += part.steps;
             all.findings.extend(part.findings);
             all.runs.extend(part.runs);
+            all.effective.extend(part.effective);
         }
         all.runs.sort_by_key(|(_, run)| run.len());
         all
     }
 
-    fn search(&self, rng: &mut Rng, is_found: &AtomicBool) -> Simulated {
+    fn search(&self, rng: &mut Rng, threads: usize, is_found: &AtomicBool) -> Simulated {
         let (start, findings) = Walk::start(self.system);
         let mut seen = Simulated::default();
         self.note(&start, findings, &mut seen);
         // All states in an archive may have lost a message that the bug needs, so each round starts from scratch.
         for round in 0.. {
             let mut guidance = Guidance::new(self.system, &start, rng);
-            for _ in 0..FIRST_ROUND << round.min(10) {
+            for iteration in 0..FIRST_ROUND << round.min(10) {
                 if seen.findings.broken & !self.examples != 0 {
                     is_found.store(true, Relaxed);
                 }
-                if is_found.load(Relaxed) || self.control.stopped().is_some() {
+                let has_met = |aim: Aim<'_>| {
+                    seen.steps * threads as u64 >= aim.max_steps || (aim.is_enough)(&seen)
+                };
+                // If no step is possible, the steps never reach their limit.
+                let is_stuck = self.aim.is_some() && round > 0 && seen.steps == 0;
+                let is_done = is_stuck || iteration % AIM_INTERVAL == 0 && self.aim.is_some_and(has_met);
+                if is_done || is_found.load(Relaxed) || self.control.stopped().is_some() {
                     return seen;
                 }
                 self.extend(&mut guidance, rng, &mut seen);
@@ -118,6 +148,20 @@ impl Simulation<'_> {
 
     fn note(&self, walk: &Walk, findings: Findings, seen: &mut Simulated) {
         let new = findings.broken & !seen.findings.broken;
+        let serves_first_read =
+            findings.witnessed & !seen.findings.witnessed & Witness::ReadServed.bit() != 0;
+        if let Some((server, action)) = walk.last_step() {
+            let is_alike = |(_, other): &(Server, Action)| match (action, other) {
+                (
+                    Action::ChangeMembers { voters, learners, .. },
+                    Action::ChangeMembers { voters: v, learners: l, .. },
+                ) => (voters, learners) == (v, l),
+                _ => discriminant(action) == discriminant(other),
+            };
+            if serves_first_read || !seen.effective.iter().any(is_alike) {
+                seen.effective.push((server.clone(), action.clone()));
+            }
+        }
         seen.findings.extend(findings);
         if new != 0 {
             let bits = (0..u64::BITS).map(|bit| 1 << bit).filter(|bit| new & bit != 0);

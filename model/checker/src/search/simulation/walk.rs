@@ -12,6 +12,7 @@ use raft_view::history::History;
 
 use crate::cluster::budget::Used;
 use crate::cluster::place;
+use crate::cluster::server::Server;
 use crate::node_properties::viewed_server::ViewedServer;
 use crate::query::closeness::Closeness;
 use crate::query::evaluation::State;
@@ -30,6 +31,8 @@ pub(super) struct Walk {
     history: Rc<History>,
     used: Used,
     last: Option<Rc<Step>>,
+    /// The last server that took a step, as it was before that step.
+    actor: Option<Rc<ViewedServer>>,
     /// The network partition in effect during the run's most recent stretch of random steps.
     partition: Partition,
 }
@@ -51,6 +54,7 @@ impl Walk {
             history: history.into(),
             used,
             last: None,
+            actor: None,
             partition: Partition::default(),
         };
         walk.send(sent);
@@ -63,6 +67,12 @@ impl Walk {
 
     pub(super) fn len(&self) -> usize {
         self.last.as_ref().map_or(0, |it| it.number)
+    }
+
+    /// Returns the last step with the server before it, unless the network took it.
+    pub(super) fn last_step(&self) -> Option<(&Server, &Action)> {
+        let action = &self.last.as_ref()?.action;
+        action.server().and(Some((&self.actor.as_ref()?.server, action)))
     }
 
     pub(super) fn actions(&self) -> Vec<Action> {
@@ -175,6 +185,7 @@ impl Walk {
         let ServerStep { server, sent, facts, mut findings } = step;
         let (at, old_history) = (place(server.server.id), Rc::clone(&self.history));
         let before = std::mem::replace(&mut self.servers[at], Rc::new(server));
+        self.actor = Some(Rc::clone(&before));
         self.send(sent);
         for fact in &facts {
             findings.extend(system.record(Rc::make_mut(&mut self.history), fact));
