@@ -20,6 +20,7 @@ mod features;
 mod graphs;
 mod invariants;
 mod layers;
+mod merged;
 mod node_log;
 mod pictures;
 mod progress;

@@ -3,6 +3,7 @@
 mod checkpoints;
 #[path = "support/doorbell.rs"]
 mod doorbell;
+mod merged;
 mod processes;
 mod refusals;
 #[path = "support/restaurant.rs"]

@@ -4,7 +4,7 @@ mod empty_passes;
 mod files;
 mod liveness;
 mod public;
-mod random;
+pub(crate) mod random;
 mod simulation;
 mod unreduced;
 mod verdicts;
@@ -27,11 +27,11 @@ const ENGINES: [Engine; 4] = [
     (Network::Bounded, Strategy::Level),
 ];
 
-fn config(file: &str) -> QueriedConfig {
+pub(crate) fn config(file: &str) -> QueriedConfig {
     QueriedConfig::parse(Path::new("test.toml"), file).unwrap()
 }
 
-fn with_query(file: &str, kind: Kind, text: &str) -> QueriedConfig {
+pub(crate) fn with_query(file: &str, kind: Kind, text: &str) -> QueriedConfig {
     let mut it = config(file);
     it.queries.push(Query::parse(kind, text, it.config.settings.servers).expect(text));
     it

@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use itertools::Itertools as _;
 use proptest::prelude::*;
 use proptest::sample::select;
+use proptest::strategy::ValueTree as _;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use raft_checker::check::{QueryReport, Task, Verdict};
 use raft_checker::cluster::Cluster;
@@ -194,6 +195,20 @@ fn predicates(old: f64) -> impl Strategy<Value = Predicate> {
             2 => quantified.prop_map(|(it, word)| Predicate::Quantified(it.into(), word)),
             1 => (inner, pick()).prop_map(|(it, of)| Predicate::Quorum(it.into(), of)),
         ]
+    })
+}
+
+/// Returns the texts of random predicates that are true in the initial state of a configuration.
+pub(crate) fn predicate_texts(file: &str, old: f64, seed: u64) -> impl Iterator<Item = String> {
+    let start = Cluster::boot(&config(file).config.settings, &Paper).servers;
+    let start = start.iter().map(|it| Seen::of(it, start.len())).collect_vec();
+    let (ids, strategy) = ((0..start.len()).collect_vec(), predicates(old));
+    let mut runner =
+        TestRunner::new(Config { rng_seed: RngSeed::Fixed(seed), ..Config::default() });
+    std::iter::repeat_with(move || {
+        let predicate = strategy.new_tree(&mut runner).unwrap().current();
+        let text = predicate.text(&["n1", "n2", "n3"][..ids.len()]);
+        if predicate.holds([&start, &start], &ids) { text } else { format!("not ({text})") }
     })
 }
 

@@ -1,0 +1,66 @@
+//! The search checks only a few combinations of a cell, chosen by a trusted list of what the properties read. These
+//! tests check all combinations instead.
+
+use std::sync::Mutex;
+
+use itertools::Itertools as _;
+use raft_checker::search::bounded_cluster::{BoundedCluster, broken_properties};
+use raft_checker::search::merged::Detail;
+use raft_explore::merged::Cell;
+use raft_explore::{Findings, System as _};
+use raft_view::properties::Property;
+
+use super::samples::SAMPLES;
+use super::{ONE_THREAD, WITNESSES_OF_CELLS, built_in, cluster, mutant, mutated_cluster, search};
+
+/// Returns the findings of each small cell, after asserting that the search has reported all of them.
+fn findings_of_all_combinations(cluster: &BoundedCluster, about: &str) -> Vec<Findings> {
+    let (max_combinations, cells) = (raft_testing::size(2_000, 50_000), Mutex::new(Vec::new()));
+    let look = |cell: Cell<'_, BoundedCluster>| {
+        if cell.servers.iter().map(Vec::len).product::<usize>() <= max_combinations {
+            let mut findings = Findings::default();
+            for servers in cell.servers.iter().map(|it| it.iter()).multi_cartesian_product() {
+                findings.extend(cluster.check(&servers, cell.history));
+            }
+            findings.witnessed &= WITNESSES_OF_CELLS;
+            cells.lock().unwrap().push(findings);
+        }
+    };
+    let outcome = search(cluster, Detail::Disks, ONE_THREAD, Some(&look));
+    let cells = cells.into_inner().unwrap();
+    for findings in &cells {
+        assert!(outcome.findings.include(*findings), "{findings:?} are missed in {about}");
+    }
+    // Otherwise the alarm of one cell could hide that another cell has none.
+    let broken = cells.iter().filter(|it| it.broken != 0).count();
+    assert!(broken <= outcome.alarms.len(), "a broken cell raises no alarm in {about}");
+    cells
+}
+
+#[test]
+fn the_search_finds_all_that_any_combination_of_a_cell_breaks() {
+    for (id, name, property) in [
+        ("LA-01", "election-3", Property::VotesAreFacts),
+        ("AT-10", "election-3", Property::CommitIsFact),
+        ("reset-progress", "election-3", Property::MatchIsFact),
+        ("commit-quorum", "election-3", Property::CommittedOnMajority),
+        ("EL-04", "replication-3", Property::LeaderCompleteness),
+        ("RE-03", "replication-3", Property::LogMatching),
+    ] {
+        let cells =
+            findings_of_all_combinations(&mutated_cluster(&built_in(name), &mutant(id)), id);
+        let broken = broken_properties(cells.iter().fold(0, |all, it| all | it.broken));
+        assert!(broken.contains(property), "{id} breaks {:?}", broken.iter().collect_vec());
+    }
+}
+
+#[test]
+fn no_combination_of_a_cell_of_correct_servers_is_broken() {
+    let mut checked = 0;
+    for sample in SAMPLES.iter() {
+        let cells = findings_of_all_combinations(&cluster(&sample.config), &sample.file);
+        assert!(cells.iter().all(|it| it.broken == 0), "{}", sample.file);
+        checked += cells.len();
+    }
+    assert!(checked > 5 * SAMPLES.len(), "only {checked} cells are small enough");
+}

@@ -1,0 +1,141 @@
+//! Which engine runs, and how a suspicion of the merged search becomes a verdict.
+
+use raft_checker::any_network::Scale;
+use raft_checker::check::{Checked, Task, Verdict, check_task};
+use raft_checker::config::Engine;
+use raft_checker::control::{Control, StopReason};
+use raft_checker::query::Kind;
+use raft_view::properties::Property;
+
+use super::{CHECK, checked, is_by_cells, task};
+use crate::invariants::{config, with_query};
+
+const SMALL: &str = "servers = 2\nbounds = { terms = 2, commands = 0 }";
+
+/// A cell with one crash has a state in which n1 is down, and a state in which n2 is down. No run has both.
+const ONE_CRASH: &str = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1 }";
+const BOTH_DOWN: &str = "n1 is down and n2 is down";
+
+#[test]
+fn a_small_search_stays_exact() {
+    let queried = config(SMALL);
+    let [exact, automatic] = [Engine::Exact, Engine::Automatic].map(|engine| {
+        let mut task = Task::new(&queried);
+        task.engine = engine;
+        let Checked { report, merged, .. } = checked(&task);
+        assert!(merged.is_none() && report.states_hash.is_some());
+        (report.verdict, report.distinct_states, report.transitions, report.states_hash)
+    });
+    assert_eq!(automatic, exact);
+}
+
+#[test]
+fn a_larger_search_switches_and_says_so() {
+    let Checked { report, merged, .. } = checked(&task(&config(SMALL), Engine::Automatic));
+    let merged = merged.unwrap();
+    assert_eq!((report.verdict, report.states_hash), (Verdict::Holds, None));
+    assert_eq!((merged.switched_after, merged.counts_cells), (Some(10), true));
+    assert!(merged.sentences()[0].contains("After 10 states"), "{:?}", merged.sentences());
+}
+
+#[test]
+fn the_counts_after_a_switch_are_those_of_the_merged_search_alone() {
+    let [automatic, merged] = [Engine::Automatic, Engine::Merged].map(|engine| {
+        let report = checked(&task(&config(SMALL), engine)).report;
+        (report.distinct_states, report.transitions, report.local_transitions)
+    });
+    assert_eq!(automatic, merged);
+}
+
+#[test]
+fn the_finer_key_clears_a_false_alarm() {
+    let queried = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
+    let Checked { report, merged, .. } = checked(&task(&queried, Engine::Merged));
+    let merged = merged.unwrap();
+    assert_eq!(report.verdict, Verdict::Holds);
+    assert!(merged.is_refined && merged.counts_cells && merged.suspicion.is_none(), "{merged:?}");
+}
+
+#[test]
+fn a_situation_that_only_a_cell_has_is_no_witness() {
+    for (kind, text) in [
+        (Kind::Reachable, BOTH_DOWN.to_owned()),
+        (Kind::Invariant, format!("{BOTH_DOWN} implies n1 commit <= n1 last")),
+    ] {
+        let found = checked(&task(&with_query(ONE_CRASH, kind, &text), Engine::Merged));
+        assert_eq!(
+            [found.report.verdict, found.queries[0].verdict],
+            [Verdict::Vacuous; 2],
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_exact_search_decides_a_suspicion_that_no_random_run_confirms() {
+    let queried = with_query(SMALL, Kind::Reachable, "n1 commit = 2");
+    let mut task = task(&queried, Engine::Merged);
+    task.max_random_steps = 0;
+    let found = checked(&task);
+    assert!(found.merged.is_some() && !is_by_cells(&found));
+    assert!(found.report.verdict == Verdict::Holds && found.queries[0].run.is_some());
+}
+
+#[test]
+fn an_idle_action_is_reported_as_by_the_exact_search() {
+    for file in [
+        "servers = 2\nbounds = { terms = 1, transfers = 1 }",
+        "servers = 2\nspares = 1\nbounds = { terms = 1, commands = 0, members = [{ voters = [1, 2] }] }",
+    ] {
+        let [exact, merged] =
+            [Engine::Exact, Engine::Merged].map(|it| checked(&task(&config(file), it)));
+        assert!(is_by_cells(&merged), "{file}");
+        assert_eq!(merged.report.verdict, Verdict::Vacuous, "{file}");
+        assert_eq!(merged.idle_actions, exact.idle_actions, "{file}");
+    }
+}
+
+#[test]
+fn the_properties_that_need_schedules_are_named_as_unchecked() {
+    let queried = config(
+        "servers = 2\nstability = { pre_vote = true, check_quorum = true }\n\
+         bounds = { terms = 2, commands = 0, transfers = 1 }",
+    );
+    let Checked { report, merged, .. } = checked(&task(&queried, Engine::Merged));
+    let merged = merged.unwrap();
+    assert_eq!((report.verdict, merged.unchecked.len()), (Verdict::Holds, 3));
+    for property in [Property::Undisturbed, Property::NoCaptiveLeader, Property::TransferEnds] {
+        assert!(merged.unchecked.contains(&property), "{property:?}");
+        assert!(merged.sentences().concat().contains(property.name()), "{property:?}");
+        assert!(!report.properties_tested.contains(&property), "{property:?}");
+    }
+}
+
+#[test]
+fn a_check_that_needs_whole_states_keeps_the_exact_engine() {
+    for demand in [
+        "recover = true",
+        "liveness = ['eventually anybody leads']",
+        "properties = ['undisturbed']\nstability.pre_vote = true",
+    ] {
+        let queried =
+            config(&format!("servers = 2\n{demand}\nbounds = {{ terms = 1, commands = 0 }}"));
+        for engine in [Engine::Merged, Engine::Automatic] {
+            let Checked { report, merged, .. } = checked(&task(&queried, engine));
+            assert!(merged.is_none() && report.states_hash.is_some(), "{demand} {engine:?}");
+        }
+    }
+}
+
+#[test]
+fn a_stopped_search_is_incomplete() {
+    let (queried, control) =
+        (with_query(SMALL, Kind::Invariant, "n1 term <= 2"), Control::default());
+    control.stop(StopReason::TimeLimit);
+    for engine in [Engine::Merged, Engine::Automatic] {
+        let task = task(&queried, engine);
+        let found = check_task(&task, CHECK, &Scale::default(), &control, &mut |_| {}).unwrap();
+        assert_eq!([found.report.verdict, found.queries[0].verdict], [Verdict::Incomplete; 2]);
+        assert_eq!(found.report.incomplete_because, Some(StopReason::TimeLimit.sentence()));
+    }
+}

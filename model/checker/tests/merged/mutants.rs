@@ -1,0 +1,89 @@
+//! The merged search misses no safety bug of the kill matrix.
+
+use std::sync::Arc;
+
+use itertools::Itertools as _;
+use raft_checker::check::{Task, Verdict};
+use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig};
+use raft_checker::evidence::mutants::Mutant;
+use raft_checker::runs::replay::Replay;
+use raft_checker::search::merged::Detail;
+use raft_view::properties::Property;
+
+use super::{ONE_THREAD, checked, mutant, mutated_cluster, search};
+
+const KILL_MATRIX: &str = include_str!("../../../../specs/kill-matrix.md");
+
+const SMOKE: &str = "What the smoke tier kills";
+const NIGHTLY: &str = "What needs the nightly tier";
+
+/// The properties that run the cluster forward from a whole state, which a cell does not have.
+const WITH_FUTURES: [Property; 5] = [
+    Property::CanRecover,
+    Property::RecoversOnAnyGraph,
+    Property::Undisturbed,
+    Property::NoCaptiveLeader,
+    Property::TransferEnds,
+];
+
+/// Returns the mutants of a section of the kill matrix that break a safety property, each with the configuration that
+/// kills it.
+fn safety_kills(section: &str) -> Vec<(Mutant, BoundedConfig)> {
+    let catalog = Catalog::embedded().unwrap();
+    let rows = KILL_MATRIX.split("\n## ").find(|it| it.starts_with(section)).expect(section);
+    let kill = |row: &str| {
+        let first_words = row.split('|').map(|it| it.trim().split([' ', ',']).next().unwrap());
+        let [_, id, _, _, name, _, _, _, _, over_any_network, _] = first_words.collect_vec()[..]
+        else {
+            return None;
+        };
+        let property = Property::ALL.into_iter().find(|it| it.name() == over_any_network)?;
+        (!WITH_FUTURES.contains(&property)).then(|| (mutant(id), catalog.find(name).unwrap()))
+    };
+    rows.lines().filter_map(kill).collect()
+}
+
+#[test]
+fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
+    let kills = safety_kills(SMOKE);
+    assert!(kills.len() >= 70, "only {} rows of the kill matrix were understood", kills.len());
+    let is_missed = |(mutant, config): &&(Mutant, BoundedConfig)| {
+        search(&mutated_cluster(config, mutant), Detail::Disks, ONE_THREAD, None).findings.broken
+            == 0
+    };
+    let missed = kills.iter().filter(is_missed).map(|(mutant, _)| &mutant.id).collect_vec();
+    assert!(missed.is_empty(), "{missed:?}");
+}
+
+fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>) {
+    for (mutant, config) in kills {
+        let mut queried = QueriedConfig::named(&config.name);
+        queried.config = config;
+        let mut task = Task::new(&queried);
+        (task.engine, task.skipped) = (Engine::Merged, WITH_FUTURES.into_iter().collect());
+        task.mutant = Some(Arc::new(mutant.clone()));
+        let (checked, id) = (checked(&task), &mutant.id);
+        assert!(checked.merged.is_some(), "{id} got the exact search");
+        assert_eq!(checked.report.verdict, Verdict::Violated, "{id}");
+        let trace = checked.report.violation.expect(id).trace;
+        let replay = Replay::run_of_mutant(&mutant, &trace.settings, &trace.actions).expect(id);
+        let is_unsafe = |property: Property| !WITH_FUTURES.contains(&property);
+        assert!(replay.steps.iter().any(|it| it.broken.iter().any(is_unsafe)), "{id}");
+    }
+}
+
+#[test]
+#[ignore = "sweep: a whole check of each mutant"]
+fn every_safety_mutant_of_the_default_configurations_is_violated_with_a_run_that_replays() {
+    assert_violated_with_runs(safety_kills(SMOKE));
+}
+
+#[test]
+#[ignore = "sweep: a whole check of each mutant"]
+fn every_safety_mutant_of_the_nightly_configurations_is_violated_with_a_run_that_replays() {
+    let mut kills = safety_kills(NIGHTLY);
+    assert!(kills.len() >= 30, "only {} rows of the kill matrix were understood", kills.len());
+    // A few of the others need minutes.
+    kills.truncate(raft_testing::at_night(8, usize::MAX));
+    assert_violated_with_runs(kills);
+}

@@ -1,0 +1,138 @@
+//! Random invariants, action properties and reachability queries get the exact search's verdict.
+
+use fastrand::Rng;
+use raft_checker::check::{Checked, Verdict};
+use raft_checker::config::{Engine, QueriedConfig};
+use raft_checker::query::Kind;
+use raft_checker::runs::replay::Replay;
+use raft_core::Paper;
+use raft_testing::{at_night, size};
+
+use super::{checked, is_by_cells, task};
+use crate::invariants::random::predicate_texts;
+use crate::invariants::with_query;
+
+/// Situations that occur in every configuration here, but not in its initial state.
+const COMMON: [&str; 8] = [
+    "n1 leads",
+    "n2 campaigns",
+    "n2 voted for n1",
+    "n2 commit = 1",
+    "n1 applied > n2 applied",
+    "n1 match n2 = 1",
+    "n1 next n2 = 2",
+    "n1 leads and n1 match n2 < n2 disk last",
+];
+
+/// Returns queries of all kinds. `situations` are like [`COMMON`], but need the features of this configuration.
+fn queries(file: &str, situations: &[&str]) -> Vec<(Kind, String)> {
+    let seed = raft_testing::seed() + file.bytes().map(u64::from).sum::<u64>();
+    let (mut of_states, mut of_steps) =
+        (predicate_texts(file, 0.0, seed), predicate_texts(file, 0.5, seed + 1));
+    let (mut rng, all) = (Rng::with_seed(seed), [&COMMON[..], situations].concat());
+    let mut situation = || all[rng.usize(..all.len())];
+    // Each of these reads few parts of a server, so no other atom makes up for a part that the projection lacks.
+    let mut queries: Vec<_> =
+        situations.iter().map(|it| (Kind::Invariant, format!("not ({it})"))).collect();
+    for _ in 0..at_night(size(1, 8), 60) {
+        let mut predicate = || of_states.next().unwrap();
+        queries.extend([
+            (Kind::Invariant, predicate()),
+            (Kind::Invariant, of_steps.next().unwrap()),
+            (Kind::Invariant, format!("(not ({})) implies ({})", predicate(), predicate())),
+            (Kind::Invariant, format!("({}) implies ({})", situation(), predicate())),
+            (Kind::Invariant, format!("not (({}) and ({}))", situation(), situation())),
+            (Kind::Reachable, format!("({}) and not ({})", situation(), predicate())),
+        ]);
+    }
+    queries
+}
+
+fn assert_same_verdict(found: &Checked, exact: &Checked, about: &str) {
+    let verdicts =
+        |it: &Checked| (it.report.verdict, it.queries[0].verdict, it.queries[0].run.is_some());
+    assert_eq!(verdicts(found), verdicts(exact), "{about}");
+    if let Some(run) = &found.queries[0].run {
+        assert!(Replay::run(&run.settings, &run.actions).is_ok(), "{about}");
+        assert!(found.queries[0].query.first_evidence(run, &Paper).is_some(), "{about}");
+    }
+}
+
+/// Random runs and the exact search can both find a violation that the cells have missed. Without random runs, the
+/// suspicion tells whether the cells have found it.
+fn assert_alarm(queried: &QueriedConfig, about: &str) {
+    let mut task = task(queried, Engine::Merged);
+    task.max_random_steps = 0;
+    let Checked { report, merged, .. } = checked(&task);
+    assert_eq!(report.verdict, Verdict::Violated, "{about}");
+    let suspicion = merged.unwrap().suspicion.unwrap_or_default();
+    assert!(suspicion.contains("may be violated"), "the suspicion is {suspicion:?} for {about}");
+}
+
+fn compare(file: &str, situations: &[&str]) {
+    let (queries, mut by_cells) = (queries(file, situations), 0);
+    for (kind, text) in &queries {
+        let (queried, about) = (with_query(file, *kind, text), format!("{kind:?} `{text}`"));
+        let [exact, merged, automatic] = [Engine::Exact, Engine::Merged, Engine::Automatic]
+            .map(|it| checked(&task(&queried, it)));
+        assert_same_verdict(&merged, &exact, &about);
+        assert_same_verdict(&automatic, &exact, &about);
+        if exact.report.verdict == Verdict::Violated {
+            assert_alarm(&queried, &about);
+        }
+        by_cells += usize::from(is_by_cells(&merged));
+    }
+    assert!(3 * by_cells >= 2 * queries.len(), "cells decide {by_cells} of {}", queries.len());
+}
+
+#[test]
+fn verdicts_agree_in_two_terms() {
+    compare("servers = 2\nbounds = { terms = 2, commands = 0 }", &COMMON);
+}
+
+#[test]
+fn verdicts_agree_with_a_queued_disk_and_a_crash() {
+    let file = "servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 0, crashes = 1 }";
+    compare(file, &["n2 writes > 0", "n2 is down", "n1 disk last < n1 last"]);
+}
+
+#[test]
+fn verdicts_agree_with_snapshots_and_a_slow_state_machine() {
+    let file =
+        "servers = 2\napply = 'separate'\nbounds = { terms = 1, commands = 0, snapshots = 1 }";
+    compare(
+        file,
+        &["n2 snapshot = 1", "n2 disk snapshot = 1", "n1 is storing", "n2 applied < n2 commit"],
+    );
+}
+
+#[test]
+fn verdicts_agree_with_a_membership_change() {
+    let file = "servers = 2\nbounds = { terms = 1, commands = 0, members = [{ voters = [1], learners = [2] }] }";
+    compare(
+        file,
+        &["n2 is joint", "n2 is learner in n1", "n2 last > 0 and (quorum v of n2: v = n1)"],
+    );
+}
+
+#[test]
+fn verdicts_agree_with_a_read_and_pre_vote() {
+    let file =
+        "servers = 2\nstability.pre_vote = true\nbounds = { terms = 1, commands = 0, reads = 1 }";
+    compare(file, &["read served", "n1 is precandidate"]);
+}
+
+#[test]
+fn verdicts_agree_with_three_servers() {
+    compare("servers = 3\nbounds = { terms = 1, commands = 0 }", &["n3 commit > n2 last"]);
+}
+
+#[test]
+#[ignore = "sweep: random queries on every engine"]
+fn verdicts_agree_with_a_command_and_any_number_of_crashes() {
+    let file = "servers = 2\nbounds = { terms = 2, commands = 1, crashes = 'any' }";
+    compare(
+        file,
+        &["n1 is down", "n2 commit > n1 commit and n1 leads", "n1 next n2 > n2 last + 1"],
+    );
+}
