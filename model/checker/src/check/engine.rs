@@ -28,9 +28,6 @@ use crate::search::bounded_cluster::{
 use crate::search::merged::{self, Detail, RaftPartition};
 use crate::search::simulation::{Aim, Simulated};
 
-/// The keys to try, each with the number of random steps that may confirm its suspicions.
-const ATTEMPTS: [(Detail, u64); 2] = [(Detail::Disks, 2_000_000), (Detail::Volatile, 10_000_000)];
-
 /// The number of random steps after which the search for witnesses ends, if the verdict needs no further one.
 const MAX_STEPS_FOR_OPTIONAL_WITNESSES: u64 = 100_000;
 
@@ -143,7 +140,8 @@ impl Merging<'_> {
             (report.switched_after, witnessed) =
                 (Some(task.max_exact_states), exact.findings.witnessed & self.needed());
         }
-        for attempt in ATTEMPTS {
+        let steps = task.max_random_steps;
+        for attempt in [(Detail::Disks, steps / 5), (Detail::Volatile, steps)] {
             report.is_refined = attempt.0 != Detail::Disks;
             match self.attempt(attempt, &mut witnessed, look) {
                 Ok(explored) => {

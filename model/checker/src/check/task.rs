@@ -21,6 +21,9 @@ use crate::search::fair_graphs::FairGraphs;
 /// The number of states that the exact search expands before the merged search takes over: a few seconds.
 const MAX_EXACT_STATES: u64 = 100_000;
 
+/// The number of random steps that may confirm a suspicion of the merged search: about a minute.
+const MAX_RANDOM_STEPS: u64 = 10_000_000;
+
 /// The search strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
@@ -77,6 +80,9 @@ pub struct Task<'a> {
     /// The number of states after which [`Engine::Automatic`] switches to the merged search.
     #[doc(hidden)]
     pub max_exact_states: u64,
+    /// The number of random steps that may confirm a suspicion of the merged search. The coarse key gets a fifth.
+    #[doc(hidden)]
+    pub max_random_steps: u64,
     pub(super) cancellation: Arc<Cancellation>,
     pub(super) graphs: Arc<FairGraphs>,
 }
@@ -105,6 +111,7 @@ impl<'a> Task<'a> {
             fairness,
             engine: Engine::Exact,
             max_exact_states: MAX_EXACT_STATES,
+            max_random_steps: MAX_RANDOM_STEPS,
             cancellation,
             graphs,
         }
