@@ -8,6 +8,7 @@ use raft_core::Paper;
 use raft_support::text_width::wrap;
 use raft_verify::command::NOT_BLESSED;
 use raft_verify::steps::{Options, Steps};
+use raft_verify_clusters::baseline_comparison::skip_merged;
 use raft_verify_clusters::bless::{self, Selection};
 use raft_verify_clusters::harm;
 use raft_view::exit_code::Exit;
@@ -27,8 +28,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
             return Ok(steps.exit());
         }
     }
+    let mut chosen = catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?;
+    if folder.is_none() {
+        print(&skip_merged(&mut chosen, &args.names, args.tier.map(Tier::from)))?;
+    }
     let selection = Selection {
-        chosen: catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?,
+        chosen,
         with_accepted: has_no_names && args.tier.is_none(),
         removes_unknown: has_no_names,
     };

@@ -1,16 +1,17 @@
 //! `raftcheck check`: explores configurations and reports the verdict.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use raft_checker::any_network::{Hosts, Scale};
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{
-    Checked, LivenessReport, Options, QueryReport, Strategy, Task, check_task,
+    Checked, LivenessReport, MergedReport, Options, QueryReport, Strategy, Task, check_task,
 };
 use raft_checker::config::claim::claim;
-use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig, Tier};
+use raft_checker::control::Phase;
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
 use raft_cli::file::Destination;
@@ -19,7 +20,7 @@ use raft_cli::output::Output;
 use raft_cli::text;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
-use raft_verify_clusters::baseline_comparison::Comparison;
+use raft_verify_clusters::baseline_comparison::{Comparison, skip_merged};
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
 use raft_verify_clusters::liveness::{self, Assumptions};
@@ -27,13 +28,13 @@ use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
 use raft_view::exit_code::Exit;
-use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
 use crate::action_coverage::{self, Coverage};
 use crate::args::{CheckArgs, SearchArgs, StrategyArg};
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
+use crate::chosen_search::ChosenSearch;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job::Job;
 use crate::{
@@ -82,19 +83,19 @@ pub(crate) fn run_watched(
     let is_alone = of_job.is_none();
     let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
     let (catalog, registry) = (Catalog::open(folder)?, raft_checker::evidence::mutants::all());
-    let chosen = chosen_configs::choose(&catalog, args)?;
+    let mut chosen = chosen_configs::choose(&catalog, args)?;
+    let compares = args.baseline.is_some() || args.transitions.is_some();
+    let tier = args.tier.map(Tier::from).filter(|_| compares && folder.is_none());
+    let skipped = skip_merged(&mut chosen, &args.names, tier);
     let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
     let warnings = configs.iter().map(|it| chosen_configs::check_script(it, args));
     let warnings = warnings.collect::<Result<Vec<_>, _>>()?;
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let options = options(args, &configs)?;
     let scale = scale(&args.scale, of_job, &configs, options.network)?;
-    let is_simulation = args.strategy == Some(StrategyArg::Simulation);
-    refuse_without_effect(
-        is_simulation && scale.is_some(),
-        "--strategy simulation",
-        "with checkpoints or several processes",
-    )?;
+    let built_in = if folder.is_none() { catalog.all() } else { &[] };
+    let search = ChosenSearch { args, mutant, built_in, is_at_scale: scale.is_some() };
+    search.refuse_useless_strategy(&chosen)?;
     let reached_limit = match &scale {
         Some(Scale { checkpoints, hosts, .. }) => {
             ReachedLimit::open(checkpoints.as_ref(), hosts.as_ref(), &args.search)?
@@ -102,7 +103,7 @@ pub(crate) fn run_watched(
         None => None,
     };
     if is_silent {
-        let task = task(&chosen[0], args, mutant);
+        let task = search.task(&chosen[0]);
         let report =
             explore(&task, &configs[0].name, options, (scale.as_ref(), None), watch)?.report;
         reached_limit.map_or(Ok(()), |limit| limit.note(&report))?;
@@ -112,6 +113,7 @@ pub(crate) fn run_watched(
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
     chosen_configs::save(&chosen, args)?;
+    out.print(&skipped);
 
     let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
     let mut not_kept = None;
@@ -124,23 +126,25 @@ pub(crate) fn run_watched(
         if let Some(warning) = warning {
             writeln!(out, "{warning}");
         }
-        let is_built_in =
-            folder.is_none() && !args.has_overrides() && catalog.all().contains(config);
+        let is_built_in = !args.has_overrides() && built_in.contains(config);
+        let task = search.task(queried);
         watch.default_memory_limit = (!is_built_in).then(memory::default_limit);
         watch.growth_limit =
-            growth_limit(args, config).filter(|_| folder.is_none() && scale.is_none());
+            growth_limit(args, &task).filter(|_| folder.is_none() && scale.is_none());
         let how = (scale.as_ref(), comparison.as_mut());
-        let checked = explore(&task(queried, args, mutant), &place, options, how, watch)?;
+        let checked = explore(&task, &place, options, how, watch)?;
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
         if !is_built_in || !checked.queries.is_empty() || !checked.idle_actions.is_empty() {
             results.describe(config, &checked);
         }
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
+    results.describe_merged();
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &configs, changes)
         .with_queries(&results.queries, args.has_overrides())
         .with_recovery(&results.recovery)
+        .with_merged(&results.merged)
         .of_strategy(options.strategy)
         .verbose(args.verbose);
     let written = json
@@ -152,7 +156,7 @@ pub(crate) fn run_watched(
         out.print(&action_coverage::tables(&results.coverage, &results.reports));
     }
     out.print(&total.properties(NEXT));
-    out.print(&ending(&total, &stopped_search::advice(&results.reports, &configs, &args.scale)));
+    out.print(&ending(&total, &stopped_search::advice(&results.reports, &chosen, &search)));
     if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
         let file = args.baseline.as_ref().map(|it| shell_word(&it.to_string_lossy()));
         out.print(
@@ -182,6 +186,8 @@ struct Results<'a> {
     reports: Vec<Report>,
     queries: Vec<QueryReport>,
     recovery: Vec<LivenessReport>,
+    /// One item for each report.
+    merged: Vec<Option<MergedReport>>,
     /// Whether to save and show the loop of a recovery that holds only with probability 1.
     shows_loop: bool,
     /// The bounds, the settings and the reductions of checks that the user has defined.
@@ -200,7 +206,6 @@ impl Results<'_> {
         let servers = counted(config.settings.servers, "server");
         self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
         self.notes.push(settings_as_flags::sentence(&config));
-        self.notes.extend(checked.merged.iter().flat_map(|it| it.sentences()));
         self.notes.extend(checked.lost_reductions.iter().cloned());
         self.notes.extend(queries::idle_actions(checked));
         if checked.lines_skipped_by_mutant > 0 {
@@ -213,9 +218,28 @@ impl Results<'_> {
         self.notes.extend(idle.map(|it| settings_as_flags::idle_mutant(it, &config)));
     }
 
+    /// Says what the merged search contributed. A sentence about several configurations is said once, after their names.
+    fn describe_merged(&mut self) {
+        let all = || self.merged.iter().flatten();
+        let with_names = |sentence: String| {
+            if self.reports.len() == 1 {
+                return sentence;
+            }
+            let names = all()
+                .filter(|it| it.sentences().contains(&sentence))
+                .map(|it| &it.config)
+                .join(", ");
+            format!("{names}: {sentence}")
+        };
+        let notes = all().flat_map(MergedReport::sentences).unique().map(with_names).collect_vec();
+        self.notes.extend(notes);
+    }
+
     /// Adds a result even if its runs cannot be stored.
     fn add(&mut self, checked: Checked, traces: &Traces) -> Result<(), Failure> {
-        let Checked { mut report, mut queries, mut recovery, action_counts: actions, .. } = checked;
+        let Checked {
+            mut report, mut queries, mut recovery, merged, action_counts: actions, ..
+        } = checked;
         self.coverage.extend(
             (!actions.is_empty()).then(|| Coverage { config: report.name.clone(), actions }),
         );
@@ -230,6 +254,7 @@ impl Results<'_> {
         let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
         report.trace = report.trace.or_else(|| violated?.trace.clone());
         self.reports.push(report);
+        self.merged.push(merged);
         self.queries.extend(queries);
         self.recovery.extend(recovery);
         Ok(stored?)
@@ -273,7 +298,7 @@ impl Results<'_> {
         args: &CheckArgs,
         traces: &Traces,
     ) {
-        out.print(&table::results(&self.reports, strategy(args)));
+        out.print(&table::results(&self.reports, &self.merged, strategy(args)));
         let can_save =
             args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
         let last = match (&args.own.save, self.mutant) {
@@ -334,27 +359,13 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
     let useless_strategy =
         matches!(args.strategy, Some(StrategyArg::Level | StrategyArg::Bfs | StrategyArg::Dfs))
             && configs.iter().all(is_any);
-    refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
+    refuse_without_effect(
+        useless_strategy,
+        "--strategy level, bfs or dfs",
+        "without --network bounded",
+    )?;
     let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
     Ok(Options { strategy: strategy(args), threads, symmetry, network })
-}
-
-fn task<'a>(queried: &'a QueriedConfig, args: &CheckArgs, mutant: Option<&Mutant>) -> Task<'a> {
-    let mut task = Task::new(queried);
-    task.skipped = args.bounds.except.iter().copied().collect();
-    task.counts_actions = args.coverage;
-    task.engine = match args.strategy {
-        Some(StrategyArg::Exact) => Engine::Exact,
-        Some(StrategyArg::Merged) => Engine::Merged,
-        _ if args.has_overrides() => Engine::Automatic,
-        _ => task.engine,
-    };
-    if let Some(mutant) = mutant {
-        // A built-in property would end the search before the user's invariant is put to the test.
-        task.skipped = PropertySet::all();
-        task.mutant = Some(Arc::new(mutant.clone()));
-    }
-    task
 }
 
 /// Explores one configuration: at scale, or with a comparison, or plainly.
@@ -369,8 +380,12 @@ fn explore(
         comparison.explore(task, place, options, watch)?
     } else {
         let scale = scale.cloned().unwrap_or_default();
-        let (checked, peak_bytes) =
-            watch.run(place, |it| check_task(task, options, &scale, it, &mut |_| {}));
+        let (checked, peak_bytes) = watch.run(place, |control| {
+            if options.strategy.simulation_seed().is_some() {
+                control.progress.enter(Phase::RandomRuns);
+            }
+            check_task(task, options, &scale, control, &mut |_| {})
+        });
         let mut checked = checked?;
         checked.report.peak_bytes = peak_bytes;
         checked
@@ -382,10 +397,12 @@ fn explore(
 }
 
 /// Returns the limit of a built-in configuration that is explored as for its baseline, unless the user sets limits.
-fn growth_limit(args: &CheckArgs, config: &BoundedConfig) -> Option<GrowthLimit> {
+fn growth_limit(args: &CheckArgs, task: &Task<'_>) -> Option<GrowthLimit> {
+    let config = task.config;
     let is_built_in = args.names.is_empty() || args.names.contains(&config.name);
     let is_as_usual = args.network.is_none()
         && args.strategy.is_none()
+        && task.engine == Engine::Exact
         && !args.no_symmetry
         && !args.has_overrides();
     let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();

@@ -30,6 +30,11 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
         named()?
     };
     for it in &mut all {
+        // The strategy of a built-in configuration suits only its own bounds.
+        if it.engine.is_some() && Catalog::embedded()?.all().contains(&it.config) {
+            it.engine = None;
+        }
+        it.engine = args.engine().or(it.engine);
         if args.has_bounds_or_queries() {
             override_bounds(&mut it.config, args)?;
         }

@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
-use raft_checker::config::{Catalog, Tier};
+use itertools::Itertools as _;
+use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig, Tier};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::runs::trace_file;
 use raft_cli::file::Destination;
@@ -22,6 +23,7 @@ use raft_conform::{
     CompletedTests, Found, Progress, conform_sample, first_start, log_store, show,
     snapshot_transfer,
 };
+use raft_support::text_width::wrap;
 use raft_support::watchdog::watched;
 use raft_view::exit_code::Exit;
 use serde_json::Value;
@@ -117,8 +119,9 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         return run_trace(args, path);
     }
     let catalog = Catalog::open(args.configs.as_deref())?;
-    let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
-    let files = Files::open(args)?;
+    let mut configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
+    let mut files = Files::open(args)?;
+    files.out.print(&skip_merged(&mut configs, &catalog, args));
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();
     let mut run = Run { threads, ..Run::default() };
@@ -147,6 +150,25 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let exit = run.exit();
     files.finish(run.found(), &run.to_json(exit), &run.show(&replay_advice(args)))?;
     Ok(exit)
+}
+
+/// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
+/// Their cells cannot replace it, because they contain transitions that no run takes. Returns a line that lists them.
+fn skip_merged(configs: &mut Vec<BoundedConfig>, catalog: &Catalog, args: &Args) -> String {
+    let tier = args.tier.map(Tier::from).filter(|_| args.configs.is_none());
+    let is_skipped = |it: &QueriedConfig| {
+        it.engine == Some(Engine::Merged)
+            && Some(it.config.tier) == tier
+            && !args.names.contains(&it.config.name)
+    };
+    let skipped =
+        catalog.all_with_queries().into_iter().filter(is_skipped).map(|it| it.config).collect_vec();
+    if skipped.is_empty() {
+        return String::new();
+    }
+    configs.retain(|it| !skipped.contains(it));
+    let names = skipped.iter().map(|it| &it.name).join(", ");
+    wrap(&format!("SKIPPED, because they are too large for the exact search: {names}."), "") + "\n"
 }
 
 fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use clap::ValueEnum;
+use raft_checker::config::Engine;
 use raft_checker::node_properties::fair_runs::{Deliveries, Fairness};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
@@ -76,8 +77,8 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) network: Option<NetworkArg>,
 
-    /// Search order for a bounded network [default: dfs], or random runs over either network. After a violation, the
-    /// counterexample is shortened
+    /// The search [default: dfs for a bounded network; over any network exact, and merged once your own bounds prove
+    /// large]. After a violation, the counterexample is shortened
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) strategy: Option<StrategyArg>,
 
@@ -195,6 +196,17 @@ impl FairnessArgs {
 }
 
 impl CheckArgs {
+    /// Returns the search over any network, if `--strategy` names one.
+    pub(crate) fn engine(&self) -> Option<Engine> {
+        match self.strategy? {
+            StrategyArg::Exact => Some(Engine::Exact),
+            StrategyArg::Merged => Some(Engine::Merged),
+            StrategyArg::Level | StrategyArg::Bfs | StrategyArg::Dfs | StrategyArg::Simulation => {
+                None
+            }
+        }
+    }
+
     /// Returns whether flags define the configuration or change a named one.
     pub(crate) fn has_overrides(&self) -> bool {
         self.has_bounds_or_queries() || self.fairness.given().is_some()

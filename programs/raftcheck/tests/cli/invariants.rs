@@ -57,7 +57,7 @@ fn a_stopped_search_says_how_to_resume_and_only_with_its_own_invariants() {
         raftcheck(&[&["check", "own.toml", "--time-limit", "0.2"], more].concat(), folder.path())
     };
     let said = stdout(&run(&["--checkpoint", "saved"]));
-    assert!(said.contains("--servers 4") && said.contains("--resume saved"), "{said}");
+    assert!(said.contains("--servers=4") && said.contains("--resume saved"), "{said}");
     assert_exit(&run(&["--resume", "saved", "--invariant", "anybody term > 0"]), 2);
     assert_exit(&run(&["--resume", "saved"]), 6);
 }
@@ -123,9 +123,9 @@ fn a_time_limit_ends_the_evaluation_of_one_state() {
 fn a_search_stops_before_it_runs_out_of_address_space() {
     let folder = tempfile::tempdir().unwrap();
     // With the larger cap, the C library can reserve address space for each thread, which leaves less for the search.
-    for kilobytes in [300_000, 400_000] {
-        let line =
-            format!("ulimit -v {kilobytes}; exec \"$0\" check --servers 5 --terms 3 --threads 2");
+    for (kilobytes, strategy) in [(300_000, "exact"), (400_000, "exact"), (400_000, "merged")] {
+        let check = format!("check --servers 5 --terms 5 --threads 2 --strategy {strategy}");
+        let line = format!("ulimit -v {kilobytes}; exec \"$0\" {check}");
         let mut shell = std::process::Command::new("sh");
         shell.args(["-c", &line, env!("CARGO_BIN_EXE_raftcheck")]).current_dir(folder.path());
         let output = shell.output().unwrap();

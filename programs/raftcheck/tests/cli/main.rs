@@ -15,6 +15,7 @@ mod invariants;
 mod keep;
 mod kubernetes;
 mod liveness;
+mod merged;
 mod obligations;
 mod options;
 mod output;

@@ -23,20 +23,22 @@ fn at_work(child: Child) -> Child {
 #[test]
 fn a_signal_ends_a_check_with_what_was_counted() {
     let folder = folder_with_endless();
-    for (signal, option, value) in [
-        ("INT", "--strategy", "level"),
-        ("TERM", "--strategy", "dfs"),
-        ("INT", "--strategy", "simulation"),
-        ("TERM", "--network", "any"),
+    for (signal, network, strategy) in [
+        ("INT", "--network=bounded", "level"),
+        ("TERM", "--network=bounded", "dfs"),
+        ("INT", "--network=bounded", "simulation"),
+        ("TERM", "--network=any", "exact"),
+        ("INT", "--network=any", "merged"),
     ] {
-        let name = format!("{value}.json");
+        let name = format!("{strategy}.json");
         let arguments = [
             "check",
             "endless.toml",
             "small-not-begun.toml",
             "--time-limit=1h",
-            option,
-            value,
+            network,
+            "--strategy",
+            strategy,
             "--json",
             &name,
         ];

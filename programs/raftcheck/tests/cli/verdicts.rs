@@ -52,7 +52,7 @@ fn a_memory_limit_makes_it_incomplete() {
 }
 
 #[test]
-fn any_network_holds_with_fewer_states_and_has_no_strategies() {
+fn any_network_holds_with_fewer_states_and_has_no_search_order() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let output = raftcheck(&["check", "small.toml", "--network", "any"], folder.path());
     assert_exit(&output, 0);

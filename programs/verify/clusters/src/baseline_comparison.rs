@@ -6,11 +6,12 @@
 
 use std::path::PathBuf;
 
+use itertools::Itertools as _;
 use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Checked, LivenessReport, Options, Strategy, Task, check_task};
 use raft_checker::cluster::server::Server;
-use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Engine, QueriedConfig, Tier};
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::node_properties::fair_runs::Answer;
@@ -50,7 +51,8 @@ impl Comparison {
     }
 
     /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place` is
-    /// the label shown in the progress line.
+    /// the label shown in the progress line. The search is always exact, because cells may contain transitions that no
+    /// run takes.
     pub fn explore(
         &mut self,
         task: &Task<'_>,
@@ -58,13 +60,15 @@ impl Comparison {
         options: Options,
         watch: &mut Watch<'_>,
     ) -> Result<Checked, Error> {
+        let mut task = task.clone();
+        task.engine = Engine::Exact;
         let (config, lists_all) = (task.config, self.transitions.is_some());
         let before = self.accepted(config, options);
         let list =
             |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
         let (mut behaviour, mut transitions) = (Behaviour::default(), Vec::new());
         let (checked, peak_bytes) = watch.run(place, |control| {
-            check_task(task, options, &Scale::default(), control, &mut |all| {
+            check_task(&task, options, &Scale::default(), control, &mut |all| {
                 let all: Vec<_> = all.collect();
                 behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
                 if before.is_some_and(|entry| entry.classes != behaviour.classes) {
@@ -195,6 +199,26 @@ impl Comparison {
         let Some(file) = &self.transitions else { return Ok(()) };
         Ok(file.write(self.lines.concat().as_bytes())?)
     }
+}
+
+/// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
+/// Returns a line that lists them, or an empty string.
+pub fn skip_merged(
+    chosen: &mut Vec<QueriedConfig>,
+    names: &[String],
+    tier: Option<Tier>,
+) -> String {
+    let is_skipped = |it: &mut QueriedConfig| {
+        it.engine == Some(Engine::Merged)
+            && Some(it.config.tier) == tier
+            && !names.contains(&it.config.name)
+    };
+    let skipped = chosen.extract_if(.., is_skipped).map(|it| it.config.name).join(", ");
+    if skipped.is_empty() {
+        return skipped;
+    }
+    wrap(&format!("SKIPPED, because they are too large for the exact search: {skipped}."), "")
+        + "\n"
 }
 
 /// Adds the answers for `can-recover` and for the liveness queries to a baseline entry. The queries are numbered, because

@@ -44,7 +44,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> 
     if total.verdict() == Verdict::Holds && !args.verbose {
         out.print(&overview::cluster(&configs[0], &reports[0]));
     } else {
-        out.print(&table::results(&reports, strategy));
+        out.print(&table::results(&reports, &[], strategy));
         counterexample::print(&mut out, &reports, &[], &traces, &|name| Some(name.to_owned()));
         out.print(&total.numbers());
     }

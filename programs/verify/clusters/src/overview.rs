@@ -33,7 +33,7 @@ pub(crate) const FIGURE_3: [(Property, &str, &str); 5] = [
 ];
 
 /// Describes a cluster, its bounds, and the size and duration of its search. Assumes that the search was exhaustive and
-/// used the default engine for its network.
+/// exact, and used the default engine for its network.
 pub fn cluster(config: &BoundedConfig, report: &Report) -> String {
     let servers = counted(config.settings.servers, "server");
     let start = if config.script.is_empty() { "" } else { " that starts from a scripted state" };

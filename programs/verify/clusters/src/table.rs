@@ -1,6 +1,6 @@
 //! Formats the result tables of a check. They are at most 100 columns wide and use no colour.
 
-use raft_checker::check::Strategy;
+use raft_checker::check::{MergedReport, Strategy};
 use raft_cli::quantity::count;
 use raft_support::columns::{Columns, table};
 use raft_view::properties::Property;
@@ -26,9 +26,18 @@ pub fn rate(transitions: u64, seconds: f64) -> String {
 }
 
 /// Formats the results as a table with one row per configuration. `strategy` is the search strategy used for the
-/// configurations with a bounded network.
-pub fn results(reports: &[Report], strategy: Strategy) -> String {
-    table(&HEADER, reports.iter().map(|report| cells(report, strategy)), 4..)
+/// configurations with a bounded network. `merged[i]`, if present, belongs to `reports[i]`.
+pub fn results(reports: &[Report], merged: &[Option<MergedReport>], strategy: Strategy) -> String {
+    let rows = reports
+        .iter()
+        .enumerate()
+        .map(|(place, report)| cells(report, counts_cells(merged, place), strategy));
+    table(&HEADER, rows, 4..)
+}
+
+/// Returns whether the report at `place` counts the cells of a merged search instead of states.
+pub(crate) fn counts_cells(merged: &[Option<MergedReport>], place: usize) -> bool {
+    matches!(merged.get(place), Some(Some(it)) if it.counts_cells)
 }
 
 /// Returns the header of the results table with fixed column widths, which allows each row to be printed as soon as its
@@ -39,15 +48,16 @@ pub(crate) fn header() -> String {
 
 /// Returns one row of the fixed-width results table.
 pub(crate) fn row(report: &Report, strategy: Strategy) -> String {
-    fixed_columns().row(" ", &cells(report, strategy))
+    fixed_columns().row(" ", &cells(report, false, strategy))
 }
 
 fn fixed_columns() -> Columns {
     Columns::new([22, 10, 7, 7, 9, 11, 6, 5, 6], "  ").right_aligned(4..)
 }
 
-fn cells(report: &Report, strategy: Strategy) -> [String; 9] {
+fn cells(report: &Report, is_merged: bool, strategy: Strategy) -> [String; 9] {
     let engine = match (report.network, strategy) {
+        _ if is_merged => "merged",
         _ if strategy.simulation_seed().is_some() => "simulation",
         (Network::Bounded, Strategy::Stateright(_)) => "stateright",
         _ => "ours",

@@ -5,7 +5,7 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_checker::check::{LivenessReport, QueryReport, Strategy};
+use raft_checker::check::{LivenessReport, MergedReport, QueryReport, Strategy};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_checker::evidence::baseline::Changes;
@@ -31,6 +31,8 @@ pub struct Total<'a> {
     pub queries: &'a [QueryReport],
     /// The answers for `can-recover`, of the configurations that check it.
     pub recovery: &'a [LivenessReport],
+    /// What the merged search contributed to the report at the same place.
+    merged: &'a [Option<MergedReport>],
     /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
     /// properties only briefly.
     is_brief: bool,
@@ -54,6 +56,8 @@ pub struct Json<'a> {
     queries: &'a [QueryReport],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     recovery: &'a [LivenessReport],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    merged: Vec<&'a MergedReport>,
 }
 
 impl<'a> Total<'a> {
@@ -73,6 +77,7 @@ impl<'a> Total<'a> {
             changes,
             queries: &[],
             recovery: &[],
+            merged: &[],
             is_brief: false,
             is_simulation: false,
             is_verbose: true,
@@ -85,6 +90,10 @@ impl<'a> Total<'a> {
 
     pub fn with_recovery(self, recovery: &'a [LivenessReport]) -> Total<'a> {
         Total { recovery, ..self }
+    }
+
+    pub fn with_merged(self, merged: &'a [Option<MergedReport>]) -> Total<'a> {
+        Total { merged, ..self }
     }
 
     pub fn of_strategy(self, strategy: Strategy) -> Total<'a> {
@@ -117,6 +126,11 @@ impl<'a> Total<'a> {
         PropertySet::all().without(self.tested)
     }
 
+    /// Returns the properties that apply, but that a merged search could not check.
+    fn unchecked(&self) -> PropertySet {
+        self.merged.iter().flatten().flat_map(|it| &it.unchecked).copied().collect()
+    }
+
     pub fn json(&self) -> Json<'_> {
         Json {
             verdict: self.verdict(),
@@ -130,6 +144,7 @@ impl<'a> Total<'a> {
             configs: self.reports,
             queries: self.queries,
             recovery: self.recovery,
+            merged: self.merged.iter().flatten().collect(),
         }
     }
 
@@ -174,12 +189,14 @@ impl<'a> Total<'a> {
         out
     }
 
-    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1.
+    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1, or are unchecked.
     fn holds(&self, claim: &str) -> String {
         let probable = self.only_with_probability_one().into_iter();
         let probable = probable.map(|(_, property)| property).unique().join(", ");
         let limit = if probable.is_empty() { "" } else { "; only with probability 1: " };
-        wrap(&format!("{claim}{limit}{probable}."), "") + "\n"
+        let unchecked = self.unchecked().iter().map(Property::name).join(", ");
+        let gap = if unchecked.is_empty() { "" } else { "; not checked by the merged search: " };
+        wrap(&format!("{claim}{limit}{probable}{gap}{unchecked}."), "") + "\n"
     }
 
     /// Returns the liveness properties that hold with probability 1 but not in every fair run, each after the name of its
@@ -227,8 +244,8 @@ impl<'a> Total<'a> {
         let any = reports.iter().filter(|report| report.network == Network::Any).count();
         let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
         let (all, bounded) = (reports.len(), reports.len() - any);
-        let mut out =
-            format!("\n{states} states ({folded}) in {seconds:.1} s, at most {peak} of memory.\n");
+        let size = self.size();
+        let mut out = format!("\n{size} ({folded}) in {seconds:.1} s, at most {peak} of memory.\n");
         if any > 0 {
             let _ = writeln!(
                 out,
@@ -251,6 +268,19 @@ impl<'a> Total<'a> {
         out
     }
 
+    /// Returns the total numbers of states and of cells, as text.
+    fn size(&self) -> String {
+        let part = |(is_merged, unit): (bool, &str)| {
+            let places = (0..self.reports.len())
+                .filter(|it| table::counts_cells(self.merged, *it) == is_merged);
+            let sum =
+                places.map(|it| self.reports[it].distinct_states).reduce(|sum, it| sum + it)?;
+            Some(format!("{} {unit}", count(sum)))
+        };
+        let size = [(false, "states"), (true, "cells")].into_iter().filter_map(part).join(" and ");
+        if size.is_empty() { "0 states".to_owned() } else { size }
+    }
+
     fn what_was_tested(&self) -> String {
         let bounds = match self.reports {
             [only] => format!("in every state within the bounds of {}", only.name),
@@ -267,7 +297,7 @@ impl<'a> Total<'a> {
         format!(
             "{counts}: {}; not tested here (their witness did not occur): {}",
             names(self.tested),
-            names(self.not_tested()),
+            names(self.not_tested().without(self.unchecked())),
         )
     }
 
@@ -278,9 +308,14 @@ impl<'a> Total<'a> {
         } else {
             "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned()
         };
-        for report in self.reports {
+        for (place, report) in self.reports.iter().enumerate() {
             if let Some(reason) = report.incomplete_because {
-                let _ = writeln!(out, "{}", wrap(&format!("{}: {reason}", report.name), "    "));
+                let is_suspected =
+                    matches!(self.merged.get(place), Some(Some(it)) if it.suspicion.is_some());
+                let open =
+                    if is_suspected { ", and the suspicion above is still open" } else { "" };
+                let _ =
+                    writeln!(out, "{}", wrap(&format!("{}: {reason}{open}", report.name), "    "));
             }
         }
         if !self.not_begun.is_empty() {

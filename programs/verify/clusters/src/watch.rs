@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
-use raft_checker::control::{Control, StopReason};
+use raft_checker::control::{Control, Phase, StopReason};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 use raft_cli::progress::{INTERVAL, Progress, Share};
@@ -40,7 +40,7 @@ pub struct SearchArgs {
 pub struct Sample {
     /// The time since the search started.
     pub seconds: f64,
-    /// The number of distinct states.
+    /// The number of distinct states. In a merged search it would be the count of the current phase.
     pub states: u64,
 }
 
@@ -113,12 +113,17 @@ impl<'a> Watch<'a> {
     pub fn run<T>(&mut self, name: &str, search: impl FnOnce(&Control) -> T) -> (T, u64) {
         let (control, started) = (&Control::default(), Instant::now());
         let (mut peak, mut sampling) = (self.memory.in_use(), Sampling::default());
+        let mut has_merged = false;
         let look = || {
+            has_merged |= matches!(
+                control.progress.phase(),
+                Phase::Cells | Phase::FinerCells | Phase::RandomRuns
+            );
             let (memory, elapsed) = (self.memory.in_use(), started.elapsed());
             peak = peak.max(memory);
             self.enforce_limits(control, elapsed, memory);
             sampling.look(elapsed, control);
-            self.progress.show(Line { name, control, elapsed, memory }, None);
+            self.progress.show(Line { name, control, elapsed, memory, has_merged }, None);
         };
         let result = watched(INTERVAL, look, || search(control));
         self.samples = sampling.samples;
@@ -178,7 +183,8 @@ impl<'a> Watch<'a> {
         }
         if let Some((place, (started, control))) = running.first_key_value() {
             let (name, elapsed) = (name(*place), started.elapsed());
-            self.progress.show(Line { name, control, elapsed, memory }, Some(share));
+            self.progress
+                .show(Line { name, control, elapsed, memory, has_merged: false }, Some(share));
         }
     }
 
@@ -230,6 +236,8 @@ struct Line<'a> {
     control: &'a Control,
     elapsed: Duration,
     memory: u64,
+    /// Whether the transitions so far include those of cells and random runs, so that their rate says nothing.
+    has_merged: bool,
 }
 
 impl fmt::Display for Line<'_> {
@@ -238,23 +246,64 @@ impl fmt::Display for Line<'_> {
         if let Some(what) = progress.waits_for() {
             return write!(out, "{}  waiting for {what}", self.name);
         }
-        let transitions = progress.transitions.load(Ordering::Relaxed);
-        let depth = match progress.depth.load(Ordering::Relaxed) {
+        let distinct = count(progress.distinct.load(Ordering::Relaxed));
+        // Some searches know no depth or no queue.
+        let unless_zero = |name: &str, number: &AtomicU64| match number.load(Ordering::Relaxed) {
             0 => String::new(),
-            depth => format!("  depth {depth}"),
+            number => format!("  {name} {}", count(number)),
         };
-        write!(
-            out,
-            "{}  {} states  {}{depth}  queue {}  {}",
-            self.name,
-            count(progress.distinct.load(Ordering::Relaxed)),
-            table::rate(transitions, self.elapsed.as_secs_f64()),
-            count(progress.queue.load(Ordering::Relaxed)),
-            bytes(self.memory),
-        )
+        let (depth, queue) =
+            (unless_zero("depth", &progress.depth), unless_zero("queue", &progress.queue));
+        let work = match progress.phase() {
+            Phase::Counting => format!("{distinct} states  counting"),
+            Phase::RemovedMessages => format!("{distinct} states  checking the removed messages"),
+            Phase::Counterexample => format!("{distinct} states  building the counterexample"),
+            Phase::Cells => format!("merged search  {distinct} cells{queue}"),
+            Phase::FinerCells => format!("merged search  {distinct} finer cells{queue}"),
+            Phase::RandomRuns => format!("{distinct} random steps"),
+            _ if self.has_merged => format!("exact search  {distinct} states{depth}{queue}"),
+            _ => {
+                let rate = table::rate(
+                    progress.transitions.load(Ordering::Relaxed),
+                    self.elapsed.as_secs_f64(),
+                );
+                format!("{distinct} states  {rate}{depth}{queue}")
+            }
+        };
+        write!(out, "{}  {work}  {}", self.name, bytes(self.memory))
     }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_progress_line_names_the_phase_and_shows_no_empty_queue() {
+        for (phase, expected) in [
+            (Phase::States, "7 states  0.5 k/s"),
+            (Phase::Counting, "7 states  counting"),
+            (Phase::RemovedMessages, "7 states  checking the removed messages"),
+            (Phase::Counterexample, "7 states  building the counterexample"),
+            (Phase::Cells, "merged search  7 cells"),
+            (Phase::FinerCells, "merged search  7 finer cells"),
+            (Phase::RandomRuns, "7 random steps"),
+        ] {
+            let control = &Control::default();
+            control.progress.enter(phase);
+            control.progress.add(7, 500);
+            let line = Line {
+                name: "own",
+                control,
+                elapsed: Duration::from_secs(1),
+                memory: 0,
+                has_merged: false,
+            };
+            assert_eq!(line.to_string(), format!("own  {expected}  {}", bytes(0)));
+        }
+    }
 }

@@ -1,0 +1,136 @@
+//! The merged search: its verdicts and reports, and the options that need the exact search.
+
+use std::path::Path;
+use std::process::Output;
+
+use itertools::Itertools as _;
+use raft_testing::{assert_exit, json, stderr, stdout};
+
+use crate::support::{counts, folder_with, raftcheck};
+
+const TINY: &str = "servers = 2\nbounds = { terms = 2, commands = 1 }\n";
+
+/// Runs `raftcheck check` with arguments that contain no space.
+fn check(line: &str, folder: &Path) -> Output {
+    raftcheck(&["check"].into_iter().chain(line.split_whitespace()).collect_vec(), folder)
+}
+
+/// Undoes the alignment of tables and the wrapping of lines.
+fn words(text: &str) -> String {
+    text.split_whitespace().filter(|word| *word != "|").join(" ")
+}
+
+#[test]
+fn the_merged_search_holds_and_says_that_it_counts_cells() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    let output = check("own.toml --strategy merged --json r.json", folder.path());
+    assert_exit(&output, 0);
+    let said = words(&stdout(&output));
+    assert!(said.contains("own merged any HOLDS") && said.contains(" cells ("), "{said}");
+    let merged = &json(&folder.path().join("r.json"))["merged"][0];
+    assert_eq!((&merged["config"], &merged["counts_cells"]), (&"own".into(), &true.into()));
+}
+
+#[test]
+fn a_small_search_stays_exact() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    for line in ["own.toml --json a", "own.toml --strategy exact --json b"] {
+        assert_exit(&check(line, folder.path()), 0);
+    }
+    assert_eq!(counts(&folder.path().join("a")), counts(&folder.path().join("b")));
+    assert_eq!(json(&folder.path().join("a")).get("merged"), None);
+}
+
+#[test]
+#[ignore = "sweep: the exact search up to its limit, and then the merged search"]
+fn a_large_search_switches_and_says_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = check("--servers 4 --json r.json", folder.path());
+    assert_exit(&output, 0);
+    assert!(words(&stdout(&output)).contains("the merged search took over"), "{}", stdout(&output));
+    assert!(json(&folder.path().join("r.json"))["merged"][0]["switched_after"].is_u64());
+}
+
+#[test]
+fn a_violation_has_a_trace_that_violates_it_again() {
+    let (folder, _) = folder_with(
+        "own.toml",
+        "invariants = ['never n1 leads and n2 leads']\nbounds.commands = 0",
+    );
+    assert_exit(&check("own.toml --strategy merged --json r.json", folder.path()), 1);
+    let report = json(&folder.path().join("r.json"));
+    let trace = report["queries"][0]["trace"].as_str().unwrap();
+    assert_exit(&raftcheck(&["replay", trace], folder.path()), 1);
+}
+
+#[test]
+fn the_verdict_names_the_properties_that_cells_cannot_check() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    let output = check("own.toml --pre-vote --strategy merged --json r.json", folder.path());
+    assert_exit(&output, 0);
+    let said = words(&stdout(&output));
+    assert!(said.ends_with("not checked by the merged search: undisturbed."), "{said}");
+    let report = json(&folder.path().join("r.json"));
+    assert_eq!(report["merged"][0]["unchecked"], serde_json::json!(["undisturbed"]));
+    assert!(!report["properties_tested"].as_array().unwrap().contains(&"undisturbed".into()));
+}
+
+#[test]
+fn several_configurations_share_one_explanation() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    let said = words(&stdout(&check("election-2 own.toml --strategy merged", folder.path())));
+    assert_eq!(said.matches("The merged search").count(), 1, "{said}");
+    assert!(said.contains("election-2, own: The merged search"), "{said}");
+}
+
+#[test]
+fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    std::fs::write(folder.path().join("live.toml"), "liveness = ['eventually anybody leads']")
+        .unwrap();
+    for (line, reason) in [
+        ("figure-3 --strategy merged", "with a bounded network"),
+        ("own.toml --network bounded --strategy exact", "with a bounded network"),
+        ("--driver true --strategy merged", "with --driver"),
+        ("own.toml --strategy merged --checkpoint saved", "needed for checkpoints"),
+        ("own.toml --strategy merged --baseline b.toml", "needed for --baseline"),
+        ("own.toml --strategy merged --transitions t.txt", "needed for --transitions"),
+        ("own.toml --strategy merged --recovery all", "needed for can-recover"),
+        ("own.toml --strategy merged --coverage", "needed for the counts of actions"),
+        ("live.toml --strategy merged", "needed for a liveness query"),
+    ] {
+        let output = check(line, folder.path());
+        assert_exit(&output, 2);
+        assert!(words(&stderr(&output)).contains(reason), "{line}: {}", stderr(&output));
+        assert_eq!(stdout(&output), "", "{line}");
+    }
+}
+
+#[test]
+fn a_saved_check_keeps_its_strategy() {
+    let folder = tempfile::tempdir().unwrap();
+    assert_exit(&check("--servers 2 --strategy merged --save own.toml", folder.path()), 0);
+    let said = words(&stdout(&check("own.toml", folder.path())));
+    assert!(said.contains("own merged any HOLDS"), "{said}");
+}
+
+#[test]
+fn the_strategy_of_a_file_does_not_change_its_baseline_or_its_transitions() {
+    let written = ["exact", "merged"].map(|strategy| {
+        let (folder, _) = folder_with("own.toml", &format!("strategy = '{strategy}'\n{TINY}"));
+        assert_exit(&raftcheck(&["bless", "own.toml", "--baseline", "b.toml"], folder.path()), 0);
+        assert_exit(&check("own.toml --transitions t.txt", folder.path()), 0);
+        ["b.toml", "t.txt"].map(|it| std::fs::read_to_string(folder.path().join(it)).unwrap())
+    });
+    assert_eq!(written[0], written[1]);
+}
+
+#[test]
+fn a_stopped_merged_search_suggests_whole_bounds_and_warns_that_checkpoints_are_exact() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = check("--terms 10 --strategy merged --time-limit 0.2", folder.path());
+    assert_exit(&output, 6);
+    let said = words(&stdout(&output));
+    assert!(said.contains("--servers=3 --terms=") && !said.contains("--terms=9"), "{said}");
+    assert!(said.contains("checkpoints use the slower exact search"), "{said}");
+}
