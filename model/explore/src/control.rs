@@ -112,9 +112,9 @@ impl Progress {
     #[doc(hidden)]
     pub fn enter(&self, phase: Phase) {
         let before = std::mem::replace(&mut *lock(&self.phase), phase);
-        if before != phase
-            && !matches!(phase, Phase::Counting | Phase::RemovedMessages | Phase::Counterexample)
-        {
+        let has_own_counts =
+            |it| matches!(it, Phase::Cells | Phase::FinerCells | Phase::RandomRuns);
+        if before != phase && (has_own_counts(before) || has_own_counts(phase)) {
             for count in [&self.distinct, &self.depth, &self.queue] {
                 count.store(0, Ordering::Relaxed);
             }

@@ -143,17 +143,15 @@ impl Merging<'_> {
         let steps = task.max_random_steps;
         for attempt in [(Detail::Disks, steps / 5), (Detail::Volatile, steps)] {
             report.is_refined = attempt.0 != Detail::Disks;
-            match self.attempt(attempt, &mut witnessed, look) {
-                Ok(explored) => {
-                    let suspicion =
-                        report.suspicion.filter(|_| !explored.complete && !explored.violated);
-                    let unchecked = self.unchecked().iter().collect();
-                    return Ok((
-                        explored,
-                        Some(MergedReport { counts_cells: true, unchecked, suspicion, ..report }),
-                    ));
-                }
-                Err(suspicion) => report.suspicion = Some(suspicion),
+            let (explored, suspicion) = self.attempt(attempt, &mut witnessed, look);
+            let is_decided = explored.complete || explored.violated;
+            report.suspicion = suspicion.or(report.suspicion).filter(|_| !is_decided);
+            if is_decided || control.stopped().is_some() {
+                let unchecked = self.unchecked().iter().collect();
+                return Ok((
+                    explored,
+                    Some(MergedReport { counts_cells: true, unchecked, ..report }),
+                ));
             }
         }
         Ok((
@@ -183,13 +181,13 @@ impl Merging<'_> {
         all.without(self.task.skipped)
     }
 
-    /// Runs the merged search with one key, and then random runs. Fails with a suspicion that they do not confirm.
+    /// Runs the merged search with one key, and then random runs. Also returns a suspicion that they do not confirm.
     fn attempt(
         &self,
         (detail, max_steps): (Detail, u64),
         witnessed: &mut u64,
         look: &mut Look<'_>,
-    ) -> Result<Explored, String> {
+    ) -> (Explored, Option<String>) {
         let Merging { task, options: Options { threads, symmetry, .. }, control } = *self;
         control.progress.enter(if detail == Detail::Disks {
             Phase::Cells
@@ -213,7 +211,7 @@ impl Merging<'_> {
             ..Explored::nothing(Network::Any)
         };
         if !outcome.complete && outcome.findings.broken == 0 && !system.is_endless() {
-            return Ok(of_cells);
+            return (of_cells, None);
         }
         control.progress.enter(Phase::RandomRuns);
         let unchecked = self.unchecked().iter().fold(0, |all, it| all | it.witness().bit());
@@ -249,19 +247,19 @@ impl Merging<'_> {
             ..of_cells
         };
         if explored.violated {
-            return Ok(explored);
+            return (explored, None);
         }
         let missing = possible & self.needed() & !*witnessed;
         if let Some(counter) = system.growing_counter() {
-            return Err(format!("{counter} may grow without bound"));
+            return (explored, Some(format!("{counter} may grow without bound")));
         } else if !outcome.complete {
-            return Err(self.describe_alarm(&cells, &partition));
+            return (explored, Some(self.describe_alarm(&cells, &partition)));
         } else if missing != 0 || self.idle_actions(&seen.effective_steps()) > idle {
-            return Err(describe_missing(missing));
+            return (explored, Some(describe_missing(missing)));
         }
         look(&mut transitions(&cells, task.mutant.is_some()).into_iter());
         explored.complete = true;
-        Ok(explored)
+        (explored, None)
     }
 
     /// Returns how many kinds of actions must take effect, but do not in these steps.
@@ -318,7 +316,7 @@ impl MergedReport {
             format!("After {} states of the exact search, the merged search took over. ", count(it))
         });
         let how = if self.counts_cells {
-            "The merged search covers every state, and more, in cells: sets of states that agree on the disks. The table counts cells."
+            "The table counts the cells of the merged search: sets of states that agree on the disks."
         } else {
             "The merged search could not decide, so the table counts the states of the exact search."
         };

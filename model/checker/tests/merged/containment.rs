@@ -120,7 +120,8 @@ fn the_cells_have_every_server_state_beyond_a_violation() {
         let queried = config(&format!("servers = 2\nbounds = {{ {bounds} }}"));
         let [exact, merged] = [Engine::Exact, Engine::Merged].map(|engine| {
             let (mut task, mut states) = (task(&queried, engine), FxHashSet::<Server>::default());
-            (task.skipped, task.mutant) = (PropertySet::all(), Some(Arc::new(mutant(id))));
+            task.skipped = PropertySet::all();
+            task.mutant = Some(Arc::new(mutant(id)));
             let (options, control) =
                 (check::Options { symmetry: false, ..CHECK }, Control::default());
             let checked = check_task(&task, options, &Scale::default(), &control, &mut |steps| {

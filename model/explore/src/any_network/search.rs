@@ -261,6 +261,7 @@ fn sum_up<S: System>(
         let is_real = violation.is_some() || peers.process != 0;
         removals_hold &= peers.all(is_real)?;
     }
+    control.progress.enter(Phase::States);
     let outcome = Outcome {
         kept,
         expanded,

@@ -116,7 +116,8 @@ impl Simulation<'_> {
                 };
                 // If no step is possible, the steps never reach their limit.
                 let is_stuck = self.aim.is_some() && round > 0 && seen.steps == 0;
-                let is_done = is_stuck || iteration % AIM_INTERVAL == 0 && self.aim.is_some_and(has_met);
+                let is_done =
+                    is_stuck || iteration % AIM_INTERVAL == 0 && self.aim.is_some_and(has_met);
                 if is_done || is_found.load(Relaxed) || self.control.stopped().is_some() {
                     return seen;
                 }
