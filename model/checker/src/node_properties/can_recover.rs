@@ -69,16 +69,6 @@ impl Default for KnownRecoveries {
     }
 }
 
-impl KnownRecoveries {
-    /// Returns the cheapest search of a single state, for the end of a random run.
-    pub(crate) fn in_rounds() -> KnownRecoveries {
-        KnownRecoveries(FairRuns::of_one_run(Fairness {
-            deliveries: Deliveries::Rounds,
-            ..Fairness::default()
-        }))
-    }
-}
-
 /// Checks that every majority recovers from a state, whether the messages in flight arrive or are lost. Returns whether
 /// the witness was reached: some majority had to elect a leader first.
 ///
@@ -120,6 +110,18 @@ pub fn check_unknown(
         (cluster.servers.iter().collect_vec(), cluster.in_flight().collect_vec());
     let start = Start { servers: &servers, in_flight: &in_flight, history: &cluster.history };
     judge(settings, protocol, start, known, false).map(|(is_witness, _)| is_witness)
+}
+
+/// Checks a state like [`check_unknown`], but only a sample of its fair runs, which is quick enough for the end of every
+/// random run.
+pub(crate) fn check_sample(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+) -> Result<bool, Stuck> {
+    let fairness = Fairness { deliveries: Deliveries::Rounds, ..Fairness::default() };
+    let check = |runs| check_unknown(settings, protocol, cluster, &KnownRecoveries(runs));
+    check(FairRuns::sample(fairness)).or_else(|_| check(FairRuns::of_one_run(fairness)))
 }
 
 /// Returns whether a state is a witness, and the outcome of its fair runs. With `every_run`, a fair loop is a violation

@@ -14,8 +14,7 @@ use raft_view::protocol::Protocol;
 use super::choice::Kinds;
 use super::generator::{Partition, Phase};
 use crate::cluster::Cluster;
-use crate::node_properties::can_recover::KnownRecoveries;
-use crate::node_properties::property_checks::{check_graphs, check_recovery, check_stability};
+use crate::node_properties::property_checks::{check_graphs, check_stability, sample_recovery};
 use crate::node_properties::recovers_on_any_graph;
 
 /// A protocol to test, and a condition that must hold in addition to the built-in properties.
@@ -141,7 +140,7 @@ impl LenientRun<'_> {
         let claims_graphs = recovers_on_any_graph::is_claimed(settings);
         let results = [
             Some(check_stability(settings, protocol, cluster)),
-            Some(check_recovery(settings, protocol, cluster, &KnownRecoveries::in_rounds())),
+            Some(sample_recovery(settings, protocol, cluster)),
             claims_graphs.then(|| check_graphs(settings, protocol, cluster)),
         ];
         for (broken, witnessed) in results.into_iter().flatten() {

@@ -44,7 +44,7 @@ fn the_search_finds_all_that_any_combination_of_a_cell_breaks() {
         ("AT-10", "election-3", Property::CommitIsFact),
         ("reset-progress", "election-3", Property::MatchIsFact),
         ("commit-quorum", "election-3", Property::CommittedOnMajority),
-        ("EL-04", "replication-3", Property::LeaderCompleteness),
+        ("EL-04", "election-3", Property::LeaderCompleteness),
         ("RE-03", "replication-3", Property::LogMatching),
     ] {
         let cells =

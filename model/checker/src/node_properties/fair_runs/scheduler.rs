@@ -83,6 +83,8 @@ pub(super) struct Scheduler {
     size: usize,
     deliveries: Deliveries,
     renamings: Vec<Renaming>,
+    /// Whether only the election timers have a choice. Everything else happens in one order.
+    pub(super) is_sample: bool,
 }
 
 impl Scheduler {
@@ -98,6 +100,7 @@ impl Scheduler {
             size,
             deliveries,
             renamings,
+            is_sample: false,
         }
     }
 
@@ -183,11 +186,14 @@ impl Scheduler {
                 }
                 Phase::Election => {
                     self.elections(question, state, edges);
-                    continue;
+                    return None;
                 }
             };
             self.fire(question, &state, timer, edges);
             state = state.in_phase(next);
+        }
+        if self.is_sample {
+            edges.truncate(before + 1);
         }
         None
     }

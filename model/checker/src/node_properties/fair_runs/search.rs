@@ -19,6 +19,9 @@ const MAX_STATES: usize = 1 << 24;
 /// The limit for a graph that judges a single run.
 const MAX_STATES_OF_ONE_RUN: usize = 1 << 18;
 
+/// The limit for a sample. A property-based test takes one for each of its hundreds of runs.
+const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
+
 /// A server takes as much memory as this many states.
 const SERVER_WEIGHT: usize = 32;
 
@@ -31,6 +34,7 @@ pub(crate) struct FairRuns {
     pub(crate) fairness: Fairness,
     renamings: Vec<Renaming>,
     max_states: usize,
+    is_sample: bool,
     cancellation: Arc<Cancellation>,
     graph: Mutex<Graph>,
     /// The union of all outcomes so far.
@@ -59,7 +63,15 @@ impl FairRuns {
         cancellation: Arc<Cancellation>,
     ) -> FairRuns {
         let (graph, seen) = (Mutex::new(Graph::Empty), AtomicU8::new(0));
-        FairRuns { fairness, renamings, max_states: MAX_STATES, cancellation, graph, seen }
+        FairRuns {
+            fairness,
+            renamings,
+            max_states: MAX_STATES,
+            is_sample: false,
+            cancellation,
+            graph,
+            seen,
+        }
     }
 
     /// Creates a graph with a low limit, for callers that cannot wait or be cancelled.
@@ -67,6 +79,16 @@ impl FairRuns {
         FairRuns {
             max_states: MAX_STATES_OF_ONE_RUN,
             ..FairRuns::new(fairness, Vec::new(), Arc::default())
+        }
+    }
+
+    /// Creates a small part of the graph: every order of election timeouts, but one order of everything else. Another
+    /// order may lead out of a loop, so a violation has to be confirmed in the whole graph.
+    pub(crate) fn sample(fairness: Fairness) -> FairRuns {
+        FairRuns {
+            max_states: MAX_STATES_OF_SAMPLE,
+            is_sample: true,
+            ..FairRuns::of_one_run(fairness)
         }
     }
 
@@ -91,11 +113,12 @@ impl FairRuns {
         let result = loop {
             let was_empty = matches!(*graph, Graph::Empty);
             if was_empty && start.servers.len() <= Servers::MAX {
-                let scheduler = Scheduler::new(
+                let mut scheduler = Scheduler::new(
                     start.servers.len(),
                     self.fairness.deliveries,
                     self.renamings.clone(),
                 );
+                scheduler.is_sample = self.is_sample;
                 *graph = Graph::Built(Box::new((scheduler, Components::default())));
             }
             let Graph::Built(built) = &mut *graph else { break Ok(Outcome::ABORTED) };
