@@ -121,7 +121,7 @@ impl Raising<'_> {
         let step = |now: u8, most: u8| if most == ANY { ANY } else { most.min(now + 1) };
         match bound {
             Bound::Servers => {
-                settings.servers = self.wanted.settings.servers.min(settings.servers + 1)
+                settings.servers = self.wanted.settings.servers.min(settings.servers + 1);
             }
             Bound::Terms => bounds.max_term = wanted.max_term.min(bounds.max_term + 1),
             Bound::Commands => bounds.proposals = step(bounds.proposals, wanted.proposals),

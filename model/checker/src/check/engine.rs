@@ -63,13 +63,13 @@ pub(super) fn explore(
 ) -> Result<(Explored, Option<MergedReport>), SearchError> {
     let network = options.network.unwrap_or(task.config.network);
     let is_alone = scale.checkpoints.is_none() && scale.hosts.is_none();
-    let merges = task.engine != Engine::Exact && is_alone && obstacle_to_merging(task).is_none();
+    let may_merge = task.engine != Engine::Exact && is_alone && obstacle_to_merging(task).is_none();
     let mut search = || match (options.strategy.simulation_seed(), network) {
         (Some(seed), _) => {
             Ok((by_simulation(task, network, (seed, options.threads), None, control).0, None))
         }
         (None, Network::Bounded) => Ok((over_bounded_network(task, options, control, look), None)),
-        (None, Network::Any) if merges => Merging { task, options, control }.explore(look),
+        (None, Network::Any) if may_merge => Merging { task, options, control }.explore(look),
         (None, Network::Any) => {
             Ok((over_any_network(task, options, scale, u64::MAX, control, look)?, None))
         }
@@ -304,7 +304,7 @@ fn transitions<'a>(cells: &'a Cells<'_>, with_all_deliveries: bool) -> Vec<(&'a 
     let gets_messages =
         |it: &ViewedServer| with_all_deliveries || it.server.pending_reads().next().is_some();
     cells.for_each_input(gets_messages, |it, input| {
-        all.push((&it.server, as_action(it.server.id, &input)))
+        all.push((&it.server, as_action(it.server.id, &input)));
     });
     all
 }

@@ -92,7 +92,9 @@ impl Parts {
                     | Status::Candidate
                     | Status::Leader => Part::Role,
                 });
-                term.iter().for_each(|it| self.number(it));
+                if let Some(term) = term {
+                    self.number(term);
+                }
             }
             Formula::Member(..) => _ = self.0.insert(Part::Membership),
             Formula::Numbers(left, _, right) => {

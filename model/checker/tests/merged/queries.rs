@@ -72,13 +72,13 @@ fn assert_alarm(queried: &QueriedConfig, about: &str) {
 fn compare(file: &str, situations: &[&str]) {
     let (queries, mut by_cells) = (queries(file, situations), 0);
     for (kind, text) in &queries {
-        let (queried, about) = (with_query(file, *kind, text), format!("{kind:?} `{text}`"));
+        let (config, about) = (with_query(file, *kind, text), format!("{kind:?} `{text}`"));
         let [exact, merged, automatic] = [Engine::Exact, Engine::Merged, Engine::Automatic]
-            .map(|it| checked(&task(&queried, it)));
+            .map(|it| checked(&task(&config, it)));
         assert_same_verdict(&merged, &exact, &about);
         assert_same_verdict(&automatic, &exact, &about);
         if exact.report.verdict == Verdict::Violated {
-            assert_alarm(&queried, &about);
+            assert_alarm(&config, &about);
         }
         by_cells += usize::from(is_by_cells(&merged));
     }

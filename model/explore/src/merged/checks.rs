@@ -120,7 +120,7 @@ impl<S: System, P: Partition<S>> Checks<S, P> {
         }
         let mut views = covers.iter().map(|it| servers(&it.views)).collect_vec();
         for_each_combination(&views, control, |all| {
-            findings.extend(system.examine(all, &[], history))
+            findings.extend(system.examine(all, &[], history));
         });
         for (place, moves) in cell.moves.iter().enumerate() {
             for (from, to, history_after) in *moves {

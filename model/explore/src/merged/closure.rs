@@ -126,16 +126,16 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
     /// Returns the closure, or `None` if the search was stopped. A closure with a broken property may be partial.
     pub(super) fn close(
         &self,
-        situation: Situation,
+        situation: &Situation,
         scratch: &mut Scratch,
     ) -> Option<Arc<Closure>> {
         let is_large = |states| self.sets.get(states).len() >= MIN_CACHED_STATES;
         let known = is_large(situation.states)
-            .then(|| lock(self.closures.shard(&situation)).get(&situation).cloned());
+            .then(|| lock(self.closures.shard(situation)).get(situation).cloned());
         if let Some(known) = known.flatten() {
             return Some(known);
         }
-        let closure = Arc::new(self.compute(&situation, scratch)?);
+        let closure = Arc::new(self.compute(situation, scratch)?);
         // A closed set is its own closure.
         for states in
             [situation.states, closure.states].into_iter().dedup().filter(|it| is_large(*it))
@@ -152,7 +152,9 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
         scratch.begin(steps);
         let Scratch { renamed, seen, sent, inboxes, exits } = scratch;
         let mut reached = self.sets.get(states).to_vec();
-        reached.iter().for_each(|state| _ = seen.insert(*state));
+        for state in &reached {
+            seen.insert(*state);
+        }
         let (given, mut next, mut broken, mut moves) = (reached.len(), 0, 0, FxHashMap::default());
         // A bug may let a set grow for ever, so the first alarm ends the closure.
         while let Some(&from) = reached.get(next).filter(|_| broken == 0 || next < given) {
@@ -268,7 +270,7 @@ impl Scratch {
 fn rename_inbox(place: usize, inbox: &[u64], table: &[MessageId], numbers: &mut Vec<u32>) {
     for (block, word) in inbox.iter().enumerate() {
         for_each_bit(*word, |bit| {
-            numbers.push(number(look_up(table, MessageId::new(place, 64 * block + bit)).number()))
+            numbers.push(number(look_up(table, MessageId::new(place, 64 * block + bit)).number()));
         });
     }
 }

@@ -206,7 +206,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
                 self.group.all().zip(hashes).filter(|(it, _)| least[usize::from(*it)] == *it)
             {
                 let state = Renamed::new(class, renaming).0;
-                (0..).find(|it| {
+                (0..u64::MAX).find(|it| {
                     self.states.get_or_insert(hash.wrapping_add(*it), || state) == state
                 });
             }

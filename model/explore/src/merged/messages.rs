@@ -80,7 +80,7 @@ impl Network {
         for (block, words) in self.0.iter().enumerate() {
             for (receiver, word) in words.iter().enumerate() {
                 for_each_bit(*word, |bit| {
-                    _ = renamed.insert(look_up(table, MessageId::new(receiver, 64 * block + bit)))
+                    renamed.insert(look_up(table, MessageId::new(receiver, 64 * block + bit)));
                 });
             }
         }

@@ -196,7 +196,7 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         initial.sent.iter().for_each(|it| _ = content.network.insert(self.steps.message(it)));
         let (mut renamed, mut queued) = (RenamedMessages::default(), Vec::new());
         renamed.update(&self.steps.messages);
-        let (renaming, key) = self.least(key);
+        let (renaming, key) = self.least(&key);
         self.arrive(&key, &self.renamed(&content, renaming, &renamed), &mut queued);
         queued
     }
@@ -267,7 +267,7 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         while let Some(&place) = order.iter().find(|place| closures[**place].is_none()) {
             let (states, inbox) = (content.states[place], content.network.inbox(place));
             let closure = closer.close(
-                Situation { place, states, inbox, used: key.used, history: key.history },
+                &Situation { place, states, inbox, used: key.used, history: key.history },
                 scratch,
             )?;
             if closure.broken != 0 {
@@ -319,7 +319,7 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
             if let Some(change) = self.steps.change(exit.change) {
                 self.steps.partition.apply(&mut after.key, place, change);
             }
-            let (renaming, after) = self.least(after);
+            let (renaming, after) = self.least(&after);
             let position = variants.iter().position(|it| it.0 == renaming).unwrap_or_else(|| {
                 variants.push((renaming, self.renamed(content, renaming, renamed)));
                 variants.len() - 1
@@ -359,9 +359,9 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
     }
 
     /// Returns the key that stands for all renamings of a key, and a renaming that leads to it.
-    fn least(&self, key: FullKey<P::Key>) -> (Renaming, FullKey<P::Key>) {
+    fn least(&self, key: &FullKey<P::Key>) -> (Renaming, FullKey<P::Key>) {
         let (least, renaming) = self.sorted_keys(&key.key).min().expect("some renaming sorts best");
-        (renaming, FullKey { key: least, ..key })
+        (renaming, FullKey { key: least, used: key.used, history: key.history })
     }
 
     /// Returns the renamings that keep a least key, in ascending order.

@@ -135,7 +135,15 @@ fn a_violation_is_shown_as_one_lasso() {
 fn with_every_run_probability_1_is_a_violation() {
     let folder = Folder::new();
     let output = folder.check(&format!("{WITH_LEARNER} --every-run"), SOME_LEADER);
-    assert_says(&output, 1, &["is VIOLATED: it holds with probability 1, but every fair run"]);
+    assert_says(
+        &output,
+        1,
+        &[
+            "is VIOLATED",
+            "Random timers could leave the loop",
+            "every fair run must reach the goal",
+        ],
+    );
     assert_eq!(folder.answer()["answer"], "probability-1");
     assert_exit(&folder.run(&format!("replay {TRACE}")), 1);
 }
@@ -147,7 +155,7 @@ fn restricted_fairness_is_named_and_saved() {
     assert_says(&folder.check(&flags, SOME_LEADER), 0, &["rounds"]);
     let of_flags = folder.answer();
     assert_eq!(of_flags["fairness"]["deliveries"], "rounds");
-    assert_says(&folder.run("check own.toml --json report.json"), 0, &["rounds"]);
+    assert_says(&folder.run("check own.toml --json report.json --force"), 0, &["rounds"]);
     for field in ["fairness", "assumption"] {
         assert_eq!(folder.answer()[field], of_flags[field]);
     }

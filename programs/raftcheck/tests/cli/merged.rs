@@ -79,8 +79,8 @@ fn the_verdict_names_the_properties_that_cells_cannot_check() {
 fn several_configurations_share_one_explanation() {
     let (folder, _) = folder_with("own.toml", TINY);
     let said = words(&stdout(&check("election-2 own.toml --strategy merged", folder.path())));
-    assert_eq!(said.matches("The merged search").count(), 1, "{said}");
-    assert!(said.contains("election-2, own: The merged search"), "{said}");
+    assert_eq!(said.matches("The table counts the cells").count(), 1, "{said}");
+    assert!(said.contains("election-2, own: The table counts the cells"), "{said}");
 }
 
 #[test]

@@ -96,9 +96,9 @@ impl Change {
 impl Key {
     /// Records that a server leads a term.
     pub(super) fn note_leader(&mut self, place: usize, lead: Lead) {
-        let led = &mut self.led[usize::from(lead.term) % TERMS];
-        let acks = if led.lead.term == lead.term { led.acks } else { Default::default() };
-        *led = Led { lead, leader: name(place), acks };
+        let record = &mut self.led[usize::from(lead.term) % TERMS];
+        let acks = if record.lead.term == lead.term { record.acks } else { Default::default() };
+        *record = Led { lead, leader: name(place), acks };
     }
 
     fn led(&mut self, term: u8) -> Option<&mut Led> {

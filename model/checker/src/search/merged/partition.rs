@@ -141,7 +141,9 @@ impl Partition<BoundedCluster> for RaftPartition {
         for (place, server) in initial.servers.iter().enumerate() {
             (key.slots[place].disk, key.slots[place].detail) =
                 (self.disk(&server.view), self.detail(server));
-            lead(server).into_iter().for_each(|it| key.note_leader(place, it));
+            if let Some(lead) = lead(server) {
+                key.note_leader(place, lead);
+            }
         }
         key
     }
@@ -151,7 +153,7 @@ impl Partition<BoundedCluster> for RaftPartition {
         for envelope in &step.sent {
             match &envelope.message {
                 Message::RequestVoteReply(it) if it.granted => {
-                    grants[place(envelope.to)] = small(it.term.0)
+                    grants[place(envelope.to)] = small(it.term.0);
                 }
                 Message::AppendEntriesReply(it)
                     if it.outcome != AppendOutcome::StaleTerm && it.read_round.0 > 0 =>
