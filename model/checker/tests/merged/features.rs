@@ -8,7 +8,7 @@ use raft_checker::search::bounded_cluster::{BoundedCluster, broken_properties};
 use raft_checker::search::merged::Detail;
 use raft_explore::merged::Cell;
 use raft_explore::{Findings, System as _};
-use raft_view::properties::Property;
+use raft_view::properties::{Property, PropertySet};
 
 use super::samples::SAMPLES;
 use super::{ONE_THREAD, WITNESSES_OF_CELLS, built_in, cluster, mutant, mutated_cluster, search};
@@ -44,11 +44,13 @@ fn the_search_finds_all_that_any_combination_of_a_cell_breaks() {
         ("AT-10", "election-3", Property::CommitIsFact),
         ("reset-progress", "election-3", Property::MatchIsFact),
         ("commit-quorum", "election-3", Property::CommittedOnMajority),
-        ("EL-04", "election-3", Property::LeaderCompleteness),
+        ("EL-04", "replication-3", Property::LeaderCompleteness),
         ("RE-03", "replication-3", Property::LogMatching),
     ] {
-        let cells =
-            findings_of_all_combinations(&mutated_cluster(&built_in(name), &mutant(id)), id);
+        // An alarm at a step would end the search before the cell is checked.
+        let others = PropertySet::all().iter().filter(|it| *it != property).collect();
+        let cluster = mutated_cluster(&built_in(name), &mutant(id)).skipping(others);
+        let cells = findings_of_all_combinations(&cluster, id);
         let broken = broken_properties(cells.iter().fold(0, |all, it| all | it.broken));
         assert!(broken.contains(property), "{id} breaks {:?}", broken.iter().collect_vec());
     }
