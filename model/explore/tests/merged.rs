@@ -16,6 +16,8 @@ enum Keyed {
     Trivially,
     /// The coordinator's decision, and which participants have ever prepared.
     ByPromises,
+    /// How many participants have prepared. Unlike the states that arrive in its cells, this key has no names.
+    ByCount,
 }
 
 type Key = Vec<u8>;
@@ -32,13 +34,18 @@ impl Partition<TwoPhaseCommit> for Keyed {
     fn change(&self, before: &Server, step: &ServerStep<TwoPhaseCommit>) -> Option<u8> {
         match (before, step.sent.first()?) {
             _ if *self == Keyed::Trivially => None,
+            (Server::Coordinator(..), _) if *self == Keyed::ByCount => None,
             (Server::Coordinator(Decision::Open, _), Message::Abort(_)) => Some(2),
             _ => Some(1),
         }
     }
 
     fn apply(&self, key: &mut Key, place: usize, change: &u8) {
-        key[place] = *change;
+        if *self != Keyed::ByCount {
+            key[place] = *change;
+        } else if usize::from(key[0]) < key.len() {
+            key[0] += 1;
+        }
     }
 
     fn rename_change(&self, change: &u8, _: &[usize]) -> u8 {
@@ -95,6 +102,14 @@ fn every_reachable_state_lies_in_a_cell_with_any_key() {
             assert!((0..tried).any(is_covered), "{servers:?} {keyed:?} {options:?}");
         }
     }
+}
+
+#[test]
+fn a_server_leaves_a_cell_for_all_servers_that_the_key_does_not_tell_apart() {
+    let outcome = run(correct(3), Keyed::ByCount, ONE_THREAD);
+    let unreduced = run(correct(3), Keyed::ByCount, Options { symmetry: false, ..ONE_THREAD });
+    assert_eq!((outcome.unfolded, outcome.findings), (unreduced.cells, unreduced.findings));
+    assert!(outcome.cells > 2);
 }
 
 #[test]

@@ -4,9 +4,10 @@
 use std::sync::Mutex;
 
 use itertools::Itertools as _;
+use raft_checker::node_properties::UnfoldedServer;
 use raft_checker::search::bounded_cluster::{BoundedCluster, broken_properties};
-use raft_checker::search::merged::Detail;
-use raft_explore::merged::Cell;
+use raft_checker::search::merged::{Detail, RaftPartition};
+use raft_explore::merged::{Cell, Partition as _};
 use raft_explore::{Findings, System as _};
 use raft_view::properties::{Property, PropertySet};
 
@@ -54,6 +55,26 @@ fn the_search_finds_all_that_any_combination_of_a_cell_breaks() {
         let broken = broken_properties(cells.iter().fold(0, |all, it| all | it.broken));
         assert!(broken.contains(property), "{id} breaks {:?}", broken.iter().collect_vec());
     }
+}
+
+/// Of the states with the same features, the search checks only one.
+#[test]
+fn the_properties_cannot_tell_apart_the_states_of_a_cell_that_have_the_same_features() {
+    let cluster = cluster(&built_in("replication-3"));
+    let (partition, compared) = (RaftPartition::new(&cluster, Detail::Disks), Mutex::new(0));
+    let look = |cell: Cell<'_, BoundedCluster>| {
+        for states in &cell.servers {
+            for alike in
+                states.iter().into_group_map_by(|it| partition.features(it).single).values()
+            {
+                let views = alike.iter().map(|it| UnfoldedServer::of(&it.server));
+                assert!(views.map(|it| UnfoldedServer { commands_applied: 0, ..it }).all_equal());
+                *compared.lock().unwrap() += alike.len() - 1;
+            }
+        }
+    };
+    search(&cluster, Detail::Disks, ONE_THREAD, Some(&look));
+    assert!(compared.into_inner().unwrap() > 1000);
 }
 
 #[test]

@@ -86,6 +86,14 @@ fn compare(file: &str, situations: &[&str]) {
 }
 
 #[test]
+fn a_false_action_property_raises_an_alarm_at_a_step_within_a_cell_or_out_of_it() {
+    for text in ["old n2 commit = n2 commit", "old n1 term = n1 term"] {
+        let file = "servers = 2\nbounds = { terms = 1, commands = 0 }";
+        assert_alarm(&with_query(file, Kind::Invariant, text), text);
+    }
+}
+
+#[test]
 fn verdicts_agree_in_two_terms() {
     compare("servers = 2\nbounds = { terms = 2, commands = 0 }", &COMMON);
 }
