@@ -144,7 +144,7 @@ fn with_every_run_probability_1_is_a_violation() {
             "every fair run must reach the goal",
         ],
     );
-    assert_eq!(folder.answer()["answer"], "probability-1");
+    assert_eq!(folder.answer()["answer"], "violated");
     assert_exit(&folder.run(&format!("replay {TRACE}")), 1);
 }
 
