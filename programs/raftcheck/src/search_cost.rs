@@ -115,32 +115,33 @@ mod tests {
         ("--servers=3 --terms=2 --commands=1 --in-flight=4", 300.0),
     ];
 
-    /// The same with `--strategy merged`.
+    /// The same with the merged search.
     const MERGED_TIMES: &[(&str, f64)] = &[
         ("--servers=3 --terms=2 --commands=1 --crashes=any", 0.2),
-        ("--servers=3 --terms=3 --commands=1", 1.8),
-        ("--servers=3 --terms=3 --commands=2", 9.8),
-        ("--servers=3 --terms=3 --commands=2 --crashes=any --snapshots=any", 46.0),
+        ("--servers=3 --terms=3 --commands=1", 1.9),
+        ("--servers=3 --terms=3 --commands=2", 9.5),
+        ("--servers=3 --terms=3 --commands=2 --crashes=any --snapshots=any", 49.0),
         ("--servers=4 --terms=2 --commands=1", 0.9),
-        ("--servers=4 --terms=4 --commands=0", 21.0),
-        ("--servers=5 --terms=2 --commands=0", 1.1),
-        ("--servers=5 --terms=2 --commands=1", 21.0),
-        ("--servers=5 --terms=3 --commands=0", 52.0),
+        ("--servers=4 --terms=4 --commands=0", 20.0),
+        ("--servers=5 --terms=2 --commands=0", 0.8),
+        ("--servers=5 --terms=2 --commands=1", 20.0),
+        ("--servers=5 --terms=3 --commands=0", 43.0),
+        ("--servers=5 --terms=4 --commands=0", 1490.0),
         (
             "--servers=3 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            1.6,
+            2.0,
         ),
         (
             "--servers=3 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any --reads=1",
-            5.0,
+            5.9,
         ),
         (
             "--servers=3 --terms=2 --commands=2 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            10.0,
+            11.3,
         ),
         (
             "--servers=3 --terms=3 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            27.0,
+            28.0,
         ),
     ];
 
