@@ -23,7 +23,8 @@ use raft_support::text_width::wrap;
 use raft_verify_clusters::baseline_comparison::{Comparison, skip_merged};
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
-use raft_verify_clusters::liveness::{self, Assumptions};
+use raft_verify_clusters::liveness::Assumptions;
+use raft_verify_clusters::recovery::{print_recovery, store_loop};
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
@@ -246,7 +247,7 @@ impl Results<'_> {
         let stored = traces
             .store(&mut report, recovery.as_mut())
             .and_then(|()| match recovery.as_mut().filter(|_| self.shows_loop) {
-                Some(recovery) => liveness::store_loop(recovery, traces),
+                Some(recovery) => store_loop(recovery, traces),
                 None => Ok(()),
             })
             .map_err(Into::into)
@@ -283,7 +284,7 @@ impl Results<'_> {
             queries::print(out, &self.queries, self.mutant, traces, assumptions)?;
         }
         let by_name = |name: &str| by_name(folder, args, name);
-        liveness::print_recovery(out, total, traces, assumptions, &by_name);
+        print_recovery(out, total, traces, assumptions, &by_name);
         if !is_sentence {
             out.print(&total.numbers());
         }

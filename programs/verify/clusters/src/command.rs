@@ -28,8 +28,9 @@ use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
 use crate::harm::HarmSearch;
-use crate::liveness::{self, Assumptions};
+use crate::liveness::Assumptions;
 use crate::overview::FIGURE_3;
+use crate::recovery::print_recovery;
 use crate::verdict::{Total, overall};
 use crate::watch::{SearchArgs, Watch};
 use crate::{figure_3, keep, regenerate};
@@ -138,7 +139,7 @@ impl Verification<'_> {
         let configs = chosen.into_iter().map(|it| it.config).collect_vec();
         let total = Total::new(&reports, &configs, comparison.changes()).with_recovery(&recovery);
         let assumptions = &mut Assumptions::default();
-        liveness::print_recovery(&mut self.out, &total, &self.traces, assumptions, &by_name);
+        print_recovery(&mut self.out, &total, &self.traces, assumptions, &by_name);
         let (sources, thresholds) = read_sources()?;
         let ending = match (steps, total.verdict()) {
             (Verdict::Holds, Verdict::Holds) => {

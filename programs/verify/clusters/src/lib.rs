@@ -25,7 +25,7 @@
 //! | updating the baseline and the generated files | `bless`, `regenerate` |
 //! | showing how behaviour has changed | `baseline_changes`, `blessed_core` |
 //! | limiting and scheduling searches | `growth_limit`, `memory`, `side_by_side` |
-//! | formatting results and errors | `table`, `queries`, `liveness`, `error` |
+//! | formatting results and errors | `table`, `queries`, `liveness`, `recovery`, `error` |
 //!
 //! The modules are public only so that `raftcheck` can use them. They are hidden from the documentation because they
 //! are not a stable API.
@@ -59,6 +59,8 @@ pub mod memory;
 pub mod overview;
 #[doc(hidden)]
 pub mod queries;
+#[doc(hidden)]
+pub mod recovery;
 mod regenerate;
 #[doc(hidden)]
 pub mod side_by_side;

@@ -8,7 +8,7 @@ use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::{Replay, ReplayError};
 use raft_checker::runs::trace_file;
 use raft_cli::output::Output;
-use raft_core::{Paper, Payload};
+use raft_core::Paper;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
 use raft_view::properties::PropertySet;
@@ -19,6 +19,7 @@ use raft_view::verdict::Verdict;
 
 use crate::counterexample::Traces;
 use crate::error::Error;
+pub use crate::liveness::no_op_legend;
 use crate::liveness::{self, Assumptions};
 
 /// Saves the query's counterexample, its example run to a reachable state, or the lasso that shows why it holds only
@@ -132,16 +133,6 @@ pub fn headline(report: &QueryReport) -> String {
 /// Returns the name of a query, or its text if it has no name.
 pub(crate) fn name(query: &Query) -> String {
     query.name.clone().unwrap_or_else(|| format!("`{}`", query.text))
-}
-
-/// Returns a legend for the first no-op entry in the final logs of a run, or an empty string if there is none. The
-/// notation for a no-op entry could be mistaken for a negative number.
-pub fn no_op_legend(run: &Run) -> String {
-    let servers = run.steps.last().map_or(&run.start, |it| &it.after);
-    let mut entries = servers.iter().flat_map(|it| it.log.entries.iter());
-    entries.find(|it| it.payload == Payload::Noop).map_or_else(String::new, |it| {
-        format!("    The entry -{0} is the no-op that the leader of term {0} appends.\n", it.term)
-    })
 }
 
 /// Formats the values of a query's expressions after this many steps of a run.

@@ -17,7 +17,7 @@ use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
-use crate::{liveness, overview, queries, table};
+use crate::{overview, queries, table};
 
 /// The combined result of all configurations in a run.
 pub struct Total<'a> {
@@ -39,6 +39,19 @@ pub struct Total<'a> {
     is_simulation: bool,
     /// Whether to list every property, instead of only the five properties of the paper's Figure 3.
     is_verbose: bool,
+}
+
+/// Returns the verdict on `can-recover` alone. Returns `None` if another violation ended the search first.
+pub(crate) fn recovery_verdict(total: &Total<'_>, recovery: &LivenessReport) -> Option<Verdict> {
+    let report = total.reports.iter().find(|it| it.name == recovery.config)?;
+    let mut violated = report.property.iter().chain(&report.also_broken);
+    if recovery.answer == Answer::Violated || violated.any(|it| *it == Property::CanRecover) {
+        return Some(Verdict::Violated);
+    }
+    match recovery.answer {
+        Answer::EveryFairRun | Answer::ProbabilityOne => Some(Verdict::Holds),
+        _ => (report.verdict != Verdict::Violated).then_some(Verdict::Incomplete),
+    }
 }
 
 /// The JSON report.
@@ -204,7 +217,7 @@ impl<'a> Total<'a> {
     pub fn only_with_probability_one(&self) -> Vec<(&'a str, String)> {
         let of_recovery = self.recovery.iter();
         let of_recovery =
-            of_recovery.filter(|it| liveness::recovery_verdict(self, it) == Some(Verdict::Holds));
+            of_recovery.filter(|it| recovery_verdict(self, it) == Some(Verdict::Holds));
         let of_recovery = of_recovery.map(|it| (it, Property::CanRecover.name().to_owned()));
         let of_queries = self.queries.iter().filter(|it| it.verdict == Verdict::Holds);
         let of_queries =
