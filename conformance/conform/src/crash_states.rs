@@ -10,9 +10,9 @@ use rand::{RngExt, SeedableRng};
 use super::inspected_start::InspectedStart;
 use crate::lockstep::{Divergence, one_by_one, takes_no_time};
 use crate::refinement_mapping::Refinement;
-use raft_simulation::disk::{DirectoryContents, Disk, Moment};
-use raft_simulation::reference_store::Reference;
-use raft_simulation::server::Setup;
+use raft_simulated_store::disk::{DirectoryContents, Disk, Moment};
+use raft_simulated_store::reference_store::Reference;
+use raft_simulated_store::server::Setup;
 
 /// All states that a crash during a step may leave, mapped to production.
 pub(super) struct Allowed {
@@ -29,7 +29,7 @@ pub(super) struct Allowed {
 const TEARS: usize = 2;
 
 /// The directory of the state machine's files.
-const STORE: &str = raft_simulation::lazily_opened_store::DIRECTORY;
+const STORE: &str = raft_simulated_store::lazily_opened_store::DIRECTORY;
 
 /// The directories of a server's files.
 const DIRECTORIES: [&str; 3] = ["node", "node/snapshots", STORE];

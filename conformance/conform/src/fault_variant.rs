@@ -11,7 +11,7 @@ use raft_trace::{Action, Settings};
 use super::crash_states::{self, Allowed};
 use crate::lockstep::{Divergence, Lockstep, one_by_one, timer_runs};
 use crate::refinement_mapping::Refinement;
-use raft_simulation::disk::Fault;
+use raft_simulated_store::disk::Fault;
 
 /// The condition under which a step diverged from the model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -12,11 +12,11 @@ use raft_core::{Bytes, Entry, Index, PersistentState};
 use raft_node::startup::start;
 use raft_node::{SnapshotView, StateMachine, StateMachineError};
 
-use raft_simulation::disk::Disk;
-use raft_simulation::failure::Failure;
-use raft_simulation::lazily_opened_store::LazyStore;
-use raft_simulation::reference_store::Reference;
-use raft_simulation::server::{Setup, open_log, startup};
+use raft_simulated_store::disk::Disk;
+use raft_simulated_store::failure::Failure;
+use raft_simulated_store::lazily_opened_store::LazyStore;
+use raft_simulated_store::reference_store::Reference;
+use raft_simulated_store::server::{Setup, open_log, startup};
 
 /// The maximum number of restored stores in the cache. A full cache is cleared.
 const MAX_CACHED_STORES: usize = 256;

@@ -15,9 +15,9 @@ use raft_core::{
 use raft_node::storage::log_store::{LogStore, Sizes};
 
 use crate::lockstep::Divergence;
-use raft_simulation::disk::{Disk, Fault, Moment};
-use raft_simulation::failure::Failure;
-use raft_simulation::server::{identity, open_log_as};
+use raft_simulated_store::disk::{Disk, Fault, Moment};
+use raft_simulated_store::failure::Failure;
+use raft_simulated_store::server::{identity, open_log_as};
 
 /// The file sizes that are tried: the parts of a new file have one sector, a few sectors, or the
 /// size of the whole state.

@@ -12,9 +12,9 @@ use raft_core::{Bytes, Entry, InstallSnapshot, Payload, ReadRound, Snapshot, Ter
 use raft_node::protocol::snapshot_transfer::{Receiving, Sending};
 use raft_node::protocol::wire::{Chunk, Frame};
 use raft_node::storage::snapshot_store::SnapshotStore;
-use raft_simulation::disk::{Disk, Fault};
-use raft_simulation::failure::Failure;
-use raft_simulation::server::{SMALL_CHUNK, over_the_wire};
+use raft_simulated_store::disk::{Disk, Fault};
+use raft_simulated_store::failure::Failure;
+use raft_simulated_store::server::{SMALL_CHUNK, over_the_wire};
 use raft_view::snapshot_data::encode;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};

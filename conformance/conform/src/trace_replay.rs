@@ -13,7 +13,7 @@ use raft_checker::cluster::Impossible;
 use raft_checker::cluster::server::Server;
 use raft_checker::control::Control;
 use raft_core::{Bytes, Index, Message, NodeId, Paper, Payload, Snapshot, Term};
-use raft_kv::command::Command;
+use raft_kv_store::command::Command;
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::snapshot_data::{decode, encode};
 

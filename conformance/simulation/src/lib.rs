@@ -3,9 +3,7 @@
 
 pub mod clients;
 pub mod cluster;
-pub mod lazily_opened_store;
-pub mod reference_store;
-pub mod server;
 pub mod simulate;
 
+pub use raft_simulated_store::{lazily_opened_store, reference_store, server};
 pub use raft_testbed::{disk, failure};

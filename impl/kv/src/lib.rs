@@ -22,8 +22,8 @@
 
 pub mod api;
 pub mod client;
-pub mod command;
 pub mod config;
 mod former_paths;
 pub mod server;
-pub mod store;
+
+pub use raft_kv_store::{command, store};

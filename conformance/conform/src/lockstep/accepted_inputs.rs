@@ -16,7 +16,7 @@ use raft_trace::Action;
 
 use super::divergence::{Divergence, same};
 use super::{Lockstep, Watcher, one_by_one, rejections, timer};
-use raft_simulation::server::Running;
+use raft_simulated_store::server::Running;
 
 /// Disk and state machine count as busy, because the effects of a copy are not performed.
 const BUSY: IdleWorkers = IdleWorkers { disk: false, machine: false };

@@ -3,7 +3,7 @@
 
 use raft_core::{Bytes, Entry, Index, Node, Payload};
 use raft_node::ProposeError;
-use raft_simulation::server::ClientAnswer;
+use raft_simulated_store::server::ClientAnswer;
 
 use super::divergence::Divergence;
 use super::{Lockstep, Proposed};

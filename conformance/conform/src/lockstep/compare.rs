@@ -11,8 +11,8 @@ use raft_trace::Envelope;
 
 use super::Lockstep;
 use super::divergence::{Divergence, same};
-use raft_simulation::reference_store::Reference;
-use raft_simulation::server::{Running, open_log};
+use raft_simulated_store::reference_store::Reference;
+use raft_simulated_store::server::{Running, open_log};
 
 impl Lockstep<'_> {
     /// Compares both servers.

@@ -2,7 +2,7 @@
 //! files.
 
 use raft_core::{Bytes, Index, Message, NodeId};
-use raft_kv::command::{Command, Operation};
+use raft_kv_store::command::{Command, Operation};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope};
 
 use crate::support::{Author, conforms, settings};

@@ -7,9 +7,9 @@ use raft_conform::first_start;
 use raft_core::{LeaderStability, Limits, NodeId, Term};
 use raft_node::Bounds;
 use raft_node::replica::timers::Timing;
-use raft_simulation::disk::Disk;
-use raft_simulation::failure::Failure;
-use raft_simulation::server::{Running, SMALL_FILES, Setup};
+use raft_simulated_store::disk::Disk;
+use raft_simulated_store::failure::Failure;
+use raft_simulated_store::server::{Running, SMALL_FILES, Setup};
 
 #[test]
 fn whatever_interrupts_the_first_start_the_next_one_is_a_first_start() {

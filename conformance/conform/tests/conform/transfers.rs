@@ -5,8 +5,8 @@ use raft_conform::refinement_mapping::SnapshotFile;
 use raft_conform::snapshot_transfer::{generated, try_all};
 use raft_core::{Index, LogPosition, Term};
 use raft_node::storage::snapshot_store::{SnapshotName, SnapshotStore};
-use raft_simulation::disk::{Disk, Fault};
-use raft_simulation::failure::Failure;
+use raft_simulated_store::disk::{Disk, Fault};
+use raft_simulated_store::failure::Failure;
 
 #[test]
 fn whatever_disturbs_a_transfer_the_file_is_right_and_the_next_one_succeeds() {

@@ -9,6 +9,7 @@
 //! time. The history of the clients, which use HTTP, must be linearizable.
 
 pub mod plan;
+mod record;
 pub mod shrink;
 
 use std::collections::BTreeMap;

@@ -15,27 +15,28 @@ const USAGE: TableDefinition<(), (u64, u64, u64)> = TableDefinition::new("usage"
 
 /// What a store says about its size, and what its server says about the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
+pub struct Usage {
     /// The bytes of all keys and values in a snapshot.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// The highest value of `bytes` since the file was made or compacted.
-    pub(crate) peak: u64,
+    pub peak: u64,
     /// A generous estimate of the bytes by which the changes since the last sync make the file grow.
-    pub(crate) unsynced: u64,
+    pub unsynced: u64,
     /// The applied index at the last sync. A kill brings the store back to it.
-    pub(crate) synced: Index,
+    pub synced: Index,
     /// Whether the next sync is to compact the file.
-    pub(crate) wants_compaction: bool,
+    pub wants_compaction: bool,
     /// Whether the disk has no room for a restored file beside the present one.
-    pub(crate) lacks_room_for_two: bool,
+    pub lacks_room_for_two: bool,
 }
 
 /// A [`Usage`] for several threads. It does not keep the store open.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SharedUsage(Arc<Mutex<Usage>>);
+pub struct SharedUsage(Arc<Mutex<Usage>>);
 
 impl SharedUsage {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Usage> {
+    /// Locks it for reading or writing.
+    pub fn lock(&self) -> MutexGuard<'_, Usage> {
         self.0.locked()
     }
 }

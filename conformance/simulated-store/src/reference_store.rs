@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_kv::command::{Answer, ClientId, Command, MAX_VALUE, Operation, Owner, RequestId};
-use raft_kv::store::MAX_SESSIONS;
+use raft_kv_store::command::{Answer, ClientId, Command, MAX_VALUE, Operation, Owner, RequestId};
+use raft_kv_store::store::MAX_SESSIONS;
 use serde::{Serialize, Serializer};
 
 /// A value, and the index of the entry that wrote it.
@@ -68,7 +68,7 @@ impl Reference {
     }
 
     /// Returns the state in a snapshot of the production store, or `None` if it is not a snapshot.
-    /// The format is that of `raft_kv::store`.
+    /// The format is that of `raft_kv_store::store`.
     pub fn read(snapshot: &[u8]) -> Option<Reference> {
         let mut rest = snapshot.strip_prefix(b"RAFT-KV\0")?.strip_prefix(&2u32.to_le_bytes())?;
         let rest = &mut rest;

@@ -18,6 +18,8 @@ use tokio::sync::watch;
 use super::error::{Mismatch, StoreError};
 use super::page::{self, HEADER, Link, PAGE};
 
+const LOG_TARGET: &str = "raft_kv::store::page_check";
+
 /// The name of an empty file which says that the file in use was found damaged. Without it, the next start would serve
 /// until it comes across the damage again.
 pub(super) const DAMAGE_FILE: &str = "damaged";
@@ -35,9 +37,10 @@ impl DamageSignal {
     }
 
     fn raise(&self, mismatch: Mismatch) -> io::Error {
-        tracing::error!("the store is corrupt: {mismatch}");
+        tracing::error!(target: LOG_TARGET, "the store is corrupt: {mismatch}");
         if let Err(error) = self.directory.create(DAMAGE_FILE).and_then(|_| self.directory.sync()) {
             tracing::warn!(
+                target: LOG_TARGET,
                 %error,
                 "cannot record the store corruption for the next startup; the server stops, and a \
                  restart may not detect the corruption at once. Check the disk, and remove \
@@ -197,7 +200,7 @@ impl StorageBackend for CheckedFile {
 
 /// Checks the pages that nobody has read since the start, and is told of all other damage of a store.
 #[derive(Clone, Debug)]
-pub(crate) struct Scrubber {
+pub struct Scrubber {
     path: PathBuf,
     /// A file that the store has replaced must not keep its room on the disk.
     pages: Weak<Pages>,
@@ -206,7 +209,11 @@ pub(crate) struct Scrubber {
 
 impl Scrubber {
     /// Checks about that many bytes. Returns whether more may be left.
-    pub(crate) fn advance(&self, bytes: usize) -> Result<bool, StoreError> {
+    ///
+    /// # Errors
+    ///
+    /// A page is damaged, or cannot be read.
+    pub fn advance(&self, bytes: usize) -> Result<bool, StoreError> {
         let Some(pages) = self.pages.upgrade() else { return Ok(false) };
         let mut checked = 0;
         while checked < bytes {
@@ -219,8 +226,12 @@ impl Scrubber {
         Ok(true)
     }
 
-    /// Fails if any read has found damage.
-    pub(crate) fn verdict(&self) -> Result<(), StoreError> {
+    /// Checks the reads so far.
+    ///
+    /// # Errors
+    ///
+    /// A read has found damage.
+    pub fn verdict(&self) -> Result<(), StoreError> {
         if *self.is_damaged.borrow() {
             return Err(StoreError::Damaged { path: self.path.clone() });
         }
@@ -228,7 +239,7 @@ impl Scrubber {
     }
 
     /// Waits until a read finds damage.
-    pub(crate) async fn damage(&self) {
+    pub async fn damage(&self) {
         let _ = self.is_damaged.subscribe().wait_for(|is_damaged| *is_damaged).await;
     }
 }

@@ -14,7 +14,7 @@ const INDEX_AT: usize = MAGIC.len() + size_of::<u32>();
 const HEADER: usize = INDEX_AT + size_of::<u64>();
 
 /// The [`Renumber`](raft_node::Renumber) of the key-value store.
-pub(crate) fn renumber(view: Box<dyn SnapshotView>, index: Index) -> Box<dyn SnapshotView> {
+pub fn renumber(view: Box<dyn SnapshotView>, index: Index) -> Box<dyn SnapshotView> {
     Box::new(Renumbered { view, index })
 }
 

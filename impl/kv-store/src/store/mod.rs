@@ -33,12 +33,15 @@ use redb::{Database, ReadableDatabase};
 use batched_apply::{Batch, Uncommitted};
 pub use error::{SnapshotError, StoreError};
 use file::{StoreFiles, storage, unless_damaged};
-pub(crate) use page_check::Scrubber;
-pub(crate) use renumber::renumber;
+#[doc(hidden)]
+pub use page_check::Scrubber;
+#[doc(hidden)]
+pub use renumber::renumber;
 use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
 use snapshot::FrozenState;
-pub(crate) use usage::{SharedUsage, Usage};
+#[doc(hidden)]
+pub use usage::{SharedUsage, Usage};
 
 use crate::command::Command;
 
@@ -150,7 +153,8 @@ impl KvStore {
 
     /// Opens the store. In a file of more than `at_once` bytes, a page is checked when it is first read: by the store,
     /// or by the check that is returned.
-    pub(crate) fn open_checking(
+    #[doc(hidden)]
+    pub fn open_checking(
         directory: Arc<dyn Directory>,
         cache_bytes: usize,
         at_once: u64,
@@ -186,7 +190,8 @@ impl KvStore {
         Ok((store, check))
     }
 
-    pub(crate) fn usage(&self) -> SharedUsage {
+    #[doc(hidden)]
+    pub fn usage(&self) -> SharedUsage {
         self.usage.clone()
     }
 
@@ -260,7 +265,7 @@ impl KvStore {
         all.and_then(|all| usage.commit(all, self.applied()))
             .map_err(storage(&self.shared.path))?;
         self.usage.lock().note_sync(self.applied());
-        tracing::debug!(index = %self.applied(), "store synced");
+        tracing::debug!(target: "raft_kv::store", index = %self.applied(), "store synced");
         Ok(())
     }
 
@@ -271,7 +276,7 @@ impl KvStore {
         database.compact().map_err(storage(&self.shared.path))?;
         drop(current);
         self.usage.lock().compacted();
-        tracing::info!("store compacted");
+        tracing::info!(target: "raft_kv::store", "store compacted");
         self.commit_durably()
     }
 

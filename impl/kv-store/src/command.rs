@@ -128,11 +128,13 @@ pub enum Operation {
 
 impl Operation {
     /// The highest [level](raft_node::Release::commands) of an operation.
-    pub(crate) const LEVEL: u32 = 0;
+    #[doc(hidden)]
+    pub const LEVEL: u32 = 0;
 
     /// Returns the level that all members must know before a leader writes this operation. A new operation gets a
     /// level above those of the last release.
-    pub(crate) fn level(&self) -> u32 {
+    #[doc(hidden)]
+    pub fn level(&self) -> u32 {
         match self {
             Operation::Put { .. }
             | Operation::Delete { .. }
