@@ -1,165 +1,155 @@
 //! Stateright's search of a bounded configuration, with a user's closure as its monitor.
 
-use std::num::NonZero;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
-use itertools::Itertools as _;
-use proptest::test_runner::TestCaseResult;
-use raft_checker::cluster::Cluster;
-use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Network};
-use raft_checker::runs::lenient::{Condition, Test};
+use raft_checker::config::{BoundedConfig, Network, QueriedConfig};
+use raft_checker::runs::scope::Scope;
 use raft_checker::search;
-use raft_checker::search::action_coverage::ActionCoverage;
-use raft_checker::search::bounded_cluster::{
-    BoundedCluster, BoundedModel, as_actions, bounded_model, plain_cluster,
-};
-use raft_checker::search::run_translation::{actions, plain_action};
-use raft_checker::stateright_model::StaterightModel;
+use raft_checker::search::bounded_cluster::{BoundedCluster, BoundedModel, model_of};
+use raft_checker::search::run_translation::actions;
 use raft_core::Paper;
-use raft_explore::bounded_network::monitored::{Monitor, Monitored, Seen, SeenStep};
-use raft_explore::control::{Control, StopReason};
-use raft_support::quantity::count;
-use raft_support::watchdog::watched;
-use raft_trace::{Action, ClusterTrace};
+use raft_explore::bounded_network::monitored::{Monitored, Order};
+use raft_support::quantity::{count, counted};
+use raft_trace::ClusterTrace;
+use raft_view::properties::PropertySet;
 
-use crate::progress::Progress;
+use crate::closure::{Claim, Closure};
+use crate::configuration::{self, Configuration, describe_network};
+use crate::monitor::ClosureMonitor;
+use crate::progress::{MAX_STATES, supervised, threads};
+use crate::regressions::Regressions;
+use crate::runs::{Generated, Pass};
 use crate::tally::Tally;
+use crate::verdict;
 
-/// The most states of a search.
-const MOST_STATES: u64 = 100_000_000;
+/// The maximum number of states in the search for a shortest run, which keeps a run for each state of a level.
+const MAX_STATES_FOR_SHORTEST_RUN: u64 = 10_000_000;
 
-/// The time between two looks at the size of a search.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+const ANY_NETWORK: &str = "\
+The configuration is for any network, but a closure sees the messages in flight, so Property::search
+needs a bounded network. Set network = \"bounded\" (for a built-in configuration, in a copy of its
+file in specs/configs). For any network, use Property::check_runs_in, or write the property as a
+query for `raftcheck check`.";
 
-type OfStates = dyn Fn(&Cluster) -> TestCaseResult + Send + Sync;
-type OfSteps = dyn Fn(&Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync;
-
-#[derive(Clone)]
-pub(crate) enum Closure {
-    OfStates(Arc<OfStates>),
-    OfSteps(Arc<OfSteps>),
-}
-
-/// A closure during one check.
-pub(crate) struct Judge {
-    closure: Closure,
-    pub(crate) tally: Tally,
-}
-
-impl Judge {
-    pub(crate) fn new(closure: Closure) -> Judge {
-        Judge { closure, tally: Tally::default() }
-    }
-
-    /// Lends it as a test of single runs.
-    pub(crate) fn with_test<T>(&self, work: impl FnOnce(Test<'_>) -> T) -> T {
-        let work = |condition: Condition<'_>| work(Test { protocol: &Paper, condition });
-        match &self.closure {
-            Closure::OfStates(holds) => {
-                work(Condition::OfStates(&|it| self.tally.judge(|| holds(it))))
-            }
-            Closure::OfSteps(holds) => work(Condition::OfSteps(&|before, action, after| {
-                self.tally.judge(|| holds(before, action, after))
-            })),
-        }
-    }
-}
-
-impl Monitor<BoundedCluster> for Judge {
-    fn admits(&self, state: Seen<'_, BoundedCluster>) -> bool {
-        let Closure::OfStates(holds) = &self.closure else { return true };
-        self.tally.judge(|| holds(&cluster(&state))).is_ok()
-    }
-
-    fn step(&self, memory: u64, step: SeenStep<'_, BoundedCluster>) -> Option<u64> {
-        let Closure::OfSteps(holds) = &self.closure else { return Some(memory) };
-        let (before, after) = (cluster(&step.before), cluster(&step.after));
-        self.tally
-            .judge(|| holds(&before, &plain_action(step.action()), &after))
-            .ok()
-            .map(|()| memory)
-    }
-}
-
-fn cluster(state: &Seen<'_, BoundedCluster>) -> Cluster {
-    plain_cluster(&state.servers(), &state.in_flight(), state.history())
-}
+const TOO_MANY_VALUES: &str = "\
+INCOMPLETE: the history variable has too many values. It is part of the searched state, so it must
+stop changing when the cluster does: record facts in a set, instead of counting steps.";
 
 /// The search of a configuration.
-pub(crate) struct Search {
+pub(crate) struct Search<'a> {
+    claim: &'a Claim,
+    regressions: &'a Regressions,
+    queried: QueriedConfig,
+    /// The model of the configuration over a bounded network, without symmetry reduction.
     model: Arc<BoundedModel>,
-    plain: StaterightModel,
+    scope: Scope,
 }
 
-impl Search {
+/// The outcome of one search with the closure.
+struct Explored {
+    monitor: Arc<ClosureMonitor>,
+    outcome: Monitored<BoundedCluster>,
+    states: u64,
+}
+
+impl<'a> Search<'a> {
     /// Takes the name of a configuration, the path of its file, or its text.
-    #[track_caller]
-    pub(crate) fn new(config: &str) -> Search {
-        let config = match read(config) {
-            Ok(config) => config,
-            Err(error) => panic!("{error}"),
-        };
-        let model = Arc::new(bounded_model(&config, false, Paper));
-        Search { plain: StaterightModel::new(model.system().config().clone()), model }
-    }
-
-    pub(crate) fn has_run(&self, trace: &ClusterTrace) -> bool {
-        self.plain.has_run(trace)
-    }
-
-    /// Returns runs that cover the search, or one that fails.
-    #[track_caller]
-    pub(crate) fn run(&self, judge: &Arc<Judge>) -> Result<Vec<ClusterTrace>, ClusterTrace> {
-        let config = self.model.system().config();
-        let trace = |steps| raft_checker::check::trace(config, actions(config, &Paper, steps), "");
-        let script = trace(Vec::new());
-        if judge
-            .with_test(|it| it.run_actions(&script.settings, &script.actions).violation.is_some())
-        {
-            return Err(script);
+    pub(crate) fn new(
+        config: &str,
+        claim: &'a Claim,
+        regressions: &'a Regressions,
+    ) -> Result<Search<'a>, String> {
+        let Configuration { mut queried, names_network } = Configuration::read(config)?;
+        if names_network && queried.config.network == Network::Any {
+            return Err(ANY_NETWORK.to_owned());
         }
-        let Monitored { violation, complete, covering_runs } = self.explore(judge);
-        if let Some(steps) = violation {
-            return Err(trace(steps));
+        let config = BoundedConfig { network: Network::Bounded, ..queried.config.clone() };
+        // Queries keep the network that `raftcheck check` gives them, so that both agree.
+        if queried.queries.is_empty() {
+            queried.config.network = Network::Bounded;
         }
-        assert!(
-            complete,
-            "INCOMPLETE: the search has over {} states. Lower its bounds.",
-            count(MOST_STATES)
-        );
-        let transitions = &as_actions(self.model.local_transitions()).collect_vec();
-        let coverage =
-            ActionCoverage { config, network: Network::Bounded, protocol: &Paper, transitions };
-        let idle = coverage.idle_actions();
-        assert!(idle.is_empty(), "VACUOUS: {}.", idle.join("; "));
-        Ok(std::iter::once(script).chain(covering_runs.into_iter().map(trace)).collect())
-    }
-
-    fn explore(&self, judge: &Arc<Judge>) -> Monitored<BoundedCluster> {
-        let (control, mut progress) = (Control::default(), Progress::new());
-        let look = || {
-            let states = control.progress.distinct.load(Relaxed);
-            if states > MOST_STATES {
-                control.stop(StopReason::MemoryLimit);
+        let scope = configuration::scope(&config, claim.protocol())?;
+        let system = match claim.mutant.clone() {
+            None => BoundedCluster::new(config, Network::Bounded, Paper),
+            Some(mutant) => {
+                BoundedCluster::new(config, Network::Bounded, mutant).skipping(PropertySet::all())
             }
-            progress.show(format_args!("stateright has visited {} states", count(states)));
         };
-        let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let (model, monitor) = (Arc::clone(&self.model), Arc::clone(judge));
-        watched(LOOK_INTERVAL, look, || {
-            search::with_monitor(model, (monitor, 0), threads, &control)
+        // `verdict` checks the futures, with the configuration's fairness.
+        let model = Arc::new(model_of(system.without_futures(), false));
+        Ok(Search { claim, regressions, queried, model, scope })
+    }
+
+    /// Tries the stored runs, searches with the closure, and then checks the configuration's own claims.
+    pub(crate) fn run(&self) -> Result<Pass, String> {
+        let admits = |trace: &ClusterTrace| self.scope.contains(trace, self.claim.protocol());
+        let stored =
+            self.claim.with_test(&Tally::default(), |it| self.regressions.replay(it, &admits))?;
+        let Explored { monitor, outcome, states } =
+            self.explore(Order::DepthFirst { threads: threads() }, MAX_STATES);
+        if monitor.has_overflowed() {
+            return Err(TOO_MANY_VALUES.to_owned());
+        }
+        if let Some(found) = outcome.violation {
+            let Explored { monitor, outcome, .. } =
+                self.explore(Order::Level, MAX_STATES_FOR_SHORTEST_RUN);
+            let shortest = outcome.violation.filter(|_| !monitor.has_overflowed());
+            let is_shortest = shortest.is_some();
+            let ClusterTrace { settings, actions, .. } = self.trace(shortest.unwrap_or(found));
+            return Err(self.claim.with_test(&Tally::default(), |test| {
+                let run = test.run_actions(&settings, &actions);
+                self.regressions.report_found(run, &admits, is_shortest)
+            }));
+        }
+        if !outcome.complete {
+            let limit = count(MAX_STATES);
+            return Err(format!(
+                "INCOMPLETE: the search has over {limit} states. Lower its bounds."
+            ));
+        }
+        let of_verdict = verdict::check(&self.queried, self.claim)?;
+        let coverage = monitor.tally.take();
+        let unit =
+            if matches!(self.claim.closure, Closure::OfStates(_)) { "states" } else { "steps" };
+        let table = coverage.assess(unit, &self.claim.demands)?;
+        let runs = std::iter::once(Vec::new()).chain(outcome.covering_runs);
+        let generated = Generated::Traces(runs.map(|it| self.trace(it)).collect());
+        let what = format!("a search of {}.", counted(self.scope.settings.servers, "server"));
+        let notes = self.describe(states).into_iter().chain(of_verdict).collect();
+        Ok(Pass { what, notes, table, coverage, stored, generated })
+    }
+
+    fn explore(&self, order: Order, max_states: u64) -> Explored {
+        let monitor = Arc::new(ClosureMonitor::new(self.claim));
+        let Some(memory) = monitor.follow_script(&self.scope) else {
+            let outcome = Monitored {
+                violation: Some(Vec::new()),
+                complete: false,
+                covering_runs: Vec::new(),
+            };
+            return Explored { monitor, outcome, states: 0 };
+        };
+        supervised(max_states, |control| {
+            let (model, shared) = (Arc::clone(&self.model), Arc::clone(&monitor));
+            let outcome = search::with_monitor(model, (shared, memory), order, control);
+            Explored { monitor, outcome, states: control.progress.distinct.load(Relaxed) }
         })
     }
-}
 
-fn read(config: &str) -> Result<BoundedConfig, ConfigError> {
-    let config = if config.contains('=') {
-        BoundedConfig::parse(Path::new("search.toml"), config)?
-    } else {
-        Catalog::embedded()?.find(config)?
-    };
-    BoundedConfig { network: Network::Bounded, ..config.clone() }.check_script().map(|()| config)
+    fn trace(&self, steps: Vec<raft_explore::RunStep<BoundedCluster>>) -> ClusterTrace {
+        let config = self.model.system().config();
+        raft_checker::check::trace(config, actions(config, self.claim.protocol(), steps), "")
+    }
+
+    fn describe(&self, states: u64) -> [String; 2] {
+        let config = self.model.system().config();
+        #[expect(clippy::cast_precision_loss, reason = "odds need one digit")]
+        let odds = (states as f64).powi(2) / 2f64.powi(65);
+        let (states, network) = (count(states), describe_network(config));
+        [
+            format!("All {states} states over {network}."),
+            format!("The odds that a hash collision hid a state are {odds:.0e}."),
+        ]
+    }
 }

@@ -2,13 +2,19 @@
 //!
 //! | engine | call | a pass means |
 //! | --- | --- | --- |
-//! | proptest | [`Property::check_runs`] | it holds in a sample of long random runs |
+//! | proptest | [`Property::check_runs`], [`Property::check_runs_in`] | it holds in a sample of long random runs |
 //! | stateright | [`Property::search`] | it holds in every run of a bounded configuration |
 //! | the production node | [`Runs::replay_on`] | real servers do the same as the model in those runs |
 //!
-//! `docs/regression-tests.md` is the tutorial.
+//! `docs/regression-tests.md` is the tutorial, and `docs/property-tests.md` shows the whole API.
 
+mod closure;
+mod configuration;
+mod coverage;
 mod exhaustive;
+mod history;
+mod labels;
+mod monitor;
 mod panics;
 mod progress;
 mod property;
@@ -18,10 +24,14 @@ mod regressions;
 #[doc(hidden)]
 pub mod report;
 mod runs;
+mod sample;
+mod seed;
 #[doc(hidden)]
 pub mod shrink;
 mod tally;
+mod verdict;
 
+pub use labels::label;
 pub use property::{Property, check_runs};
 pub use proptest::test_runner::TestCaseResult;
 pub use proptest::{prop_assert, prop_assert_eq, prop_assert_ne, prop_assume};

@@ -1,22 +1,25 @@
 //! A user's closure, and the calls that check it.
 
-use std::hash::{BuildHasher as _, RandomState};
+use std::any::Any;
+use std::hash::Hash;
 use std::panic::Location;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use proptest::strategy::Just;
-use proptest::test_runner::{Config, RngSeed, TestCaseResult};
+use proptest::test_runner::TestCaseResult;
 use raft_checker::cluster::Cluster;
+use raft_checker::evidence::mutants;
 use raft_checker::runs::lenient::{Condition, Test};
 use raft_core::Paper;
-use raft_explore::MAX_SERVERS;
-use raft_trace::{Action, ClusterTrace};
+use raft_support::name;
+use raft_trace::Action;
 
-use crate::exhaustive::{Closure, Judge, Search};
-use crate::random_runs::{self, schedules};
+use crate::closure::{Claim, Closure};
+use crate::coverage::Demand;
+use crate::exhaustive::Search;
 use crate::regressions::Regressions;
-use crate::runs::{Generated, Runs};
+use crate::runs::{Pass, Runs};
+use crate::sample::{self, Population};
 use crate::tally::Tally;
 
 /// A property of every state, or of every step, of a cluster of raft-core.
@@ -25,8 +28,9 @@ use crate::tally::Tally;
 /// deterministic. [`prop_assume!`](crate::prop_assume) skips one state or step, and a check that skips all of them
 /// fails. The built-in properties, such as those of the paper's Figure 3, are checked beside it.
 ///
-/// A check that fails panics with a shrunk run as a table. The run is stored below `proptest-regressions`, in a
-/// directory for the source file of the property, and is tried first from then on.
+/// A check that passes prints what it has covered, with the count of each [`label`](crate::label). A check that fails
+/// panics with a short run as a table. The run is stored below `proptest-regressions` in the package, in a directory for
+/// the source file of the property, and is tried first from then on.
 ///
 /// ```
 /// use raft_proptest::{Property, prop_assert};
@@ -42,18 +46,23 @@ use crate::tally::Tally;
 /// ```
 #[derive(Clone)]
 pub struct Property {
-    closure: Closure,
+    claim: Claim,
     regressions: Regressions,
 }
 
 impl Property {
+    #[track_caller]
+    fn new(closure: Closure) -> Property {
+        let claim = Claim { closure, demands: Vec::new(), mutant: None };
+        Property { claim, regressions: Regressions::of_source(Location::caller()) }
+    }
+
     /// Makes a property that is checked in every state, the first included.
     #[track_caller]
     pub fn of_states(
         holds: impl Fn(&Cluster) -> TestCaseResult + Send + Sync + 'static,
     ) -> Property {
-        let regressions = Regressions::of_source(Location::caller());
-        Property { closure: Closure::OfStates(Arc::new(holds)), regressions }
+        Property::new(Closure::OfStates(Arc::new(holds)))
     }
 
     /// Makes a property that is checked in every step: it gets the cluster before an action, the action, and the cluster
@@ -62,8 +71,77 @@ impl Property {
     pub fn of_steps(
         holds: impl Fn(&Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync + 'static,
     ) -> Property {
-        let regressions = Regressions::of_source(Location::caller());
-        Property { closure: Closure::OfSteps(Arc::new(holds)), regressions }
+        Property::with_history((), move |(), before, action, after| holds(before, action, after))
+    }
+
+    /// Makes a property of steps that has a history variable. In each run, the variable begins as `initial`, and the
+    /// closure may change it in every step. A change is kept even if `prop_assume!` then skips the step.
+    ///
+    /// In a search, the variable is part of the state, so each further value multiplies the states. Record facts, and
+    /// do not count steps.
+    ///
+    /// ```
+    /// use raft_proptest::{Property, prop_assert_eq};
+    /// use std::collections::BTreeMap;
+    ///
+    /// let one_leader_per_term = Property::with_history(BTreeMap::new(), |leaders, _, _, after| {
+    ///     for server in after.servers.iter().filter(|it| it.is_leader()) {
+    ///         prop_assert_eq!(*leaders.entry(server.current_term()).or_insert(server.id), server.id);
+    ///     }
+    ///     Ok(())
+    /// });
+    /// one_leader_per_term.search("servers = 2\nbounds = { terms = 2, commands = 0 }");
+    /// ```
+    #[track_caller]
+    pub fn with_history<H: Clone + Eq + Hash + Send + Sync + 'static>(
+        initial: H,
+        holds: impl Fn(&mut H, &Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync + 'static,
+    ) -> Property {
+        let holds =
+            move |history: &mut dyn Any, before: &Cluster, action: &Action, after: &Cluster| {
+                let Some(history) = history.downcast_mut() else {
+                    unreachable!("the variable is a copy of the initial value")
+                };
+                holds(history, before, action, after)
+            };
+        Property::new(Closure::OfSteps { initial: Arc::new(initial), holds: Arc::new(holds) })
+    }
+
+    /// Demands that a [`label`](crate::label) occurs in at least `percent` percent of the random runs, and in any case
+    /// once. In a search, it must occur in some state or step, like a `sometimes` of stateright. Otherwise the check
+    /// fails as `VACUOUS`.
+    ///
+    /// The share varies with the seed, so demand about half of the share that a pass prints.
+    ///
+    /// # Panics
+    ///
+    /// If `percent` is above 100.
+    #[track_caller]
+    pub fn cover(mut self, percent: u8, label: &str) -> Property {
+        assert!(percent <= 100, "expected a percentage from 0 to 100, not {percent}");
+        self.claim.demands.push(Demand { label: label.to_owned(), percent });
+        self
+    }
+
+    /// Makes the servers run a mutant, a Raft with a known bug, to see whether the property notices that bug.
+    /// `specs/kill-matrix.md` lists the ids.
+    ///
+    /// The built-in properties are then not checked, because they would fail first. No runs are loaded or stored.
+    ///
+    /// # Panics
+    ///
+    /// If no mutant has this id.
+    #[track_caller]
+    pub fn mutant(mut self, id: &str) -> Property {
+        let all = mutants::all();
+        let ids = || all.iter().map(|it| it.id.as_str());
+        let Some(known) = name::find(id, ids()) else {
+            let similar = name::similar(id, ids());
+            let advice = name::did_you_mean(&similar, "specs/kill-matrix.md lists the ids");
+            panic!("there is no mutant {id:?}; {advice}")
+        };
+        self.claim.mutant = all.iter().find(|it| it.id == known).cloned();
+        self
     }
 
     /// Sets the directory of the stored runs. With `None`, no runs are loaded or stored.
@@ -83,46 +161,69 @@ impl Property {
     ///
     /// # Panics
     ///
-    /// If a property fails, or if every state or step was skipped. If `servers` is not between 1 and 5, or
-    /// `PROPTEST_CASES` is 0.
+    /// If a property fails, if every state or step was skipped, or if a demand of [`cover`](Property::cover) is not
+    /// met. If `servers` is not between 1 and 5, or `PROPTEST_CASES` is 0.
     #[track_caller]
     pub fn check_runs(&self, servers: u64) -> Runs {
-        let judge = Judge::new(self.closure.clone());
-        let runs = judge.with_test(|test| in_random_runs(servers, test, &self.regressions));
-        judge.tally.assert_not_vacuous();
-        runs
+        self.finish(Population::of_servers(servers).and_then(|it| self.sample(&it)))
     }
 
-    /// Checks it in every state or step of a bounded configuration, by stateright's depth-first search.
-    ///
-    /// `config` is the name of a built-in configuration, the path of a file, or the text of one: see
-    /// `docs/configurations.md`. Its queries are ignored. The network is the bounded one. There is no symmetry
-    /// reduction, so the closure may name a server.
+    /// Checks it like [`check_runs`](Property::check_runs), but in random runs of a configuration: with its settings,
+    /// script, bounds and network. `config` is as for [`search`](Property::search). Its invariants must hold, and its
+    /// `reachable` queries and its `properties` must be exercised by some run.
     ///
     /// # Panics
     ///
-    /// If a property fails, if every state or step was skipped, or if the bounds ask for an action that never takes
-    /// effect. If the configuration is not valid, or has more than 100 million states.
+    /// As for [`check_runs`](Property::check_runs), and if one of those claims fails. If the configuration is not
+    /// valid, or has `liveness` or `[fairness]`.
+    #[track_caller]
+    pub fn check_runs_in(&self, config: &str) -> Runs {
+        let population = Population::of_config(config, self.claim.protocol());
+        self.finish(population.and_then(|it| self.sample(&it)))
+    }
+
+    /// Checks it in every state or step of a bounded configuration, with stateright. A failure shows a shortest run.
+    ///
+    /// `config` is the name of a built-in configuration, the path of a file, or the text of one: see
+    /// `docs/configurations.md`. Its queries and `properties` are checked as by `raftcheck check`. The closure always
+    /// runs over the bounded network, also if the file names none. There is no symmetry reduction, so the closure may
+    /// name a server.
+    ///
+    /// # Panics
+    ///
+    /// If a property or query fails or is vacuous, if every state or step was skipped, or if a label that
+    /// [`cover`](Property::cover) demands never occurs. If the configuration is not valid, asks for any network, or
+    /// has more than 100 million states.
     #[track_caller]
     pub fn search(&self, config: &str) -> Runs {
-        let (judge, search) = (Arc::new(Judge::new(self.closure.clone())), Search::new(config));
-        let is_within_bounds = |trace: &ClusterTrace| search.has_run(trace);
-        let stored = judge.with_test(|test| {
-            self.regressions
-                .replay(test, &is_within_bounds)
-                .unwrap_or_else(|report| panic!("{report}"))
-        });
-        match search.run(&judge) {
-            Ok(runs) => {
-                judge.tally.assert_not_vacuous();
-                Runs::new(stored, Generated::Traces(runs), self.regressions.clone())
+        self.finish(Search::new(config, &self.claim, &self.stored_runs()).and_then(|it| it.run()))
+    }
+
+    /// A mutant's failure is no regression of raft-core.
+    fn stored_runs(&self) -> Regressions {
+        match self.claim.mutant {
+            Some(_) => Regressions::in_directory(None),
+            None => self.regressions.clone(),
+        }
+    }
+
+    fn sample(&self, population: &Population) -> Result<Pass, String> {
+        let (tally, Claim { demands, .. }) = (&Tally::default(), &self.claim);
+        self.claim.with_test(tally, |test| {
+            sample::check(population, (test, tally), demands, &self.stored_runs())
+        })
+    }
+
+    #[track_caller]
+    fn finish(&self, result: Result<Pass, String>) -> Runs {
+        let mutant = self.claim.mutant.as_ref();
+        match (result, mutant) {
+            (Ok(pass), _) => {
+                Runs::announce(pass, mutant.map(|it| it.id.clone()), self.stored_runs())
             }
-            Err(ClusterTrace { settings, actions, .. }) => {
-                let report = judge.with_test(|test| {
-                    self.regressions
-                        .report(test.run_actions(&settings, &actions), &is_within_bounds)
-                });
-                panic!("{report}")
+            (Err(report), None) => panic!("{report}"),
+            (Err(report), Some(it)) => {
+                panic!("{report}\nThe servers ran the mutant {}: {}.", it.id, it.wrong)
             }
         }
     }
@@ -147,36 +248,12 @@ impl Property {
 /// As for [`Property::check_runs`].
 #[track_caller]
 pub fn check_runs(servers: u64, property: impl Fn(&Cluster) -> TestCaseResult) {
-    let tally = Tally::default();
+    let (tally, regressions) = (Tally::default(), Regressions::of_source(Location::caller()));
     let holds = |cluster: &Cluster| tally.judge(|| property(cluster));
-    let test = Test { protocol: &Paper, condition: Condition::OfStates(&holds) };
-    in_random_runs(servers, test, &Regressions::of_source(Location::caller()));
-    tally.assert_not_vacuous();
-}
-
-#[track_caller]
-fn in_random_runs(servers: u64, test: Test<'_>, regressions: &Regressions) -> Runs {
-    let is_supported = (1..=MAX_SERVERS as u64).contains(&servers);
-    assert!(is_supported, "expected 1 to {MAX_SERVERS} servers, not {servers}");
-    let mut config = Config::default();
-    assert!(config.cases > 0, "PROPTEST_CASES is 0, so nothing would be tested");
-    let seed = match config.rng_seed {
-        RngSeed::Fixed(seed) => seed,
-        RngSeed::Random => RandomState::new().hash_one(()) >> 32,
-    };
-    config.rng_seed = RngSeed::Fixed(seed);
-    let has_size = |it: &ClusterTrace| (it.settings.servers, it.settings.spares) == (servers, 0);
-    let report = match regressions.replay(test, &has_size) {
-        Err(report) => report,
-        Ok(stored) => match random_runs::run(config, &schedules(Just((servers, 0))), test) {
-            Ok(passed) => {
-                return Runs::new(stored, Generated::Schedules(passed), regressions.clone());
-            }
-            Err(run) => {
-                let report = regressions.report(*run, &has_size);
-                format!("{report}\nTo repeat this test, set PROPTEST_RNG_SEED={seed}.")
-            }
-        },
-    };
-    panic!("{report}")
+    let test = Test { condition: Condition::OfStates(&holds), ..Test::of(&Paper) };
+    let check = |population| sample::check(&population, (test, &tally), &[], &regressions);
+    match Population::of_servers(servers).and_then(check) {
+        Ok(pass) => drop(Runs::announce(pass, None, regressions)),
+        Err(report) => panic!("{report}"),
+    }
 }

@@ -1,5 +1,6 @@
 //! The message of a failed test.
 
+use itertools::Itertools as _;
 use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::runs::explanation::explain_clauses;
 use raft_checker::runs::lasso::Lasso;
@@ -7,7 +8,7 @@ use raft_checker::runs::lenient::{LenientRun, Violation};
 use raft_checker::runs::replay::Replay;
 use raft_core::Paper;
 use raft_support::printable::printable;
-use raft_support::text_width::WIDTH;
+use raft_support::text_width::{WIDTH, wrapped};
 use raft_view::properties::{Property, PropertySet};
 use raft_view::run::Run;
 use raft_view::table::table;
@@ -20,6 +21,9 @@ use raft_view::table::table;
 pub fn describe(run: &LenientRun<'_>) -> String {
     match run.violation.as_ref().expect("only a run that fails is described") {
         Violation::Condition(reason) => describe_end(run, "Your property fails", reason),
+        Violation::Invariant { text, values } => {
+            describe_end(run, "An invariant is violated", &describe_query(text, values))
+        }
         Violation::Property(property) => {
             let replay = replay(run);
             let verdict = explain_clauses(&replay, &run.settings, &Paper, WIDTH);
@@ -45,10 +49,16 @@ pub(crate) fn describe_end(run: &LenientRun<'_>, what: &str, details: &str) -> S
     with_table(shown, &format!("X {what} {when}:\n    {details}\n"))
 }
 
+/// Shows the text of a query, and the values that decide it.
+pub(crate) fn describe_query(text: &str, values: &[String]) -> String {
+    let lines = wrapped(text, WIDTH - 4).into_iter();
+    lines.chain(values.iter().map(|it| format!("    {it}"))).join("\n")
+}
+
 fn replay(run: &LenientRun<'_>) -> Replay {
-    Replay::run(&run.settings, &run.actions).expect("these actions were just done")
+    run.replay().expect("these actions were just done")
 }
 
 fn with_table(run: Run, verdict: &str) -> String {
-    format!("A property fails in this shrunk run:\n\n{}\n{verdict}", table(run, WIDTH, false))
+    format!("{}\n{verdict}", table(run, WIDTH, false))
 }

@@ -1,15 +1,20 @@
-//! The runs of a check that has passed, for a replay on another implementation.
+//! The runs of a check that has passed: their summary, and their replay on another implementation.
 
 use std::fmt::Display;
 
+use itertools::Itertools as _;
 use raft_checker::runs::lenient::Test;
 use raft_core::Paper;
+use raft_support::quantity::{count, counted};
+use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
 
-use crate::progress::Progress;
+use crate::coverage::Coverage;
+use crate::progress::{Progress, print};
 use crate::random_runs::Schedule;
 use crate::regressions::Regressions;
 use crate::report::describe_end;
+use crate::seed::Seed;
 use crate::shrink::shrink;
 
 /// The runs in which a property has held: the stored ones, and then those of its check.
@@ -17,24 +22,46 @@ use crate::shrink::shrink;
 /// Of a search, these are not all runs. They are enough to contain every step that one server took in it, in every state
 /// of that server.
 pub struct Runs {
-    stored: Vec<ClusterTrace>,
-    generated: Generated,
+    pass: Pass,
+    /// The id of the mutant that the servers ran.
+    mutant: Option<String>,
     regressions: Regressions,
+}
+
+/// The result of a check that has passed.
+pub(crate) struct Pass {
+    /// The name of the check, to follow the word "passed".
+    pub(crate) what: String,
+    /// Sentences about its assumptions and further results.
+    pub(crate) notes: Vec<String>,
+    /// The `coverage` as text.
+    pub(crate) table: String,
+    pub(crate) coverage: Coverage,
+    pub(crate) stored: Vec<ClusterTrace>,
+    pub(crate) generated: Generated,
 }
 
 pub(crate) enum Generated {
     /// A schedule takes a hundredth of the memory of its run.
-    Schedules(Vec<Schedule>),
+    Schedules(Vec<Schedule>, Seed),
     Traces(Vec<ClusterTrace>),
 }
 
 impl Runs {
-    pub(crate) fn new(
-        stored: Vec<ClusterTrace>,
-        generated: Generated,
-        regressions: Regressions,
-    ) -> Runs {
-        Runs { stored, generated, regressions }
+    /// Prints what a check has covered, and returns its runs.
+    pub(crate) fn announce(pass: Pass, mutant: Option<String>, regressions: Regressions) -> Runs {
+        let stored = counted(pass.stored.len() as u64, "stored run");
+        let stored = (!pass.stored.is_empty()).then(|| format!("It also passed {stored}."));
+        let survivor = mutant.as_ref().map(|id| format!("It has NOT noticed the mutant {id}."));
+        let notes = pass.notes.iter().chain(&stored).chain(&survivor);
+        let notes = notes.map(|it| wrap(it, "    ") + "\n").join("");
+        print(&format!("{}\n{notes}{}", passed(&pass.what), pass.table));
+        Runs { pass, mutant, regressions }
+    }
+
+    /// Returns the number of states or steps of the check that had a [`label`](crate::label). Stored runs do not count.
+    pub fn count(&self, label: &str) -> u64 {
+        self.pass.coverage.labels.get(label).map_or(0, |it| it.total)
     }
 
     /// Replays every run on an implementation, which says how it differs from the model. `raft_conform::production_node`
@@ -42,29 +69,64 @@ impl Runs {
     ///
     /// # Panics
     ///
-    /// If it differs in a run. That run is shrunk, shown and stored like one that fails a property.
+    /// If it differs in a run. That run is shrunk, shown and stored like one that fails a property. Also if these are the
+    /// runs of a [mutant](crate::Property::mutant).
     #[track_caller]
     pub fn replay_on<E: Display>(&self, implementation: impl Fn(&ClusterTrace) -> Result<(), E>) {
-        let mut progress = Progress::new();
-        let differing = self.traces().enumerate().find_map(|(done, trace)| {
-            progress.show(format_args!("replayed {done} runs"));
-            Some((implementation(&trace).err()?, trace))
-        });
-        let Some((difference, trace)) = differing else { return };
-        let run = Test::of(&Paper).run_actions(&trace.settings, &trace.actions);
-        let run = shrink(run, &|it| implementation(it).is_err());
-        let difference = implementation(&run.trace(String::new())).err().unwrap_or(difference);
-        let report = describe_end(&run, "The node differs from the model", &difference.to_string());
-        let command = "To replay it with crashes and failing disks:\n    raftgate conform --trace";
-        panic!("{report}\n{}", self.regressions.store(&run, command));
+        if let Some(id) = &self.mutant {
+            panic!("Only the model can run the mutant {id}. Replay a check without a mutant.");
+        }
+        let replay = || self.replay(&|run| implementation(run).map_err(|it| it.to_string()));
+        let result = match self.pass.generated {
+            Generated::Schedules(_, seed) => seed.named_on_failure(replay),
+            Generated::Traces(_) => replay(),
+        };
+        if let Err(report) = result {
+            panic!("{report}");
+        }
+    }
+
+    fn replay(
+        &self,
+        implementation: &dyn Fn(&ClusterTrace) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let (mut progress, mut runs, mut steps) = (Progress::new(), 0, 0);
+        for trace in self.traces() {
+            progress.show(format_args!("replayed {runs} runs"));
+            if let Err(difference) = implementation(&trace) {
+                let run = Test::of(&Paper).run_actions(&trace.settings, &trace.actions);
+                let run = shrink(run, &|it| implementation(it).is_err());
+                let difference =
+                    implementation(&run.trace(String::new())).err().unwrap_or(difference);
+                let table = describe_end(&run, "The node differs from the model", &difference);
+                let command =
+                    "To replay it with crashes and failing disks:\n    raftgate conform --trace";
+                let stored = self.regressions.store(&run, command);
+                return Err(format!("The replay fails in this shrunk run:\n\n{table}\n{stored}"));
+            }
+            (runs, steps) = (runs + 1, steps + trace.actions.len() as u64);
+        }
+        let (runs, steps) = (count(runs), count(steps));
+        print(&passed(&format!("the replay of {runs} runs with {steps} steps.")));
+        Ok(())
     }
 
     fn traces(&self) -> impl Iterator<Item = ClusterTrace> {
-        let (schedules, traces) = match &self.generated {
-            Generated::Schedules(schedules) => (&schedules[..], &[][..]),
+        let (schedules, traces) = match &self.pass.generated {
+            Generated::Schedules(schedules, _) => (&schedules[..], &[][..]),
             Generated::Traces(traces) => (&[][..], &traces[..]),
         };
-        let again = |it: &Schedule| it.run(Test::of(&Paper)).trace(String::new());
-        self.stored.iter().chain(traces).cloned().chain(schedules.iter().map(again))
+        // The runs have passed, so the search for a recovery at their ends is not repeated.
+        let again = |it: &Schedule| {
+            it.run(Test { checks_built_in: false, ..Test::of(&Paper) }).trace(String::new())
+        };
+        self.pass.stored.iter().chain(traces).cloned().chain(schedules.iter().map(again))
     }
+}
+
+/// Begins a summary with the name of the test, because the tests of one process share a terminal.
+fn passed(what: &str) -> String {
+    let thread = std::thread::current();
+    let name = thread.name().filter(|it| *it != "main").unwrap_or("The property");
+    wrap(&format!("{name} passed {what}"), "")
 }

@@ -84,7 +84,8 @@ impl Shrinking<'_, '_> {
         }
         let other = self.run.test.run_actions(settings, actions);
         let is_alike = match (&self.run.violation, &other.violation) {
-            (Some(Violation::Condition(_)), Some(Violation::Condition(_))) => true,
+            (Some(Violation::Condition(_)), Some(Violation::Condition(_)))
+            | (Some(Violation::Invariant { .. }), Some(Violation::Invariant { .. })) => true,
             (own, others) => own == others,
         };
         let is_taken = is_alike && (self.admits)(&other.trace(String::new()));

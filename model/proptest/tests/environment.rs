@@ -15,6 +15,7 @@ fn with(variables: &[(&str, &str)]) -> (String, bool) {
         .envs(
             [("PROPTEST_CASES", "8"), ("PROPTEST_RNG_SEED", "1")].iter().chain(variables).copied(),
         )
+        .env_remove("CARGO_MANIFEST_DIR")
         .current_dir(&directory)
         .output()
         .unwrap();

@@ -7,16 +7,10 @@ use raft_proptest::{
 };
 use raft_trace::ClusterTrace;
 
-use crate::{failure, one_leader};
-
-const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0 }";
+use crate::{TINY, anything, failure, one_leader};
 
 fn in_random_runs(holds: fn(&Cluster) -> TestCaseResult) -> String {
     failure(|| Property::of_states(holds).regressions(None).check_runs(3))
-}
-
-fn anything() -> Property {
-    Property::of_states(|_| Ok(())).regressions(None)
 }
 
 #[test]

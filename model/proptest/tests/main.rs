@@ -1,11 +1,15 @@
 //! Properties as closures: in random runs of hundreds of actions, and in every order of a few.
 
+mod configurations;
+mod coverage;
 mod environment;
 mod failures;
+mod history;
 mod mutants;
 mod random;
 mod search;
 mod shrinking;
+mod stored;
 mod tutorial;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,7 +17,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use proptest::strategy::Strategy;
 use raft_proptest::raft_core::Index;
 use raft_proptest::random_runs::{Schedule, schedules};
-use raft_proptest::{Cluster, TestCaseResult, prop_assert};
+use raft_proptest::{Cluster, Property, TestCaseResult, prop_assert};
+
+const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0 }";
+
+fn anything() -> Property {
+    Property::of_states(|_| Ok(())).regressions(None)
+}
 
 /// Schedules for three to five servers, of which some may join later.
 fn mixed_schedules() -> impl Strategy<Value = Schedule> {

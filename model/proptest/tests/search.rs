@@ -10,7 +10,7 @@ use raft_proptest::raft_core::NodeId;
 use raft_proptest::{Action, Cluster, Property, prop_assert};
 use stateright::Model as _;
 
-use crate::{failure, leaders_have_committed_entries};
+use crate::{failure, leaders_have_committed_entries, one_leader};
 
 const SMALL: &str =
     "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1, duplicates = 1 }";
@@ -101,4 +101,20 @@ fn a_stale_leader_that_lacks_a_committed_entry_is_found() {
     let property = Property::of_states(leaders_have_committed_entries).regressions(None);
     let message = failure(|| property.search(file.to_str().unwrap()));
     assert!(message.contains("X Your property fails after step"), "{message}");
+}
+
+#[test]
+fn a_failure_shows_a_shortest_run() {
+    let property = Property::of_states(one_leader).regressions(None);
+    let config = "bounds = { terms = 2, commands = 0, heartbeats = 0, in_flight = 2 }";
+    let model = StaterightModel::new(BoundedConfig::parse("test.toml".as_ref(), config).unwrap());
+    let (mut level, mut steps) = (HashSet::<_>::from_iter(model.init_states()), 0);
+    while level.iter().all(|it| one_leader(&it.cluster).is_ok()) {
+        (level, steps) = (level.iter().flat_map(|it| model.next_states(it)).collect(), steps + 1);
+    }
+    let message = failure(|| property.search(config));
+    assert!(
+        message.contains("shortest run") && message.contains(&format!("after step {steps}:")),
+        "{message}"
+    );
 }

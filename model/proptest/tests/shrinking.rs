@@ -15,7 +15,7 @@ use crate::{leaders_have_committed_entries, one_leader};
 fn steps(seed: u64, holds: fn(&Cluster) -> TestCaseResult) -> Option<usize> {
     let config = Config { cases: 256, rng_seed: RngSeed::Fixed(seed), ..Config::default() };
     let holds = |cluster: &Cluster| holds(cluster).map_err(|it| it.to_string());
-    let test = Test { protocol: &Paper, condition: Condition::OfStates(&holds) };
+    let test = Test { condition: Condition::OfStates(&holds), ..Test::of(&Paper) };
     let run = random_runs::run(config, &schedules(Just((3, 0))), test).err()?;
     Some(shrink(*run, &|_| true).actions.len())
 }

@@ -6,6 +6,7 @@ use mimalloc::MiMalloc;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
+mod acknowledged;
 mod answers;
 mod bad_traces;
 mod configurations;

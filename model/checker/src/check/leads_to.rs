@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raft_explore::bounded_network::monitored::{Monitor, SeenStep};
+use raft_explore::bounded_network::monitored::{Monitor, Order, SeenStep};
 use raft_explore::control::Control;
 use raft_trace::{Action, ClusterTrace, Settings};
 use raft_view::properties::PropertySet;
@@ -82,7 +82,8 @@ fn search(
         PendingMonitor { liveness, settings, protocol, graphs, every_run, known: Mutex::default() };
     let memory = monitor.known().number(pending);
     let model = Arc::new(model_of(system, symmetry));
-    let outcome = search::with_monitor(model, (Arc::new(monitor), memory), threads, control);
+    let order = Order::DepthFirst { threads };
+    let outcome = search::with_monitor(model, (Arc::new(monitor), memory), order, control);
     let run = outcome.violation.map(|steps| actions(task.config, &*task.protocol(), steps));
     (run, outcome.complete)
 }

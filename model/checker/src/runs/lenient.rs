@@ -4,6 +4,7 @@
 //! lenient run continues without them. So a counterexample remains a valid test after its bug is fixed, and every
 //! subsequence of a run is also a run, which shrinking relies on.
 
+use std::any::Any;
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
@@ -13,26 +14,38 @@ use raft_view::protocol::Protocol;
 
 use super::choice::Kinds;
 use super::generator::{Partition, Phase};
+use super::replay::{Replay, ReplayError};
+use super::scope::Scope;
 use crate::cluster::Cluster;
+use crate::cluster::budget::Used;
 use crate::node_properties::property_checks::{check_graphs, check_stability, sample_recovery};
 use crate::node_properties::recovers_on_any_graph;
+use crate::query::Query;
 
-/// A protocol to test, and a condition that must hold in addition to the built-in properties.
+/// A protocol to test, and the properties that its runs must have.
 #[derive(Clone, Copy)]
 pub struct Test<'a> {
     pub protocol: &'a dyn Protocol,
     pub condition: Condition<'a>,
+    /// Queries of the kind [`Invariant`](crate::query::Kind::Invariant).
+    pub invariants: &'a [Query],
+    /// Whether a violation of a built-in property ends a run.
+    pub checks_built_in: bool,
 }
 
 /// The result of a [`Condition`]. An error describes the violation.
 pub type Judgement = Result<(), String>;
 
+/// The history variable of a [`Condition`]. It is `None` at the start of each run.
+pub type Variable = Option<Box<dyn Any>>;
+
 /// A user-defined property of states or of steps.
 #[derive(Clone, Copy)]
 pub enum Condition<'a> {
     OfStates(&'a dyn Fn(&Cluster) -> Judgement),
-    /// A property of steps. Its arguments are the cluster before an action, the action, and the cluster after it.
-    OfSteps(&'a dyn Fn(&Cluster, &Action, &Cluster) -> Judgement),
+    /// A property of steps. Its arguments are its history variable, the cluster before an action, the action, and the
+    /// cluster after it.
+    OfSteps(&'a dyn Fn(&mut Variable, &Cluster, &Action, &Cluster) -> Judgement),
 }
 
 /// The violation that ended a run.
@@ -42,10 +55,11 @@ pub enum Violation {
     Property(Property),
     /// The error of the [`Test::condition`].
     Condition(String),
+    /// One of the [`Test::invariants`], with the values that make it false.
+    Invariant { text: String, values: Vec<String> },
 }
 
 /// A lenient run from the first boot of a cluster.
-#[derive(Clone)]
 pub struct LenientRun<'a> {
     pub test: Test<'a>,
     pub settings: Settings,
@@ -54,31 +68,33 @@ pub struct LenientRun<'a> {
     pub actions: Vec<Action>,
     pub violation: Option<Violation>,
     pub witnessed: WitnessSet,
+    variable: Variable,
 }
 
 impl<'a> Test<'a> {
     /// Creates a test of the built-in properties only.
     pub fn of(protocol: &'a dyn Protocol) -> Test<'a> {
-        Test { protocol, condition: Condition::OfStates(&|_| Ok(())) }
+        let condition = Condition::OfStates(&|_| Ok(()));
+        Test { protocol, condition, invariants: &[], checks_built_in: true }
     }
 
     /// Generates a random run. `swarm` selects its kinds of action, and each seed determines one
     /// [phase](super::generator).
     pub fn run_phases(self, settings: &Settings, swarm: u64, seeds: &[u64]) -> LenientRun<'a> {
-        let mut run = self.begin(settings);
-        let (mut partition, kinds) = (Partition::default(), Kinds::swarm(swarm));
-        for seed in seeds {
-            let mut phase = Phase::new(*seed, settings, run.actions.len(), partition, kinds);
-            partition = phase.partition;
-            while run.violation.is_none()
-                && let Cluster { servers, network, .. } = &run.cluster
-                && let Some(action) =
-                    phase.next_action(settings, servers.iter(), network.keys(), run.actions.len())
-            {
-                run.act(&action);
-            }
-        }
-        run.end()
+        self.begin(settings).add_phases(swarm, seeds, |run, action| run.act(&action))
+    }
+
+    /// Generates a random run like [`run_phases`](Test::run_phases), but within a scope.
+    pub fn run_phases_within(self, scope: &Scope, swarm: u64, seeds: &[u64]) -> LenientRun<'a> {
+        let (mut run, mut used, mut counted) = (self.begin(&scope.settings), Used::default(), 0);
+        scope.script.iter().for_each(|action| run.act(action));
+        run.add_phases(swarm, seeds, |run, action| {
+            used =
+                run.actions[counted..].iter().fold(used, |used, it| scope.bounds.count(used, it));
+            counted = run.actions.len();
+            let fitted = scope.fit((&run.cluster, used), self.protocol, action, counted);
+            fitted.iter().flatten().for_each(|action| run.act(action));
+        })
     }
 
     /// Executes the actions in order, and skips each that is not enabled. A message that is not in flight is replaced
@@ -103,6 +119,7 @@ impl<'a> Test<'a> {
             cluster,
             actions: Vec::new(),
             witnessed: WitnessSet::default(),
+            variable: None,
         }
     }
 }
@@ -112,28 +129,71 @@ impl LenientRun<'_> {
         ClusterTrace { settings: self.settings.clone(), about, actions: self.actions.clone() }
     }
 
+    /// Replays the run under its protocol, with the details for a table.
+    pub fn replay(&self) -> Result<Replay, ReplayError> {
+        let (settings, protocol) = (&self.settings, self.test.protocol);
+        Replay::run_with(Cluster::boot(settings, protocol), settings, &self.actions, Some(protocol))
+    }
+
+    /// Passes each action that the phases choose to `perform`, and then ends the run.
+    fn add_phases(
+        mut self,
+        swarm: u64,
+        seeds: &[u64],
+        mut perform: impl FnMut(&mut Self, Action),
+    ) -> Self {
+        let (mut partition, kinds) = (Partition::default(), Kinds::swarm(swarm));
+        for seed in seeds {
+            let mut phase = Phase::new(*seed, &self.settings, self.actions.len(), partition, kinds);
+            partition = phase.partition;
+            while self.violation.is_none()
+                && let LenientRun { settings, cluster, actions, .. } = &self
+                && let Cluster { servers, network, .. } = cluster
+                && let Some(action) =
+                    phase.next_action(settings, servers.iter(), network.keys(), actions.len())
+            {
+                perform(&mut self, action);
+            }
+        }
+        self.end()
+    }
+
     /// Executes one action, unless it is not enabled or the run has ended.
     fn act(&mut self, action: &Action) {
         if self.violation.is_some() {
             return;
         }
-        let Test { protocol, condition } = self.test;
+        let Test { protocol, condition, checks_built_in, .. } = self.test;
         let before = matches!(condition, Condition::OfSteps(_)).then(|| self.cluster.clone());
         let Ok(seen) = self.cluster.act(&self.settings, protocol, action) else { return };
         self.actions.push(action.clone());
         self.witnessed.extend(seen.witnessed);
-        let judge = || match condition {
+        let mut judge = || match condition {
             Condition::OfStates(holds) => holds(&self.cluster).err(),
-            Condition::OfSteps(holds) => holds(before.as_ref()?, action, &self.cluster).err(),
+            Condition::OfSteps(holds) => {
+                holds(&mut self.variable, before.as_ref()?, action, &self.cluster).err()
+            }
         };
-        let broken = seen.broken.iter().next().map(Violation::Property);
+        let broken = seen.broken.iter().next().filter(|_| checks_built_in).map(Violation::Property);
         self.violation = broken.or_else(|| judge().map(Violation::Condition));
     }
 
-    /// Checks the last state for leader stability, and that every majority can recover from it. If the settings claim
-    /// so, also checks that a stable leader emerges on every connectivity graph.
+    /// Cuts the run at the first state that violates an invariant. [`cluster`](LenientRun::cluster) stays the last one.
+    fn check_invariants(&mut self) {
+        for query in self.test.invariants {
+            if let Some(it) = query.first_evidence(&self.trace(String::new()), self.test.protocol) {
+                self.actions.truncate(it.step);
+                self.violation =
+                    Some(Violation::Invariant { text: query.text.clone(), values: it.values });
+            }
+        }
+    }
+
+    /// Checks the invariants. Then checks the last state for leader stability, and that every majority can recover from
+    /// it. If the settings claim so, also checks that a stable leader emerges on every connectivity graph.
     fn end(mut self) -> Self {
-        if self.violation.is_some() {
+        self.check_invariants();
+        if self.violation.is_some() || !self.test.checks_built_in {
             return self;
         }
         let (settings, protocol, cluster) = (&self.settings, self.test.protocol, &self.cluster);

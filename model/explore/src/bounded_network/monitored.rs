@@ -1,4 +1,4 @@
-//! Stateright's depth-first search over the product of a model and a [`Monitor`], which sees whole states and every
+//! Stateright's search over the product of a model and a [`Monitor`], which sees whole states and every
 //! step.
 //!
 //! A [`System`] sees one server's step at a time, which makes caching and reductions sound. A monitor sees more, so it
@@ -9,8 +9,9 @@ use std::collections::HashSet;
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::thread::JoinHandle;
 
-use stateright::{Checker as _, HasDiscoveries, Model as _, Property};
+use stateright::{Checker, HasDiscoveries, Model as _, Property};
 
 use super::stateright::POLL_INTERVAL;
 use super::{Action, Model, Next, State};
@@ -79,9 +80,21 @@ impl<S: System> SeenStep<'_, S> {
     }
 }
 
+/// The order in which a search visits the states.
+#[derive(Clone, Copy, Debug)]
+pub enum Order {
+    /// Depth first, which needs the least memory.
+    DepthFirst {
+        /// The number of threads.
+        threads: usize,
+    },
+    /// Breadth first on one thread: with several, stateright does not keep to the levels.
+    Level,
+}
+
 /// The outcome of a search.
 pub struct Monitored<S: System> {
-    /// A run that violates the monitor's property or a property of the system. It need not be a shortest one.
+    /// A run that violates the monitor's property or a property of the system. In [`Order::Level`], it is a shortest one.
     pub violation: Option<Vec<RunStep<S>>>,
     /// Whether every state was visited.
     pub complete: bool,
@@ -224,20 +237,34 @@ impl<S: System + 'static> stateright::Model for Product<S> {
 pub fn search<S: System + 'static>(
     model: Arc<Model<S>>,
     (monitor, memory): (Arc<dyn Monitor<S>>, u64),
-    threads: usize,
+    order: Order,
     control: &Control,
 ) -> Monitored<S> {
     let (is_stopped, violation, trails) = Default::default();
     let covered = ConcurrentMap::new();
     let product = Product { model, monitor, memory, is_stopped, violation, covered, trails };
-    let builder = product.checker().threads(threads.max(1));
-    let mut checker = builder.finish_when(HasDiscoveries::AnyFailures).spawn_dfs();
-    let handles = checker.handles();
-    while handles.iter().any(|thread| !thread.is_finished()) {
+    let builder = product.checker().finish_when(HasDiscoveries::AnyFailures);
+    match order {
+        Order::DepthFirst { threads } => {
+            supervise(builder.threads(threads.max(1)).spawn_dfs(), control)
+        }
+        Order::Level => supervise(builder.threads(1).spawn_bfs(), control),
+    }
+}
+
+/// Waits for stateright, reports its progress, and stops it when `control` requests that.
+fn supervise<S: System + 'static>(
+    mut checker: impl Checker<Product<S>>,
+    control: &Control,
+) -> Monitored<S> {
+    let (handles, mut is_finished) = (checker.handles(), false);
+    while !is_finished {
         std::thread::park_timeout(POLL_INTERVAL);
+        // This is read before the counts, so the last counts are final.
+        is_finished = handles.iter().all(JoinHandle::is_finished);
         control.progress.distinct.store(checker.unique_state_count() as u64, Relaxed);
         control.progress.transitions.store(checker.state_count() as u64, Relaxed);
-        if control.stopped().is_some() {
+        if control.stopped().is_some() && !is_finished {
             checker.model().is_stopped.store(true, Relaxed);
         }
     }

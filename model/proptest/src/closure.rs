@@ -1,0 +1,61 @@
+//! A user's closure, and the servers on which it is checked.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use proptest::test_runner::TestCaseResult;
+use raft_checker::cluster::Cluster;
+use raft_checker::evidence::mutants::Mutant;
+use raft_checker::runs::lenient::{Condition, Test, Variable};
+use raft_core::Paper;
+use raft_trace::Action;
+use raft_view::protocol::Protocol;
+
+use crate::coverage::Demand;
+use crate::history::Value;
+use crate::tally::Tally;
+
+type OfStates = dyn Fn(&Cluster) -> TestCaseResult + Send + Sync;
+type OfSteps = dyn Fn(&mut dyn Any, &Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync;
+
+#[derive(Clone)]
+pub(crate) enum Closure {
+    OfStates(Arc<OfStates>),
+    /// The first argument of `holds` is a history variable of the type of `initial`.
+    OfSteps {
+        initial: Arc<dyn Value>,
+        holds: Arc<OfSteps>,
+    },
+}
+
+/// What a check tests.
+#[derive(Clone)]
+pub(crate) struct Claim {
+    pub(crate) closure: Closure,
+    pub(crate) demands: Vec<Demand>,
+    pub(crate) mutant: Option<Mutant>,
+}
+
+impl Claim {
+    pub(crate) fn protocol(&self) -> &dyn Protocol {
+        self.mutant.as_ref().map_or(&Paper, |mutant| mutant)
+    }
+
+    /// Lends it as a test of single runs, which counts in `tally`.
+    pub(crate) fn with_test<T>(&self, tally: &Tally, work: impl FnOnce(Test<'_>) -> T) -> T {
+        // The built-in properties catch every mutant, which would hide whether the closure does.
+        let checks_built_in = self.mutant.is_none();
+        let work = |condition: Condition<'_>| {
+            work(Test { condition, checks_built_in, ..Test::of(self.protocol()) })
+        };
+        match &self.closure {
+            Closure::OfStates(holds) => work(Condition::OfStates(&|it| tally.judge(|| holds(it)))),
+            Closure::OfSteps { initial, holds } => {
+                work(Condition::OfSteps(&|variable: &mut Variable, before, action, after| {
+                    let history = variable.get_or_insert_with(|| (**initial).copy());
+                    tally.judge(|| holds(&mut **history, before, action, after))
+                }))
+            }
+        }
+    }
+}

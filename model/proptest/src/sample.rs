@@ -1,0 +1,164 @@
+//! A check in random runs: first the stored runs, then proptest's, and then the demands on their coverage.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use itertools::Itertools as _;
+use proptest::strategy::{Just, Strategy as _};
+use proptest::test_runner::Config;
+use raft_checker::config::QueriedConfig;
+use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::query::{Kind, Query};
+use raft_checker::runs::lenient::{Condition, LenientRun, Test};
+use raft_checker::runs::scope::Scope;
+use raft_explore::MAX_SERVERS;
+use raft_support::quantity::counted;
+use raft_trace::ClusterTrace;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::Protocol;
+
+use crate::configuration::{self, Configuration, describe_network};
+use crate::coverage::Demand;
+use crate::random_runs::{self, schedules, schedules_within};
+use crate::regressions::Regressions;
+use crate::runs::{Generated, Pass};
+use crate::seed::Seed;
+use crate::tally::Tally;
+
+/// The runs from which a sample is drawn.
+pub(crate) enum Population {
+    /// All runs of this many servers, with random settings.
+    Servers(u64),
+    Within(Arc<Scope>, Box<QueriedConfig>),
+}
+
+impl Population {
+    pub(crate) fn of_servers(servers: u64) -> Result<Population, String> {
+        if (1..=MAX_SERVERS as u64).contains(&servers) {
+            Ok(Population::Servers(servers))
+        } else {
+            Err(format!("expected 1 to {MAX_SERVERS} servers, not {servers}"))
+        }
+    }
+
+    pub(crate) fn of_config(config: &str, protocol: &dyn Protocol) -> Result<Population, String> {
+        let queried = Configuration::read(config)?.queried;
+        if queried.fairness != Fairness::default()
+            || queried.queries.iter().any(|it| it.kind == Kind::Liveness)
+        {
+            return Err("Random runs cannot check `liveness` or `[fairness]`.\n\
+                        Remove those keys, or use Property::search or `raftcheck check`."
+                .to_owned());
+        }
+        let scope = configuration::scope(&queried.config, protocol)?;
+        Ok(Population::Within(Arc::new(scope), Box::new(queried)))
+    }
+
+    fn contains(&self, trace: &ClusterTrace, protocol: &dyn Protocol) -> bool {
+        match self {
+            Population::Servers(servers) => {
+                (trace.settings.servers, trace.settings.spares) == (*servers, 0)
+            }
+            Population::Within(scope, _) => scope.contains(trace, protocol),
+        }
+    }
+
+    fn queries(&self, kind: Kind) -> Vec<Query> {
+        let Population::Within(_, queried) = self else { return Vec::new() };
+        queried.queries.iter().filter(|it| it.kind == kind).cloned().collect()
+    }
+
+    /// Returns the number of servers, and a sentence about any bounds.
+    fn describe(&self) -> (u64, Option<String>) {
+        match self {
+            Population::Servers(servers) => (*servers, None),
+            Population::Within(scope, queried) => {
+                let network = describe_network(&queried.config);
+                (scope.settings.servers, Some(format!("Within bounds, over {network}.")))
+            }
+        }
+    }
+}
+
+/// The parts of a configuration that some run must exercise, and that none has so far.
+struct Unexercised {
+    reachable: Vec<Query>,
+    properties: PropertySet,
+}
+
+impl Unexercised {
+    fn new(population: &Population, test: Test<'_>) -> Unexercised {
+        let properties = match population {
+            Population::Within(_, queried) if test.checks_built_in => queried.config.properties,
+            _ => None,
+        };
+        let reachable = population.queries(Kind::Reachable);
+        Unexercised { reachable, properties: properties.unwrap_or_default() }
+    }
+
+    fn remove(&mut self, run: &LenientRun<'_>) {
+        let protocol = run.test.protocol;
+        self.reachable
+            .retain(|it| it.first_evidence(&run.trace(String::new()), protocol).is_none());
+        self.properties = self.properties.without(PropertySet::tested_by(run.witnessed));
+    }
+
+    fn assess(&self) -> Result<(), String> {
+        let queries = self.reachable.iter().map(|it| format!("reached `{}`", it.text));
+        let properties = self.properties.iter().map(Property::name);
+        let all = queries.chain(properties.map(|it| format!("exercised the property {it}")));
+        let lines = all.map(|it| format!("VACUOUS: no run has {it}.\n")).join("");
+        if lines.is_empty() {
+            return Ok(());
+        }
+        Err(lines
+            + "Raise PROPTEST_CASES, use Property::search, or remove it from the configuration.")
+    }
+}
+
+/// Checks a test, which counts in `tally`, in random runs.
+///
+/// # Errors
+///
+/// The report of the failure.
+pub(crate) fn check(
+    population: &Population,
+    (test, tally): (Test<'_>, &Tally),
+    demands: &[Demand],
+    regressions: &Regressions,
+) -> Result<Pass, String> {
+    let mut config = Config::default();
+    if config.cases == 0 {
+        return Err("PROPTEST_CASES is 0, so nothing would be tested".to_owned());
+    }
+    let test = Test { invariants: &population.queries(Kind::Invariant), ..test };
+    let admits = |trace: &ClusterTrace| population.contains(trace, test.protocol);
+    let stored = regressions.replay(test, &admits)?;
+    // The demands are about the random runs alone.
+    tally.take();
+    let schedules = match population {
+        Population::Servers(servers) => schedules(Just((*servers, 0))).boxed(),
+        Population::Within(scope, _) => schedules_within(Arc::clone(scope)).boxed(),
+    };
+    let unexercised = RefCell::new(Unexercised::new(population, test));
+    let count_run = |run: &LenientRun<'_>| {
+        tally.end_run();
+        unexercised.borrow_mut().remove(run);
+    };
+    let seed = Seed::fix(&mut config);
+    seed.named_on_failure(|| {
+        let passed = random_runs::run_observed(config, &schedules, test, &count_run)
+            .map_err(|run| regressions.report(*run, &admits))?;
+        let coverage = tally.take();
+        let unit =
+            if matches!(test.condition, Condition::OfStates(_)) { "states" } else { "steps" };
+        let table = coverage.assess(unit, demands)?;
+        unexercised.borrow().assess()?;
+        let runs = counted(passed.len() as u64, "random run");
+        let (servers, bounds) = population.describe();
+        let what = format!("{runs} of {}.", counted(servers, "server"));
+        let notes = bounds.into_iter().chain([seed.to_string()]).collect();
+        let generated = Generated::Schedules(passed, seed);
+        Ok(Pass { what, notes, table, coverage, stored, generated })
+    })
+}

@@ -1,0 +1,113 @@
+//! Checks a configuration's own claims as `raftcheck check` does: its queries, the built-in properties, and that none of
+//! them is vacuous.
+
+use std::sync::Arc;
+
+use itertools::Itertools as _;
+use raft_checker::check::{
+    Checked, LivenessReport, Options, QueryReport, Strategy, Task, Verdict, check_task,
+};
+use raft_checker::config::QueriedConfig;
+use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::query::Kind;
+use raft_checker::runs::lenient::Test;
+use raft_explore::any_network::Scale;
+use raft_support::text_width::wrap;
+use raft_trace::ClusterTrace;
+use raft_view::properties::PropertySet;
+
+use crate::closure::Claim;
+use crate::configuration::describe_network;
+use crate::progress::{MAX_STATES, supervised, threads};
+use crate::report::{describe_end, describe_query};
+
+/// Returns sentences about what holds, and under which assumptions.
+///
+/// # Errors
+///
+/// The report, unless the verdict is HOLDS.
+pub(crate) fn check(queried: &QueriedConfig, claim: &Claim) -> Result<Vec<String>, String> {
+    let mut task = Task::new(queried);
+    if let Some(mutant) = &claim.mutant {
+        task.mutant = Some(Arc::new(mutant.clone()));
+        task.skipped = PropertySet::all();
+    }
+    let options =
+        Options { strategy: Strategy::Level, threads: threads(), symmetry: true, network: None };
+    let checked = supervised(MAX_STATES, |control| {
+        check_task(&task, options, &Scale::default(), control, &mut |_| {})
+    });
+    let checked = checked.map_err(|error| error.to_string())?;
+    match checked.report.verdict {
+        Verdict::Holds => Ok(describe_pass(queried, &checked)),
+        Verdict::Violated => Err(describe_violation(&checked, claim)),
+        Verdict::Vacuous => Err(describe_vacuity(&checked)),
+        Verdict::Incomplete => {
+            let reason = checked.report.incomplete_because.unwrap_or("the search did not finish");
+            Err(wrap(&format!("INCOMPLETE: {reason}. Lower the bounds."), ""))
+        }
+    }
+}
+
+fn describe_pass(queried: &QueriedConfig, checked: &Checked) -> Vec<String> {
+    let mut notes = Vec::new();
+    if !checked.queries.is_empty() {
+        let network = describe_network(&queried.config);
+        notes.push(format!("The configuration's queries hold over {network}."));
+    }
+    let of_queries = checked.queries.iter().map(|it| (&*it.query.text, it.liveness.as_ref()));
+    for (name, report) in of_queries.chain([("can-recover", checked.recovery.as_ref())]) {
+        if let Some(LivenessReport { answer, assumption, .. }) = report {
+            let is_sure = *answer == Answer::EveryFairRun;
+            let when = if is_sure { "in every fair run" } else { "only with probability 1" };
+            notes.extend([format!("`{name}` holds {when}."), assumption.clone()]);
+        }
+    }
+    notes.extend(checked.queries.iter().flat_map(|it| it.notes.clone()).unique());
+    if checked.is_mutant_idle {
+        notes.push("The mutant changes no step within these bounds.".to_owned());
+    }
+    if checked.lines_skipped_by_mutant > 0 {
+        notes.push(
+            "The mutant makes a part of the script impossible, which was skipped.".to_owned(),
+        );
+    }
+    notes
+}
+
+fn describe_violation(checked: &Checked, claim: &Claim) -> String {
+    let show = |trace: Option<&ClusterTrace>, what: &str, details: &str| {
+        let Some(ClusterTrace { settings, actions, .. }) = trace else {
+            return format!("X {what}:\n    {details}");
+        };
+        let test = Test { checks_built_in: false, ..Test::of(claim.protocol()) };
+        describe_end(&test.run_actions(settings, actions), what, details)
+    };
+    let is_violated = |it: &&QueryReport| it.verdict == Verdict::Violated;
+    let report = if let Some(QueryReport { query, run, values, .. }) =
+        checked.queries.iter().find(is_violated)
+    {
+        let what = match query.kind {
+            Kind::Liveness => "A liveness property is violated if the faults end",
+            _ => "An invariant is violated",
+        };
+        show(run.as_ref(), what, &describe_query(&query.text, values))
+    } else {
+        let (property, violation) = (checked.report.property, checked.report.violation.as_ref());
+        let details = property.map(|it| format!("{}: {}", it.name(), it.sentence()));
+        let details = wrap(&details.unwrap_or_default(), "");
+        show(violation.map(|it| &it.trace), "A built-in property is violated", &details)
+    };
+    format!(
+        "The configuration is VIOLATED.\n\n{report}\n`raftcheck check` explains this in detail."
+    )
+}
+
+fn describe_vacuity(checked: &Checked) -> String {
+    let of_query = |it: &QueryReport| Some(format!("`{}`: {}", it.query.text, it.reason.as_ref()?));
+    let missed = checked.report.properties_missed.iter();
+    let reasons = (checked.idle_actions.iter().cloned())
+        .chain(checked.queries.iter().filter_map(of_query))
+        .chain(missed.map(|it| format!("the bounds never exercise the property {}", it.name())));
+    reasons.map(|it| wrap(&format!("VACUOUS: {it}."), "")).join("\n")
+}
