@@ -1,12 +1,13 @@
 //! Replays the runs of a property test on the production node, without injecting faults.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fmt;
 
 use raft_checker::cluster::Cluster;
 use raft_checker::control::Control;
 use raft_core::{AppendOutcome, Message, Paper};
-use raft_trace::{Action, ClusterTrace, Envelope};
+use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 
 use crate::Found;
 use crate::lockstep::timer_runs;
@@ -14,6 +15,12 @@ use crate::refinement_mapping::Refinement;
 use crate::server_projection::Projected;
 use crate::show;
 use crate::trace_replay::{BadTrace, Effort, ReplayCounts, with_model_snapshots};
+
+thread_local! {
+    /// The mapping of the last run, for its disks after a first start. All runs of a search have the same settings, and
+    /// are so short that formatting those disks again would take longer than the steps.
+    static LAST_REFINEMENT: Cell<Option<(Settings, Refinement)>> = const { Cell::new(None) };
+}
 
 /// The reason why a run was not replayed to its end. `Display` shows it, with the values of both sides.
 #[derive(Clone, Debug)]
@@ -38,10 +45,12 @@ pub enum ReplayError {
 /// The first divergence of the first server that diverges, or the reason why the model cannot perform the run.
 pub fn production_node(run: &ClusterTrace) -> Result<(), ReplayError> {
     let run = with_model_snapshots(&without_idle_steps(run)).map_err(ReplayError::BadTrace)?;
-    let (refinement, control) = (Refinement::default(), Control::default());
+    let last = LAST_REFINEMENT.take().filter(|(settings, _)| *settings == run.settings);
+    let (refinement, control) = (last.map(|it| it.1).unwrap_or_default(), Control::default());
     let found = Projected::of(&run).iter().find_map(|server| {
         server.replay(&refinement, Effort::default(), &control, &mut ReplayCounts::default())
     });
+    LAST_REFINEMENT.set(Some((run.settings, refinement.without_snapshots())));
     found.map_or(Ok(()), |it| Err(ReplayError::Differs(Box::new(it))))
 }
 
