@@ -1,27 +1,49 @@
-//! Opens a configuration in stateright's Explorer: `cargo run --example explorer [CONFIG] [PORT]`.
+//! Opens a configuration in stateright's Explorer. `USAGE` lists the arguments.
 
 use std::error::Error;
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::ExitCode;
 
-use raft_checker::config::Catalog;
+use raft_checker::config::{Catalog, Network};
 use raft_checker::stateright_model::StaterightModel;
 use stateright::Model as _;
 
+const USAGE: &str = "\
+usage: cargo run --example explorer -- [CONFIG] [PORT] [--all] [--bounded]
+  CONFIG     a built-in configuration or a file (default: figure-3)
+  PORT       0 selects a free port (default: 3000)
+  --all      lists every property, not only those of Figure 3
+  --bounded  uses the bounded network instead of the configuration's own";
+
 fn main() -> ExitCode {
     let Err(error) = serve() else { return ExitCode::SUCCESS };
-    eprintln!("error: {error}\nusage: cargo run --example explorer [CONFIG] [PORT]");
+    eprintln!("error: {error}\n{USAGE}");
     ExitCode::from(2)
 }
 
 fn serve() -> Result<(), Box<dyn Error>> {
-    let mut args = std::env::args().skip(1);
-    let config = Catalog::embedded()?.find(&args.next().unwrap_or("figure-3".to_owned()))?;
+    let mut args: Vec<String> = std::env::args().skip(1).collect();
+    let mut flag = |name: &str| args.extract_if(.., |it| it == name).count() > 0;
+    let (lists_all, is_bounded) = (flag("--all"), flag("--bounded"));
+    if let Some(unknown) = args.iter().find(|it| it.starts_with("--")).or(args.get(2)) {
+        return Err(format!("unexpected argument {unknown:?}").into());
+    }
+    let name = args.first().map_or("figure-3", String::as_str).to_owned();
     let port =
-        args.next().map_or(Ok(3000), |it| it.parse()).map_err(|_| "the port is no number")?;
+        args.get(1).map_or(Ok(3000), |it| it.parse()).map_err(|_| "the port is no number")?;
+    let mut queried = Catalog::embedded()?.choose_with_queries(&[name], None)?.remove(0);
+    if is_bounded {
+        queried.config.network = Network::Bounded;
+    }
+    queried.config.check_script()?;
+    let (name, in_flight) = (queried.config.name.clone(), queried.config.bounds.in_flight);
+    let model = StaterightModel::with_queries(queried)?;
+    let model = if lists_all { model } else { model.naming_only_figure_3() };
     // Stateright panics if the port is taken, and does not say which one it got for 0.
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?.local_addr()?;
-    println!("http://{address}/ shows {}. Ctrl-C ends it.", config.name);
-    StaterightModel::new(config).checker().serve(address);
+    println!(
+        "http://{address}/ shows {name}, with at most {in_flight} messages in flight. Ctrl-C ends it."
+    );
+    model.checker().serve(address);
     Ok(())
 }

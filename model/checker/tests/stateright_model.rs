@@ -1,9 +1,9 @@
 //! The plain model, as users of stateright see it.
 
 use raft_checker::check::{Options, Strategy, check};
-use raft_checker::config::BoundedConfig;
+use raft_checker::config::{BoundedConfig, QueriedConfig};
 use raft_checker::control::Control;
-use raft_checker::stateright_model::StaterightModel;
+use raft_checker::stateright_model::{StaterightModel, Unsupported};
 use raft_view::properties::{Property, Witness};
 use stateright::{Checker as _, Expectation, Model as _};
 
@@ -54,4 +54,62 @@ fn it_finds_the_witnesses_of_our_own_search() {
     let checker = model(file).with_witnesses(Witness::ALL).checker().spawn_dfs().join();
     let found = Witness::ALL.into_iter().filter(|it| checker.discovery(it.name()).is_some());
     assert_eq!(found.collect::<Vec<_>>(), ours);
+}
+
+const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0, reads = 1, in_flight = 2 }";
+
+fn with_queries(file: &str) -> Result<StaterightModel, Unsupported> {
+    StaterightModel::with_queries(QueriedConfig::parse("test.toml".as_ref(), file).unwrap())
+}
+
+#[test]
+fn a_query_has_a_discovery_exactly_if_the_checker_finds_its_goal() {
+    for (key, query, is_found) in [
+        ("invariants", "forall server s: s commit = 0", true),
+        ("invariants", "forall server s: s commit <= s last", false),
+        ("invariants", "not read served", true),
+        ("invariants", "not stale read served", false),
+        ("invariants", "forall server s: s term = old s term", true),
+        ("invariants", "forall server s: s term >= old s term", false),
+        ("reachable", "n2 leads", true),
+        ("reachable", "n2 term = 2", false),
+    ] {
+        let model = with_queries(&format!("{key} = [{query:?}]\n{TINY}")).unwrap();
+        let checker = model.checker().spawn_bfs().join();
+        let mut found = checker.discoveries().into_keys().collect::<Vec<_>>();
+        found.sort_unstable();
+        let (name, mut expected) = (format!("query 1: {query}"), Vec::new());
+        expected.extend((is_found && key == "invariants").then_some("every property holds"));
+        expected.extend(is_found.then_some(name.as_str()));
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn an_invariant_that_only_the_script_violates_fails() {
+    let file = "servers = 1\nnetwork = 'bounded'\nscript = ['n1 election timeout']\ninvariants = ['n1 leads']";
+    let checker = with_queries(file).unwrap().checker().spawn_bfs().join();
+    assert!(checker.discovery("query 1: n1 leads").is_some());
+}
+
+#[test]
+fn a_configuration_that_it_cannot_check_is_refused() {
+    for (file, reason) in [
+        ("servers = 2", Unsupported::AnyNetwork),
+        ("network = 'bounded'\nliveness = ['eventually n1 leads']", Unsupported::Liveness),
+        ("network = 'bounded'\nrecover = true\nfairness.every-run = true", Unsupported::Liveness),
+    ] {
+        assert_eq!(with_queries(file).err(), Some(reason), "{file}");
+    }
+}
+
+#[test]
+fn with_only_figure_3_named_every_other_property_is_still_checked() {
+    let model = model("servers = 2").naming_only_figure_3();
+    assert_eq!(model.properties().len(), 1 + 5);
+    for property in Property::ALL {
+        let mut state = model.init_states().remove(0);
+        state.broken.insert(property);
+        assert!(!(model.property("every property holds").condition)(&model, &state));
+    }
 }

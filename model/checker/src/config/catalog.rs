@@ -146,7 +146,8 @@ impl Catalog {
         Ok(once)
     }
 
-    /// Returns the configuration with this name. If `name` is the path of a file, reads that file instead.
+    /// Returns the configuration with this name, **without its queries**, which
+    /// [`choose_with_queries`](Catalog::choose_with_queries) keeps. If `name` is the path of a file, reads that file instead.
     ///
     /// # Errors
     ///
