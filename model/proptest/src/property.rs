@@ -169,8 +169,8 @@ impl Property {
     }
 
     /// Checks it like [`check_runs`](Property::check_runs), but in random runs of a configuration: with its settings,
-    /// script, bounds and network. `config` is as for [`search`](Property::search). Its invariants must hold, and its
-    /// `reachable` queries and its `properties` must be exercised by some run.
+    /// script, bounds and network. `config` is as for [`search`](Property::search). Its invariants must hold, and some
+    /// run must reach each of its `reachable` queries. A pass names the `properties` that no run has exercised.
     ///
     /// # Panics
     ///

@@ -13,6 +13,7 @@ use raft_checker::runs::lenient::{Condition, LenientRun, Test};
 use raft_checker::runs::scope::Scope;
 use raft_explore::MAX_SERVERS;
 use raft_support::quantity::counted;
+use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
@@ -80,7 +81,7 @@ impl Population {
     }
 }
 
-/// The parts of a configuration that some run must exercise, and that none has so far.
+/// The parts of a configuration that some run should exercise, and that none has so far.
 struct Unexercised {
     reachable: Vec<Query>,
     properties: PropertySet,
@@ -103,16 +104,20 @@ impl Unexercised {
         self.properties = self.properties.without(PropertySet::tested_by(run.witnessed));
     }
 
-    fn assess(&self) -> Result<(), String> {
-        let queries = self.reachable.iter().map(|it| format!("reached `{}`", it.text));
-        let properties = self.properties.iter().map(Property::name);
-        let all = queries.chain(properties.map(|it| format!("exercised the property {it}")));
-        let lines = all.map(|it| format!("VACUOUS: no run has {it}.\n")).join("");
-        if lines.is_empty() {
-            return Ok(());
+    /// Returns a note about the properties. They are demanded of a search, and a sample may miss one by chance.
+    ///
+    /// # Errors
+    ///
+    /// A report, if a query was not reached.
+    fn assess(&self) -> Result<Option<String>, String> {
+        if self.reachable.is_empty() {
+            let names = self.properties.iter().map(Property::name).join(", ");
+            return Ok((!names.is_empty())
+                .then(|| format!("No run has exercised these properties: {names}.")));
         }
-        Err(lines
-            + "Raise PROPTEST_CASES, use Property::search, or remove it from the configuration.")
+        let line = |it: &Query| wrap(&format!("VACUOUS: no run has reached `{}`.", it.text), "");
+        let lines = self.reachable.iter().map(line).join("\n");
+        Err(format!("{lines}\nRaise PROPTEST_CASES or the bounds, or use Property::search."))
     }
 }
 
@@ -153,11 +158,11 @@ pub(crate) fn check(
         let unit =
             if matches!(test.condition, Condition::OfStates(_)) { "states" } else { "steps" };
         let table = coverage.assess(unit, demands)?;
-        unexercised.borrow().assess()?;
+        let untested = unexercised.borrow().assess()?;
         let runs = counted(passed.len() as u64, "random run");
         let (servers, bounds) = population.describe();
         let what = format!("{runs} of {}.", counted(servers, "server"));
-        let notes = bounds.into_iter().chain([seed.to_string()]).collect();
+        let notes = bounds.into_iter().chain([seed.to_string()]).chain(untested).collect();
         let generated = Generated::Schedules(passed, seed);
         Ok(Pass { what, notes, table, coverage, stored, generated })
     })

@@ -31,18 +31,19 @@ fn true_queries_pass_both_engines() {
 }
 
 #[test]
-fn a_query_or_property_that_is_never_exercised_fails_both_engines() {
-    for (keys, part) in [
-        ("reachable = ['n1 term = 2']", "n1 term = 2"),
-        ("properties = ['leader-completeness']", "leader-completeness"),
-    ] {
-        let config = with(keys);
-        for message in
-            [failure(|| anything().search(&config)), failure(|| anything().check_runs_in(&config))]
-        {
-            assert!(message.starts_with("VACUOUS") && message.contains(part), "{message}");
-        }
+fn a_query_that_is_never_reached_fails_both_engines() {
+    let config = with("reachable = ['n1 term = 2']");
+    for message in
+        [failure(|| anything().search(&config)), failure(|| anything().check_runs_in(&config))]
+    {
+        assert!(message.starts_with("VACUOUS") && message.contains("n1 term = 2"), "{message}");
     }
+}
+
+#[test]
+fn a_required_property_that_is_never_exercised_fails_a_search() {
+    let message = failure(|| anything().search(&with("properties = ['leader-completeness']")));
+    assert!(message.starts_with("VACUOUS") && message.contains("leader-completeness"), "{message}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use raft_proptest::check_runs;
 
-use crate::one_leader;
+use crate::{TINY, anything, one_leader};
 
 /// Runs the test below with a variable, in an empty directory. Returns its output, and whether it stored a run.
 fn with(variables: &[(&str, &str)]) -> (String, bool) {
@@ -31,6 +31,19 @@ fn a_property_is_checked() {
         if is_false { one_leader(cluster) } else { Ok(()) }
     });
     assert!(states.get() > 0);
+}
+
+#[test]
+fn a_sample_names_the_required_properties_that_it_has_not_exercised() {
+    if std::env::var_os("IN_CHILD").is_some() {
+        anything().check_runs_in(&format!("properties = ['leader-completeness']\n{TINY}"));
+        return;
+    }
+    let name = "environment::a_sample_names_the_required_properties_that_it_has_not_exercised";
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    let output = child.args(["--exact", name]).env("IN_CHILD", "1").output().unwrap();
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success() && text.contains("properties: leader-completeness."), "{text}");
 }
 
 const FALSE: (&str, &str) = ("FALSE_PROPERTY", "1");

@@ -188,8 +188,8 @@ fn warn(path: &Path, words: &str) {
 const ORPHAN: &str = "No test tries these stored runs, because the package has no source file of that name with a \
     property. Move them to the directory of their test's file, or remove them.";
 
-const NOT_ADMITTED: &str = "This stored run is not tried, because its settings or steps are outside the bounds of a \
-    check. Unless another check in that source file has such bounds, add one, or remove the run.";
+const NOT_ADMITTED: &str = "This stored run is not tried by a check, because it is outside that check's size or \
+    bounds. If no other check in its source file tries it, add one that does, or remove the run.";
 
 const STALE: &str = "so it can no longer be replayed in full. That is expected if a fix prevents those steps. \
     Otherwise it may no longer reach its bug: restore the bug to store a new run, and remove this one.";
