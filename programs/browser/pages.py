@@ -9,6 +9,7 @@ is missing. README.md beside this file says what is tested.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import pathlib
@@ -752,16 +753,42 @@ def stepper_says_that_the_server_is_gone(browser):
 # Stateright's Explorer, which the example `explorer` serves.
 
 
-@test
-def the_explorer_shows_named_properties_readable_states_and_the_diagram(browser):
-    command = [browser.programs / "examples/explorer", "figure-3", "0"]
+@contextlib.contextmanager
+def explorer(browser, config, *flags):
+    command = [browser.programs / "examples/explorer", config, "0", *flags]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             url = re.match(r"http://127\.0\.0\.1:\d+/", process.stdout.readline()).group(0)
             wait(lambda: is_served(url), bool, "is served")
-            explore(browser, browser.open(url))
+            page = browser.open(url)
+            wait(page.locator(".main-flex-left").inner_text, lambda text: "election-safety" in text, "has loaded")
+            yield page
         finally:
             process.kill()
+
+
+@test
+def the_explorer_shows_named_properties_readable_states_and_the_diagram(browser):
+    with explorer(browser, "figure-3") as page:
+        explore(browser, page)
+
+
+@test
+def the_explorer_lists_the_properties_beyond_figure_3_only_on_request(browser):
+    for flags in ((), ("--all",)):
+        with explorer(browser, "figure-3", *flags) as page:
+            equal("Always vote-once" in page.locator(".main-flex-left").inner_text(), bool(flags))
+
+
+@test
+def the_explorer_finds_a_counterexample_to_a_false_invariant(browser):
+    with tempfile.TemporaryDirectory() as folder:
+        config = pathlib.Path(folder, "false.toml")
+        config.write_text('servers = 2\ninvariants = ["n1 commit = 0"]\nbounds = { terms = 1, commands = 0 }\n')
+        with explorer(browser, config, "--bounded") as page:
+            page.get_by_role("button", name="Run to completion").click()
+            found = "Counterexample found: Always query 1: n1 commit = 0"
+            wait(page.locator(".main-flex-left").inner_text, lambda text: found in text, "refutes it")
 
 
 def is_served(url):
@@ -774,12 +801,16 @@ def is_served(url):
 
 def explore(browser, page):
     left, right = page.locator(".main-flex-left"), page.locator(".main-flex-right")
-    wait(left.inner_text, lambda text: "Always election-safety" in text, "lists the properties")
+    contains(left.inner_text(), "Always election-safety")
     contains(left.inner_text(), "Sometimes two-leaders-of-different-terms")
     election = ("n1 election timeout", "lost n1->n3 vote? t1 log start", "n2 <- n1 vote? t1 log start", "n1 <- n2 vote t1")
     for action in ("Init 0", *election):
         left.locator("ul").last.get_by_text(action, exact=True).click()
         wait(left.locator(".is-selected-state").inner_text, lambda text, action=action: text == action, "is taken")
+        choices = left.locator("ul").last
+        wait(choices.inner_text, bool, "has next steps")
+        box = choices.bounding_box()
+        check(box["y"] + box["height"] <= page.viewport_size["height"], "the next steps are below the first screen")
     contains(right.inner_text(), "n1 L1 [-1] c0")
     contains(right.locator("svg").text_content(), "vote t1")
     check(right.locator("svg").bounding_box()["height"] > 100, "the diagram is not visible")

@@ -44,6 +44,11 @@ fn serve() -> Result<(), Box<dyn Error>> {
     println!(
         "http://{address}/ shows {name}, with at most {in_flight} messages in flight. Ctrl-C ends it."
     );
+    if !lists_all {
+        println!(
+            "It lists Figure 3. --all adds the other properties, and the witnesses that they require."
+        );
+    }
     model.checker().serve(address);
     Ok(())
 }
