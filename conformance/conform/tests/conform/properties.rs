@@ -15,6 +15,14 @@ fn the_tutorial_shows_the_test_that_runs() {
 }
 
 #[test]
+fn the_tutorial_shows_the_property_about_acknowledged_commands_in_at_most_25_lines() {
+    let page = std::fs::read_to_string(repository("docs/regression-tests.md")).unwrap();
+    let (property, tests) = include_str!("acknowledged.rs").split_once("\nconst ").unwrap();
+    assert!(page.contains(property) && page.contains(tests));
+    assert!(property.lines().count() <= 25);
+}
+
+#[test]
 fn a_run_that_the_model_cannot_perform_is_no_pass() {
     let runs = Property::of_states(|_| Ok(())).regressions(None).search("servers = 1");
     runs.replay_on(|run| {
