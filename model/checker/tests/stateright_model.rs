@@ -86,6 +86,14 @@ fn a_query_has_a_discovery_exactly_if_the_checker_finds_its_goal() {
 }
 
 #[test]
+fn a_served_read_is_remembered_in_later_states() {
+    let file = "servers = 1\nnetwork = 'bounded'\nreachable = ['later: read served and n1 is down']\n\
+        bounds = { terms = 1, commands = 0, reads = 1, crashes = 1 }";
+    let checker = with_queries(file).unwrap().checker().spawn_bfs().join();
+    assert!(checker.discovery("query 1: later").is_some());
+}
+
+#[test]
 fn an_invariant_that_only_the_script_violates_fails() {
     let file = "servers = 1\nnetwork = 'bounded'\nscript = ['n1 election timeout']\ninvariants = ['n1 leads']";
     let checker = with_queries(file).unwrap().checker().spawn_bfs().join();

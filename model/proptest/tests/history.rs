@@ -32,6 +32,10 @@ fn a_search_keeps_equal_clusters_with_different_histories_apart() {
         if let Action::ElectionTimeout { server } = action {
             order.push(server.0);
         }
+        prop_assert_eq!(
+            order.len(),
+            after.nodes().filter(|it| it.voted_for == Some(it.id())).count()
+        );
         if matches!(action, Action::Drop(_)) && after.network.is_empty() {
             label(&format!("{order:?}"));
         }
