@@ -147,7 +147,8 @@ impl Catalog {
     }
 
     /// Returns the configuration with this name, **without its queries**, which
-    /// [`choose_with_queries`](Catalog::choose_with_queries) keeps. If `name` is the path of a file, reads that file instead.
+    /// [`choose_with_queries`](Catalog::choose_with_queries) keeps. If `name` is the path of a file, reads that file
+    /// instead.
     ///
     /// # Errors
     ///
