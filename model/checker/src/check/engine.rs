@@ -1,8 +1,9 @@
 //! Chooses the search for a task, and turns the results of the [merged search](crate::search::merged) into verdicts.
 //!
 //! The merged search over-approximates. So it can show that something never happens, but everything that it finds is
-//! only a *suspicion*: a violation, or a witness that the verdict depends on. Random runs try to confirm a suspicion, and
-//! then a finer key tries to clear it. If one is left, the exact search decides, as far as the limits allow.
+//! only a *suspicion*: a violation, or a witness that the verdict depends on. Random runs and a short exact search try to
+//! confirm a suspicion, and then a finer key tries to clear it. If one is left, the exact search decides, as far as the
+//! limits allow.
 
 use itertools::Itertools as _;
 use raft_explore::any_network::{Scale, SearchError};
@@ -30,6 +31,9 @@ use crate::search::simulation::{Aim, Simulated};
 
 /// The number of random steps after which the search for witnesses ends, if the verdict needs no further one.
 const MAX_STEPS_FOR_OPTIONAL_WITNESSES: u64 = 100_000;
+
+/// The exact search that tries to confirm a suspicion expands this many times the states of the one before the switch.
+const CONFIRMATION_FACTOR: u64 = 20;
 
 /// The properties that are checked by running a schedule forward from a whole state, which a cell does not have.
 const WITH_SCHEDULES: [Property; 3] =
@@ -152,6 +156,20 @@ impl Merging<'_> {
                     explored,
                     Some(MergedReport { counts_cells: true, unchecked, ..report }),
                 ));
+            }
+            let states = task.max_exact_states.saturating_mul(CONFIRMATION_FACTOR);
+            if !report.is_refined && states > 0 {
+                let exact = over_any_network(
+                    task,
+                    options,
+                    &Scale::default(),
+                    states,
+                    control,
+                    &mut |_| {},
+                )?;
+                if exact.violated {
+                    return Ok((exact, Some(MergedReport { suspicion: None, ..report })));
+                }
             }
         }
         Ok((

@@ -58,15 +58,24 @@ fn assert_same_verdict(found: &Checked, exact: &Checked, about: &str) {
     }
 }
 
-/// Random runs and the exact search can both find a violation that the cells have missed. Without random runs, the
+/// Random runs and the exact search can both find a violation that the cells have missed. Without them, the
 /// suspicion tells whether the cells have found it.
 fn assert_alarm(queried: &QueriedConfig, about: &str) {
     let mut task = task(queried, Engine::Merged);
-    task.max_random_steps = 0;
+    (task.max_random_steps, task.max_exact_states) = (0, 0);
     let Checked { report, merged, .. } = checked(&task);
     assert_eq!(report.verdict, Verdict::Violated, "{about}");
     let suspicion = merged.unwrap().suspicion.unwrap_or_default();
     assert!(suspicion.contains("may be violated"), "the suspicion is {suspicion:?} for {about}");
+}
+
+#[test]
+fn a_short_violation_that_random_runs_miss_is_found_before_the_finer_key() {
+    let queried = with_query("servers = 2\n", Kind::Invariant, "not (n2 commit = 1)");
+    let mut task = task(&queried, Engine::Merged);
+    task.max_random_steps = 0;
+    let Checked { report, merged, .. } = checked(&task);
+    assert_eq!((report.verdict, merged.unwrap().is_refined), (Verdict::Violated, false));
 }
 
 fn compare(file: &str, situations: &[&str]) {
