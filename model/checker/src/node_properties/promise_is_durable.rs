@@ -62,6 +62,22 @@ pub fn broken_by(envelope: &Envelope, disk: &PersistentState, process: &Process)
     }
 }
 
+/// Returns whether a message says something about its sender's log that is not true in the sender's memory either. No
+/// write could then make it true.
+pub(crate) fn is_untrue(Envelope { message, .. }: &Envelope, process: &Process) -> bool {
+    let last = process.node.log.last();
+    match message {
+        Message::RequestVote(request) => request.last_log != last,
+        Message::AppendEntriesReply(reply) => {
+            matches!(reply.outcome, AppendOutcome::Matched { match_index } if match_index > last.index)
+        }
+        Message::InstallSnapshotReply(reply) => {
+            matches!(reply.outcome, InstallOutcome::Covered { last_included_index: it } if it > last.index)
+        }
+        _ => false,
+    }
+}
+
 /// Returns whether the disk lacks the candidate's vote for itself or the log that it advertises.
 fn advertises_more(last_log: LogPosition, disk: &PersistentState, candidate: NodeId) -> bool {
     disk.voted_for != Some(candidate) || disk.log.last() != last_log

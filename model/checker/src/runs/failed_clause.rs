@@ -119,10 +119,12 @@ impl Observer for FailedEvent {
             }
             (Property::PromiseIsDurable, Event::MessageLeaves { envelope, disk, process }) => {
                 promise_is_durable::broken_by(envelope, disk, process).then(|| {
-                    format!(
-                        "`{}` leaves before its disk has what it says",
-                        describe_envelope(envelope)
-                    )
+                    let wrong = if promise_is_durable::is_untrue(envelope, process) {
+                        "misstates its sender's log. The message is wrong, not the disk"
+                    } else {
+                        "leaves before its disk has what it says"
+                    };
+                    format!("`{}` {wrong}", describe_envelope(envelope))
                 })
             }
             (
