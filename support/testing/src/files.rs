@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-/// Returns the absolute path of a file or folder of the repository.
+/// Returns the absolute path of a file or folder of the repository in which the test runs.
 pub fn repository(path: impl AsRef<Path>) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
-    root.expect("this crate is two folders below the root").join(path)
+    // A path that is compiled in would lead back to the original of a copied or moved clone.
+    let here = std::env::current_dir().expect("the current directory exists");
+    let root = here.ancestors().find(|it| it.join("specs/gate.toml").is_file());
+    root.expect("tests run in a clone").join(path)
 }
 
 /// Returns the paths of all traces in `specs/corpus` that replay exactly, sorted.
