@@ -4,8 +4,10 @@
 
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
+use raft_checker::runs::lenient::Test;
 use raft_checker::stateright_model::StaterightModel;
-use raft_trace::{Action, ClusterTrace};
+use raft_core::Paper;
+use raft_trace::{Action, ClusterTrace, Settings};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use stateright::Model;
@@ -22,6 +24,10 @@ const RUNS: u64 = 32;
 
 /// The maximum number of steps in a run.
 const MAX_STEPS: usize = 80;
+
+/// The number of runs of a configuration that gets no other test, and the phases of the generator in each.
+const FAR_RUNS: u64 = 64;
+const PHASES: u64 = 12;
 
 /// The numbers of runs and steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -41,13 +47,34 @@ pub fn walk(
 ) -> (Walks, Option<Found>) {
     let model = StaterightModel::new(config.clone());
     let prefix = raft_checker::search::bounded_cluster::script(config);
+    let run = |seed| prefix.iter().cloned().chain(random(&model, seed)).collect();
+    replay_runs(config, (RUNS, &run), refinement, control)
+}
+
+/// Like [`walk`], but with longer runs from the generator of the property tests. They have the configuration's settings,
+/// and go beyond its bounds.
+pub(crate) fn walk_far(
+    config: &BoundedConfig,
+    refinement: &Refinement,
+    control: &Control,
+) -> (Walks, Option<Found>) {
+    replay_runs(config, (FAR_RUNS, &|seed| generated(&config.settings, seed)), refinement, control)
+}
+
+fn generated(settings: &Settings, seed: u64) -> Vec<Action> {
+    let phases: Vec<u64> = (0..PHASES).map(|phase| stable_hash((seed, phase))).collect();
+    Test::of(&Paper).run_phases(settings, seed, &phases).actions
+}
+
+fn replay_runs(
+    config: &BoundedConfig,
+    (runs, run): (u64, &dyn Fn(u64) -> Vec<Action>),
+    refinement: &Refinement,
+    control: &Control,
+) -> (Walks, Option<Found>) {
     let mut walks = Walks::default();
-    for number in 0..RUNS {
-        if control.stopped().is_some() {
-            break;
-        }
-        let run = random(&model, stable_hash((&config.name, number)));
-        let actions = prefix.iter().cloned().chain(run).collect();
+    for number in (0..runs).take_while(|_| control.stopped().is_none()) {
+        let actions = run(stable_hash((&config.name, number)));
         let about = format!("random run {number} of {}", config.name);
         let trace = ClusterTrace { settings: config.settings.clone(), about, actions };
         walks.runs += 1;
@@ -89,4 +116,28 @@ pub(crate) fn random(model: &StaterightModel, seed: u64) -> Vec<Action> {
         done.push(action);
     }
     done
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use raft_checker::config::Catalog;
+    use raft_checker::evidence::coverage::ACTIONS;
+    use raft_core::Message;
+    use raft_view::notation::action_kind;
+
+    use super::*;
+
+    #[test]
+    fn the_runs_of_a_large_configuration_have_its_features_and_batches() {
+        let settings = Catalog::embedded().unwrap().find("production-3").unwrap().settings;
+        let actions: Vec<Action> =
+            (0..FAR_RUNS).flat_map(|it| generated(&settings, stable_hash(it))).collect();
+        let kinds: BTreeSet<_> = actions.iter().map(action_kind).collect();
+        // All kinds except the three that need a queued disk or a separate state machine.
+        assert_eq!(kinds.len(), ACTIONS.len() - 3, "{kinds:?}");
+        let is_batch = |it: &Action| matches!(it, Action::Deliver(it) if matches!(&it.message, Message::AppendEntries(it) if it.entries.len() > 2));
+        assert!(actions.iter().any(is_batch));
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use raft_checker::check::{Options, Strategy, check_and_look};
-use raft_checker::config::{Catalog, Tier};
+use raft_checker::config::{Catalog, Engine, Tier};
 use raft_checker::control::Control;
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Class, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
@@ -117,10 +117,13 @@ fn what_is_written_is_read() {
 
 #[test]
 fn the_baseline_of_the_repository_has_every_configuration_of_the_smoke_tier() {
-    let path = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/baseline.toml"));
+    let path = &raft_testing::repository("specs/baseline.toml");
     let baseline = Baseline::read(path).expect("it is one");
     let catalog = Catalog::embedded().expect("they are correct");
-    for config in catalog.choose(&[], Some(Tier::Smoke)).expect("there are some") {
+    let defaults = catalog.choose_with_queries(&[], Some(Tier::Smoke)).expect("there are some");
+    for config in
+        defaults.into_iter().filter(|it| it.engine != Some(Engine::Merged)).map(|it| it.config)
+    {
         assert!(baseline.get(&config.name, config.network).is_some(), "{}", config.name);
     }
     let text = std::fs::read_to_string(path).expect("it is there");

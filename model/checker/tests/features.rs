@@ -1,7 +1,7 @@
 //! Every two features of Raft are explored together, and the page about them is up to date.
 
-use raft_checker::config::Catalog;
-use raft_checker::config::features::{page, pairs};
+use raft_checker::config::features::{Feature, page, pairs};
+use raft_checker::config::{Catalog, Tier};
 use raft_testing::assert_golden;
 
 #[test]
@@ -13,6 +13,23 @@ fn every_two_features_are_in_one_cluster_of_some_configuration() {
         .map(|([one, other], _)| format!("{} with {}", one.name(), other.name()))
         .collect();
     assert!(missing.is_empty(), "no configuration has {}", missing.join(", "));
+}
+
+#[test]
+fn every_two_features_meet_in_a_default_cluster_with_the_settings_of_production() {
+    let mut defaults = Catalog::embedded().unwrap().tier(Tier::Smoke);
+    defaults.retain(|it| it.name.starts_with("production-"));
+    for (pair, have) in
+        pairs(&defaults).into_iter().filter(|it| !it.0.contains(&Feature::FourServers))
+    {
+        // A disk and a state machine belong to one server. All other features involve a quorum.
+        let is_local =
+            pair.contains(&Feature::QueuedDisk) || pair.contains(&Feature::SeparateApply);
+        assert!(
+            have.iter().any(|it| it.settings.servers >= if is_local { 2 } else { 3 }),
+            "{pair:?}"
+        );
+    }
 }
 
 #[test]

@@ -4,12 +4,14 @@
 //! result does not depend on the threads. A broken obligation says most, so only that ends the work. A step
 //! that only stalls is kept apart, and the search for an unsafe one goes on.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
 use fastrand::Rng;
 use raft_support::shard::Shard;
 use raft_view::protocol::Protocol;
+use rustc_hash::FxHasher;
 
 use crate::case::Case;
 use crate::choices::{Choices, Odometer};
@@ -27,6 +29,9 @@ const INPUTS_OF_A_SAMPLE: u64 = 16;
 
 /// One step of so many is also taken with its numbers moved far up.
 const STEPS_FOR_A_MOVED_ONE: u32 = 16;
+
+/// The number of shards whose outputs are hashed apart, so that a step that differs is sought only in a part of a slice.
+const HASHED_SHARDS: usize = 16;
 
 /// The means to watch an enumeration, and to stop it.
 #[derive(Debug, Default)]
@@ -68,6 +73,10 @@ pub struct Outcome {
     pub stopped: bool,
     /// How many of the steps were also taken with their numbers moved far up.
     pub moved: u64,
+    /// A hash of the nodes and effects that the steps yield, for each of so many [shards](Shard). It does not depend on
+    /// the threads, but means nothing after a failure or a stop.
+    #[doc(hidden)]
+    pub output_hashes: [u32; HASHED_SHARDS],
 }
 
 /// Judges every step of a size.
@@ -103,17 +112,18 @@ pub fn enumerate_shard(
     share(threads, watch, &|| {
         let (number, first) = next()?;
         let task = Task::new(size, number);
-        let outcome = shard.has(number).then(|| all_states(task, &first, protocol, watch));
+        let outcome =
+            shard.has(number).then(|| all_states(task, &first, protocol, watch).finish(number));
         Some((number, outcome.unwrap_or_default()))
     })
 }
 
-fn all_states(
-    mut task: Task<'_>,
+fn all_states<'s>(
+    mut task: Task<'s>,
     first: &Beginning,
     protocol: &dyn Protocol,
     watch: &Watch,
-) -> Outcome {
+) -> Task<'s> {
     Choices::each(|choices| {
         if let Some(server) = server(choices, task.size, first) {
             let judge = Judge::new(protocol, &server);
@@ -122,7 +132,7 @@ fn all_states(
         }
         !task.outcome.is_final() && !watch.stop.load(Relaxed)
     });
-    task.outcome
+    task
 }
 
 /// Judges random steps from about `states` random states of a size. The same seed gives the same steps.
@@ -163,7 +173,7 @@ pub fn sample_shard(
             task.outcome.states += 1;
             (0..INPUTS_OF_A_SAMPLE).all(|_| task.try_input(choices, &judge));
         }
-        Some((number, task.outcome))
+        Some((number, if shard.has(number) { task.finish(number) } else { task.outcome }))
     })
 }
 
@@ -173,11 +183,24 @@ struct Task<'s> {
     /// Chooses the steps that are moved, and their offsets. Each task has its own, so the threads decide nothing.
     random: Rng,
     outcome: Outcome,
+    /// Hashes the outputs of the steps, in their order.
+    outputs: FxHasher,
 }
 
 impl Task<'_> {
     fn new(size: &Size, seed: u64) -> Task<'_> {
-        Task { size, random: Rng::with_seed(seed), outcome: Outcome::default() }
+        let (outcome, outputs) = Default::default();
+        Task { size, random: Rng::with_seed(seed), outcome, outputs }
+    }
+
+    /// Returns the outcome of the task with this number.
+    #[expect(clippy::cast_possible_truncation, reason = "any bits of a hash will do")]
+    fn finish(mut self, number: u64) -> Outcome {
+        // The hashes of tasks are added up, and the fast hash is too linear for that.
+        let hash = BuildHasherDefault::<DefaultHasher>::default()
+            .hash_one((number, self.outputs.finish()));
+        self.outcome.output_hashes[number as usize % HASHED_SHARDS] = hash as u32;
+        self.outcome
     }
 
     /// Judges the step that the choices lead to, if they lead to one. Returns whether the work goes on.
@@ -194,6 +217,7 @@ impl Task<'_> {
     fn take(&mut self, stimulus: &Stimulus, judge: &Judge<'_>) -> Result<(), Fault> {
         self.outcome.steps += 1;
         let small = judge.take(stimulus, &mut |_| {})?;
+        small.hash(&mut self.outputs);
         if self.outcome.stall.is_none()
             && let Err(fault) = progress::judge(judge.protocol, judge.server, stimulus, &small)
         {
@@ -245,6 +269,9 @@ fn share(
             total.states += outcome.states;
             total.steps += outcome.steps;
             total.moved += outcome.moved;
+            for (sum, hash) in total.output_hashes.iter_mut().zip(outcome.output_hashes) {
+                *sum = sum.wrapping_add(hash);
+            }
             if let Some(failure) = outcome.failure
                 && (rank(failure.fault), number) < *failed
             {

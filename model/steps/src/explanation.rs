@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_core::{
-    Effect, Entry, Input, LeaderStability, LogWrite, Mark, Message, Node, Pace, Role, Write,
+    Effect, Entry, Input, LeaderStability, Limits, LogWrite, Mark, Message, Node, Pace, Role, Write,
 };
 use raft_trace::Action;
 use raft_view::View;
@@ -98,6 +98,10 @@ fn state(LoneServer { node, log }: &LoneServer) -> Vec<String> {
     let LeaderStability { pre_vote, check_quorum } = node.config.stability;
     first += if pre_vote { ", pre-vote on" } else { "" };
     first += if check_quorum { ", check quorum on" } else { "" };
+    let (Limits { batch, window, .. }, usual) = (node.config.limits, Limits::default());
+    if node.is_leader() && (batch, window) != (usual.batch, usual.window) {
+        let _ = write!(first, ", batch {batch}, window {window}");
+    }
     let mut lines = vec![first];
     let replaced = up_to(log, node.log.snapshot().last_included_index);
     lines.extend((!replaced.is_empty()).then(|| format!("its snapshot has {}", entries(replaced))));

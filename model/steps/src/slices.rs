@@ -203,5 +203,11 @@ fn mixes() -> Vec<Row> {
         ("repeated-reads", "two reads share an id", Size { reads: 2, ..Size::new(2, 1, 1, &[
             Leader, Commit, Lag, RepeatedReads, LocalInputs, AckInputs,
         ]) }),
+        ("stable-probes", "check quorum: windows, snapshots", Size { paces: 1, limits: 2, ..Size::new(2, 3, 1, &[
+            Leader, Snapshots, Matches, Stability, LocalInputs, AckInputs,
+        ]) }),
+        ("stable-reads", "check quorum: pending reads", Size { reads: 1, ..Size::new(3, 1, 1, &[
+            Leader, Commit, Stability, Transfers, LocalInputs, AckInputs,
+        ]) }),
     ]
 }

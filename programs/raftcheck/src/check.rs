@@ -85,8 +85,8 @@ pub(crate) fn run_watched(
     let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
     let (catalog, registry) = (Catalog::open(folder)?, raft_checker::evidence::mutants::all());
     let mut chosen = chosen_configs::choose(&catalog, args)?;
-    let compares = args.baseline.is_some() || args.transitions.is_some();
-    let tier = args.tier.map(Tier::from).filter(|_| compares && folder.is_none());
+    let tier = args.tier.map(Tier::from).or(args.names.is_empty().then_some(Tier::Smoke));
+    let tier = tier.filter(|_| args.transitions.is_some() && folder.is_none());
     let skipped = skip_merged(&mut chosen, &args.names, tier);
     let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
     let warnings = configs.iter().map(|it| chosen_configs::check_script(it, args));

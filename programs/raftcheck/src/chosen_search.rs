@@ -26,6 +26,10 @@ impl ChosenSearch<'_> {
         task.skipped = self.args.bounds.except.iter().copied().collect();
         task.counts_actions = self.args.coverage;
         task.engine = match self.args.engine().or(queried.engine) {
+            // The baseline leaves out the built-in configurations that are too large for the exact search.
+            Some(Engine::Merged) if self.only_compares() && self.is_built_in(&queried.config) => {
+                Engine::Merged
+            }
             _ if self.option_for_exact_search().is_some() => Engine::Exact,
             Some(engine) => engine,
             None if self.is_built_in(&queried.config) => Engine::Exact,
@@ -70,6 +74,10 @@ impl ChosenSearch<'_> {
             Some(Failure::NeedsExactSearch { config: it.config.name.clone(), what })
         });
         obstacle.filter(|_| is_merged).map_or(Ok(()), Err)
+    }
+
+    fn only_compares(&self) -> bool {
+        !self.is_at_scale && self.args.transitions.is_none()
     }
 
     fn option_for_exact_search(&self) -> Option<&'static str> {

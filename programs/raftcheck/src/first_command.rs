@@ -10,7 +10,7 @@ use raft_verify::claims::{claims, paragraph};
 use raft_verify::proof_record::Sources;
 use raft_verify::steps::{Options, Steps};
 use raft_verify_clusters::counterexample::Traces;
-use raft_verify_clusters::harm::HarmSearch;
+use raft_verify_clusters::harm::{self, HarmSearch};
 use raft_verify_clusters::verdict::{Total, overall};
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
@@ -30,6 +30,7 @@ pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let (threads, interrupt) = (of_clusters.search.threads.number(), watch.interrupt());
     let steps = Steps::check(&Options::all(threads), &Paper, interrupt);
     if let Some(wrong) = steps.failure() {
+        out.print(&harm::explain(wrong, None));
         let traces = &Traces::open(None)?;
         let search = HarmSearch { catalog: &catalog, traces, mutant: None, threads, interrupt };
         if search.report(&mut out, wrong)? {
@@ -59,7 +60,10 @@ fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) 
             );
         }
         (Verdict::Holds, _) => clusters.conclusion() + advice,
-        (_, Verdict::Holds) => paragraph(&steps.sentence()),
+        (_, Verdict::Holds) => {
+            steps.failure().map(|it| harm::may_be_right(it.fault)).unwrap_or_default()
+                + &paragraph(&steps.sentence())
+        }
         _ => clusters.conclusion() + advice + &paragraph(&steps.sentence()),
     };
     details + &paragraph(&overall(steps.verdict(), Some(clusters.verdict())))

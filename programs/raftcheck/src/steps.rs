@@ -39,6 +39,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &StepsArgs) -> Result<Exit, Failu
     match steps.failure() {
         Some(wrong) if args.no_damage => out.print(&harm::explain(wrong, mutant)),
         Some(wrong) => {
+            out.print(&harm::explain(wrong, mutant));
             let (catalog, traces, interrupt) = (&catalog, &traces, &interrupt);
             let search =
                 HarmSearch { catalog, traces, mutant, threads: options.threads, interrupt };

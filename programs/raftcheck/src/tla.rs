@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, Engine, Tier};
 use raft_checker::control::StopReason;
 use raft_cli::file::{FileError, probe_folder};
 use raft_cli::output::Output;
@@ -91,6 +91,9 @@ impl Work<'_> {
     fn explore(&mut self) -> Result<Vec<Module>, Failure> {
         let (names, threads) = (&self.args.names, self.args.threads.number());
         let mut configs = self.catalog.choose(names, None)?;
+        let all = self.catalog.all_with_queries().into_iter();
+        let merged: Vec<_> =
+            all.filter(|it| it.engine == Some(Engine::Merged)).map(|it| it.config).collect();
         if names.is_empty() {
             // A folder of the user's need not have them, or may have them as default ones.
             let larger = LARGER.iter().filter_map(|name| self.catalog.find(name).ok());
@@ -101,7 +104,8 @@ impl Work<'_> {
         writeln!(self.out, " {:24} local transitions", "configuration");
         for config in &configs {
             let name = &config.name;
-            if let Some(reason) = not_covered(config).filter(|_| names.is_empty()) {
+            let too_large = merged.contains(config).then_some("too large for the exact search");
+            if let Some(reason) = not_covered(config).or(too_large).filter(|_| names.is_empty()) {
                 writeln!(self.out, " {name:24} {:>17}  not covered: {reason}", "-");
                 continue;
             }

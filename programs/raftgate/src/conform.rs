@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use itertools::Itertools as _;
-use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig, Tier};
+use raft_checker::config::{Catalog, Engine, Tier};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::runs::trace_file;
 use raft_cli::file::Destination;
@@ -20,10 +20,9 @@ use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
 use raft_conform::trace_replay::replay;
 use raft_conform::{
-    CompletedTests, Found, Progress, conform_sample, first_start, log_store, show,
-    snapshot_transfer,
+    CompletedTests, Found, LeftOut, Progress, conform_runs, conform_sample, first_start, log_store,
+    show, snapshot_transfer,
 };
-use raft_support::text_width::wrap;
 use raft_support::watchdog::watched;
 use raft_view::exit_code::Exit;
 use serde_json::Value;
@@ -119,9 +118,12 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         return run_trace(args, path);
     }
     let catalog = Catalog::open(args.configs.as_deref())?;
-    let mut configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
-    let mut files = Files::open(args)?;
-    files.out.print(&skip_merged(&mut configs, &catalog, args));
+    let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
+    // The cells of the merged search contain transitions that no run takes, so they cannot be replayed.
+    let all = catalog.all_with_queries().into_iter().filter(|_| args.configs.is_none());
+    let merged =
+        all.filter(|it| it.engine == Some(Engine::Merged)).map(|it| it.config).collect_vec();
+    let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();
     let mut run = Run { threads, ..Run::default() };
@@ -139,8 +141,13 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         let started = Instant::now();
         let name = format!("{} ({place} of {})", config.name, configs.len());
         let (conformed, left_out) = watch.run(&name, |control, progress| {
-            conform_sample(config, sample, &tried, threads, control, progress)
+            if merged.contains(config) {
+                (conform_runs(config, control), LeftOut::default())
+            } else {
+                conform_sample(config, sample, &tried, threads, control, progress)
+            }
         });
+        run.only_runs.extend(merged.contains(config).then(|| config.name.clone()));
         run.left_out.push(left_out);
         run.configs.push((conformed, started.elapsed()));
     }
@@ -150,25 +157,6 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let exit = run.exit();
     files.finish(run.found(), &run.to_json(exit), &run.show(&replay_advice(args)))?;
     Ok(exit)
-}
-
-/// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
-/// Their cells cannot replace it, because they contain transitions that no run takes. Returns a line that lists them.
-fn skip_merged(configs: &mut Vec<BoundedConfig>, catalog: &Catalog, args: &Args) -> String {
-    let tier = args.tier.map(Tier::from).filter(|_| args.configs.is_none());
-    let is_skipped = |it: &QueriedConfig| {
-        it.engine == Some(Engine::Merged)
-            && Some(it.config.tier) == tier
-            && !args.names.contains(&it.config.name)
-    };
-    let skipped =
-        catalog.all_with_queries().into_iter().filter(is_skipped).map(|it| it.config).collect_vec();
-    if skipped.is_empty() {
-        return String::new();
-    }
-    configs.retain(|it| !skipped.contains(it));
-    let names = skipped.iter().map(|it| &it.name).join(", ");
-    wrap(&format!("SKIPPED, because they are too large for the exact search: {names}."), "") + "\n"
 }
 
 fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {

@@ -8,6 +8,9 @@ use raft_testing::{assert_exit, repository, stdout};
 
 const HACK: &str = "workspace-hack";
 
+/// The package behind `cargo verify`. It shares nothing, and starts a build of the default members.
+const LAUNCHER: &str = "raft-verify-launcher";
+
 /// Returns each package of a build with its features, once for each set of features.
 fn features(selection: &[&str]) -> BTreeSet<String> {
     let mut tree = cargo();
@@ -22,8 +25,8 @@ fn features(selection: &[&str]) -> BTreeSet<String> {
 fn selecting_the_workspace_hack_gives_every_library_the_features_of_cargo_test() {
     let (of_tests, of_hack) = (features(&[]), features(&["--package", HACK, "--edges=no-dev"]));
     assert!(of_tests.len() > 100);
-    // No package can depend on this one, which has no library.
-    let is_library = |package: &&String| !package.starts_with("raft-node-driver ");
+    // No package can depend on these, which have no library.
+    let is_library = |package: &&String| !package.starts_with("raft-node-driver ") && !package.starts_with(LAUNCHER);
     let different: Vec<_> = of_tests.symmetric_difference(&of_hack).filter(is_library).collect();
     assert!(different.is_empty(), "update programs/{HACK}/Cargo.toml for these: {different:#?}");
 }
@@ -42,7 +45,12 @@ fn shares_the_build(arguments: &str) -> bool {
     let words: Vec<&str> = words.flat_map(|it| it.split('=')).collect();
     let has = |options: &[&str]| words.iter().any(|it| options.contains(it));
     let changes_the_build = has(&["--release", "-r", "--profile", "--features", "--all-features"]);
-    !changes_the_build && (!has(&["-p", "--package"]) || has(&[HACK]))
+    !changes_the_build && (!has(&["-p", "--package"]) || has(&[HACK, LAUNCHER]))
+}
+
+#[test]
+fn the_launcher_has_no_dependencies() {
+    assert_eq!(features(&["--package", LAUNCHER]).len(), 1);
 }
 
 #[test]

@@ -72,3 +72,6 @@ pub struct KeepArgs {
 /// single-server transition. The value is the name of a slice (a group of the checked transitions), or empty if every
 /// transition passed.
 pub const WRONG_SLICE: &str = "RAFT_VERIFY_WRONG_SLICE";
+
+/// The environment variable through which the first stage passes the hashes of the steps' outputs to the second, as JSON.
+pub const OUTPUT_HASHES: &str = "RAFT_VERIFY_OUTPUT_HASHES";

@@ -6,6 +6,7 @@ use std::process::{Command, ExitCode};
 
 use clap::Parser as _;
 use raft_cli::cargo::cargo;
+use raft_cli::clone;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::{Output, complain};
 use raft_core::Paper;
@@ -13,7 +14,7 @@ use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 
-use crate::args::{self, Args, WRONG_SLICE};
+use crate::args::{self, Args, OUTPUT_HASHES, WRONG_SLICE};
 use crate::steps::{Options, Steps};
 use crate::wrong_step;
 
@@ -38,7 +39,9 @@ pub fn main() -> ExitCode {
 /// Checks the transitions of a single server if the subcommand needs that. Then starts the second stage (the cluster
 /// model checker), unless the first check ends the run. Returns the exit code.
 fn run(args: &Args) -> io::Result<u8> {
-    let mut wrong_slice = "";
+    let mut second_stage = cargo();
+    second_stage.args(["run", "--locked", "--example", "verify-clusters", "--manifest-path"]);
+    second_stage.arg(clone::path("Cargo.toml")).arg("--").args(std::env::args_os().skip(1));
     let is_bless = matches!(args.command, Some(args::Command::Bless { .. }));
     if args.command.is_none() || is_bless {
         let steps =
@@ -50,12 +53,10 @@ fn run(args: &Args) -> io::Result<u8> {
             Output::stdout().print(if is_bless { NOT_BLESSED } else { "" });
             return Ok(steps.exit().code());
         }
-        wrong_slice = steps.wrong_slice().unwrap_or_default();
+        second_stage.env(WRONG_SLICE, steps.wrong_slice().unwrap_or_default());
+        second_stage.env(OUTPUT_HASHES, serde_json::to_string(&steps.output_hashes())?);
     }
-    let mut second_half = cargo();
-    second_half.args(["run", "--locked", "--example", "verify-clusters", "--"]);
-    second_half.args(std::env::args_os().skip(1)).env(WRONG_SLICE, wrong_slice);
-    exec(second_half)
+    exec(second_stage)
 }
 
 /// Replaces this process with `command`, so that signals reach the command directly.
@@ -70,9 +71,7 @@ fn exec(mut command: Command) -> io::Result<u8> {
     Ok(code.unwrap_or(Exit::Internal.code()))
 }
 
-/// Formats the verdict on the single-server transitions. A faulty transition is shown in full only if the run ends here
-/// (`is_last`). Otherwise the second stage (the cluster model checker) shows it, after searching for a cluster-level
-/// counterexample.
+/// Formats the verdict on the single-server transitions. `is_last` says whether the run ends here.
 fn verdict(steps: &Steps, is_last: bool) -> String {
     let line = |text: &str| wrap(text, "") + "\n";
     match steps.failure() {
@@ -80,11 +79,7 @@ fn verdict(steps: &Steps, is_last: bool) -> String {
             let next = line("Run `cargo verify` to search for a run in which this step does harm.");
             format!("{}\n{next}{}", wrong_step::explain(failure, None), line(&steps.sentence()))
         }
-        Some(failure) => line(&format!(
-            "Single steps: VIOLATED. A step violates {}: {}. Searching for a run in which that does harm.",
-            failure.fault.name(),
-            failure.fault.wrong()
-        )),
+        Some(failure) => wrong_step::explain(failure, None),
         None if is_last => line(&steps.sentence()),
         None => line(&format!("Single steps: HOLDS. {}.", steps.enumerated())) + "\n",
     }

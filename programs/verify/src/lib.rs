@@ -5,12 +5,13 @@
 //!
 //! # The life of a run
 //!
-//! 1. `command` parses the command line, which `args` defines. `figure-3` and `keep` go straight to the second stage.
+//! 1. The alias starts `raft-verify-launcher`, which finds the root of the clone and starts this program.
+//!    `command` parses the command line, which `args` defines. `figure-3` and `keep` go straight to the second stage.
 //! 2. `steps` calls raft-steps to enumerate the states and inputs of one server, and turns the results into a verdict.
-//! 3. If a step is faulty, `--quick` and `bless` stop here, and `wrong_step` explains the step. `moved_step` adds the
-//!    details for a step that fails only with large numbers.
+//! 3. If a step is faulty, `wrong_step` explains it, and `--quick` and `bless` stop here. `moved_step` adds the details
+//!    for a step that fails only with large numbers.
 //! 4. Otherwise `command` replaces this process with `cargo run --example verify-clusters`, which model-checks
-//!    clusters. An environment variable tells it where a faulty step was found.
+//!    clusters. Environment variables tell it where a faulty step was found, and the hashes of all steps' outputs.
 //!
 //! # The other modules
 //!

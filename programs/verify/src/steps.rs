@@ -5,6 +5,7 @@
 //! named *slices*, each with its own bounds, and is followed by random steps. Random steps alone never give the verdict
 //! HOLDS.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -12,8 +13,8 @@ use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::count;
 use raft_steps::{
-    Failure, Fault, Outcome, ProgressObligation, Scale, Size, Watch, enumerate_shard, sample_shard,
-    slices,
+    Failure, Fault, Outcome, ProgressObligation, Scale, Size, Watch, enumerate_shard, sample,
+    sample_shard, slices,
 };
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
@@ -28,6 +29,12 @@ pub const RANDOM: &str = "random";
 
 /// The default number of randomly generated server states whose transitions are checked.
 pub const RANDOM_STATES: u64 = 50_000;
+
+/// For each slice, the hashes of the outputs of its shards, separated by spaces.
+pub type OutputHashes = BTreeMap<String, String>;
+
+/// The servers, entries, terms, and writes, changes and reads, of the samples in which a random wrong step is sought again.
+const SMALLER_SAMPLES: [(u64, u64, u64, u64); 3] = [(2, 2, 2, 1), (3, 2, 2, 1), (3, 3, 3, 2)];
 
 /// The options for checking the transitions of a single server.
 pub struct Options {
@@ -84,6 +91,26 @@ pub fn parts(scale: Scale) -> Vec<(&'static str, &'static str, Size)> {
     all
 }
 
+/// Replaces a random wrong step by a smaller one with the same fault, if a smaller sample has one. A random state has every
+/// feature at once, which hides the cause.
+fn simplify(
+    outcome: &mut Outcome,
+    states_and_seed: (u64, u64),
+    protocol: &(dyn Protocol + Sync),
+    threads: usize,
+) {
+    let Some(wrong) = outcome.failure.as_mut().or(outcome.stall.as_mut()) else { return };
+    let smaller = SMALLER_SAMPLES.into_iter().find_map(|(servers, entries, terms, most)| {
+        let size = Size::everything(servers, entries, terms, most);
+        let Outcome { failure, stall, .. } =
+            sample(&size, states_and_seed, protocol, threads, &Watch::default());
+        failure.or(stall).filter(|it| it.fault == wrong.fault)
+    });
+    if let Some(smaller) = smaller {
+        *wrong = smaller;
+    }
+}
+
 impl Steps {
     /// Checks the selected groups of single-server transitions exhaustively, and then the randomly generated
     /// transitions if they are selected.
@@ -106,11 +133,14 @@ impl Steps {
                 let line = format!("steps: {name} ({number} of {all})  {steps} steps");
                 progress.show(line, (tasks.all > 0).then_some(tasks));
             };
-            let outcome = watched(INTERVAL, look, || match name {
+            let mut outcome = watched(INTERVAL, look, || match name {
                 RANDOM => sample_shard(&size, (random, seed), protocol, (threads, shard), &watch),
                 _ => enumerate_shard(&size, protocol, (threads, shard), &watch),
             });
             progress.clear();
+            if name == RANDOM {
+                simplify(&mut outcome, (random, seed), protocol, threads);
+            }
             let ends = outcome.failure.is_some() || outcome.stopped;
             rows.push(Row { name, about, size, outcome, seconds: started.elapsed().as_secs_f64() });
             if ends {
@@ -134,6 +164,12 @@ impl Steps {
     /// Returns the name of the slice (group of transitions) that contains the reported faulty transition, if any.
     pub fn wrong_slice(&self) -> Option<&'static str> {
         self.wrong_row().map(|row| row.name)
+    }
+
+    /// Returns what the baseline records of the steps. It means nothing unless all steps hold.
+    pub fn output_hashes(&self) -> OutputHashes {
+        let hashes = |row: &Row| row.outcome.output_hashes.map(|it| format!("{it:08x}")).join(" ");
+        self.rows.iter().map(|row| (row.name.to_owned(), hashes(row))).collect()
     }
 
     pub fn slices(&self) -> impl Iterator<Item = &Row> {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use raft_steps::{Failure as WrongStep, Fault};
 use raft_support::text_width::wrap;
-use raft_view::asked_rules::{Listening, list_rules};
+use raft_view::asked_rules::Listening;
 use raft_view::protocol::Protocol;
 
 use crate::moved_step;
@@ -35,24 +35,39 @@ pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Pr
                 .to_owned(),
         ),
     };
-    let mut out = format!("\nX {title}: {}.", fault.wrong());
-    out = format!("\n{}\n{}\n\n", wrap(out.trim_start(), ""), wrap(&sentence, "    "));
+    let out = format!(
+        "\n{}\n{}\n\n",
+        wrap(&format!("X {title}: {}.", fault.wrong()), ""),
+        wrap(&sentence, "    ")
+    );
     let protocol = mutant.unwrap_or(&raft_core::Paper);
     let mut parts = case.describe(protocol);
     if let Fault::Moved(offsets) = fault {
         parts.extend(moved_step::describe(case, protocol, *offsets));
     }
+    let rules = Listening::default();
+    // The step is rerun only to record which rules it evaluates, so its result is ignored.
+    let _ = case.judge(&rules);
+    let answers: Vec<String> = rules
+        .asked()
+        .iter()
+        .map(|(rule, answer)| format!("{} {}", rule.name(), answer.text()))
+        .collect();
+    let whose = if mutant.is_some() { "in the unchanged raft-core: " } else { "" };
+    let answers =
+        if answers.is_empty() { "none is evaluated".to_owned() } else { answers.join(", ") };
+    parts.push(("rules", vec![format!("{whose}{answers}")]));
+    out + &with_headings(&parts)
+}
+
+/// Formats groups of lines, each with a heading in its left margin.
+pub fn with_headings(parts: &[(&str, Vec<String>)]) -> String {
+    let mut out = String::new();
     for (heading, lines) in parts {
         for (place, line) in lines.iter().enumerate() {
             let heading = if place == 0 { heading } else { "" };
             let _ = writeln!(out, "    {heading:8}{}", wrap(line, &" ".repeat(12)).trim_start());
         }
     }
-    let rules = Listening::default();
-    // The step is rerun only to record which rules it evaluates, so its result is ignored.
-    let _ = case.judge(&rules);
-    let whose =
-        if mutant.is_some() { "the unchanged raft-core evaluates" } else { "raft-core evaluated" };
-    let _ = write!(out, "\nRules that {whose} in this step:\n{}", list_rules(&rules.asked()));
     out
 }

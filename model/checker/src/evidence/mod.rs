@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | [`mutants`] | mutation testing: injects known bugs, which the checks must detect |
 //! | [`damage`] | extends an incorrect step of one server to a cluster run with a user-visible failure |
+//! | `symptoms` | finds failures that no property describes, such as a request without a reply |
 //! | [`baseline`] | records the accepted results of explorations, to detect any change of behaviour |
 //! | [`decisive_answers`] | determines which rule evaluations affect the outcome of a step |
 //! | [`coverage`] | lists the rules and actions that no configuration exercises |
@@ -30,3 +31,5 @@ pub mod damage;
 pub mod decisive_answers;
 pub mod mutants;
 pub mod rule_map;
+#[doc(hidden)]
+pub mod symptoms;

@@ -44,6 +44,12 @@ impl FairGraphs {
         Arc::new(FairGraphs::new(config, &[], (Fairness::default(), true), &Arc::default()))
     }
 
+    /// Like [`without_queries`](FairGraphs::without_queries), but gives up much sooner.
+    pub(crate) fn of_attempt(config: &BoundedConfig) -> Arc<FairGraphs> {
+        let recoveries = KnownRecoveries(FairRuns::of_attempt(config.renamings()));
+        Arc::new(FairGraphs { recoveries, queries: Vec::new() })
+    }
+
     /// Returns the graph of one of the check's queries.
     pub(crate) fn of(&self, liveness: &Liveness) -> &FairRuns {
         let found = self.queries.iter().find(|(it, _)| it == liveness);

@@ -3,8 +3,8 @@
 use itertools::Itertools as _;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
-use raft_checker::evidence::damage;
 use raft_checker::evidence::mutants::{self, Mutant};
+use raft_checker::evidence::{damage, symptoms};
 use raft_steps::{Failure, Scale, Watch, enumerate, slices};
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
@@ -64,6 +64,17 @@ fn a_run_with_damage_has_the_wrong_step_before_its_end() {
     let ((end, broken), (place, fault)) = (replay.violation().unwrap(), cause.unwrap());
     assert_eq!(broken.iter().collect_vec(), [Property::ElectionSafety]);
     assert!(place < end && fault.name() == "one-vote-per-term");
+}
+
+#[test]
+fn raft_core_shows_no_symptom() {
+    for name in ["election-3", "production-3"] {
+        let config = Catalog::embedded().unwrap().find(name).unwrap();
+        assert!(
+            symptoms::search(&config, &raft_core::Paper, 3000, &Control::default()).is_none(),
+            "{name}"
+        );
+    }
 }
 
 #[test]

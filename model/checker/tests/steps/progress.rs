@@ -3,7 +3,8 @@
 use itertools::Itertools as _;
 use raft_checker::evidence::mutants;
 use raft_core::{
-    AppendOutcome, Effect, Input, LogPosition, Message, Node, Paper, ReadRefusal, Role, Rule, step,
+    AppendOutcome, Effect, Input, InstallSnapshot, LeaderStability, LogPosition, Message, Node,
+    Paper, ReadRefusal, Role, Rule, TermAt, step,
 };
 use raft_steps::{Fault, Outcome, ProgressObligation, Scale, Watch, enumerate, sample};
 use raft_testing::at_night;
@@ -43,6 +44,77 @@ fn unless(is_ignored: bool, node: &mut Node, input: Input, effects: &mut Vec<Eff
     }
 }
 
+/// With pre-vote or check quorum, a heartbeat never contains the snapshot.
+fn snapshot_is_not_resent(node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
+    let omits = input == Input::Heartbeat && node.config.stability != LeaderStability::off();
+    step(&Paper, node, input, effects);
+    effects.retain(|it| {
+        !omits || !matches!(it, Effect::Send { message: Message::InstallSnapshot(_), .. })
+    });
+}
+
+/// Takes a step, but lets each heartbeat begin at the follower's match index if the leader still has that entry.
+fn heartbeat_at_match_index(node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
+    let is_heartbeat = input == Input::Heartbeat;
+    step(&Paper, node, input, effects);
+    let (true, Role::Leader(leadership)) = (is_heartbeat, &node.role) else { return };
+    for effect in effects {
+        if let Effect::Send { to, message: Message::AppendEntries(request), .. } = effect
+            && let index = leadership.followers[to].match_index
+            && let TermAt::Present(term) = node.log.term_at(index)
+        {
+            request.prev_log = LogPosition { term, index };
+        }
+    }
+}
+
+fn broken_by_probes(protocol: &(dyn Protocol + Sync)) -> Option<&'static str> {
+    let outcome =
+        enumerate(&slice("stable-probes", Scale::DEFAULT), protocol, 1, &Watch::default());
+    outcome.failure.or(outcome.stall).map(|it| it.fault.name())
+}
+
+#[test]
+fn a_heartbeat_at_the_match_index_hides_lost_entries() {
+    assert_eq!(broken_by_probes(&Changed(heartbeat_at_match_index)), Some("heartbeat-finds-gap"));
+}
+
+#[test]
+fn a_heartbeat_may_begin_at_the_match_index_if_it_carries_the_next_entry() {
+    let resends = Changed(|node, input, effects| {
+        let is_heartbeat = input == Input::Heartbeat;
+        heartbeat_at_match_index(node, input, effects);
+        for effect in effects.iter_mut().filter(|_| is_heartbeat) {
+            if let Effect::Send { message: Message::AppendEntries(request), .. } = effect {
+                request.entries = node.log.entries_from(request.prev_log.index.next(), 1).to_vec();
+            }
+        }
+    });
+    assert_eq!(broken_by_probes(&resends), None);
+}
+
+#[test]
+fn a_snapshot_may_wait_until_the_follower_has_rejected_a_heartbeat() {
+    let on_demand = Changed(|node, input, effects| {
+        let rejecter = match &input {
+            Input::Receive { from, message: Message::AppendEntriesReply(reply) } => {
+                matches!(reply.outcome, AppendOutcome::Conflict { .. }).then_some(*from)
+            }
+            _ => None,
+        };
+        snapshot_is_not_resent(node, input, effects);
+        if let (Some(to), Role::Leader(leadership)) = (rejecter, &node.role)
+            && leadership.followers[&to].next_index <= node.log.base().index
+        {
+            let (term, read_round, snapshot) =
+                (node.current_term, leadership.read_round, node.log.snapshot().clone());
+            let message = Message::InstallSnapshot(InstallSnapshot { term, snapshot, read_round });
+            effects.push(Effect::Send { to, message, after: None });
+        }
+    });
+    assert_eq!(broken_by_probes(&on_demand), None);
+}
+
 #[test]
 fn each_obligation_catches_a_bug_that_is_about_it() {
     use ProgressObligation as O;
@@ -60,8 +132,10 @@ fn each_obligation_catches_a_bug_that_is_about_it() {
     });
     let never_back = Changed(|node, input, effects| {
         let progress = node.clone();
+        // Only for a follower with conflicting entries, or the heartbeats would show the bug first.
         let is_rejection = matches!(&input, Input::Receive { message: Message::AppendEntriesReply(it), .. }
-            if matches!(it.outcome, AppendOutcome::Conflict { .. }));
+            if matches!(it.outcome, AppendOutcome::Conflict { hint, .. }
+                if matches!(node.log.term_at(hint.index), TermAt::Present(term) if term != hint.term)));
         step(&Paper, node, input, effects);
         if let (true, Role::Leader(was), Role::Leader(is)) =
             (is_rejection, progress.role, &mut node.role)
@@ -70,7 +144,7 @@ fn each_obligation_catches_a_bug_that_is_about_it() {
             effects.retain(|effect| !matches!(effect, Effect::Send { .. }));
         }
     });
-    let bugs: [(&(dyn Protocol + Sync), O); 13] = [
+    let bugs: [(&(dyn Protocol + Sync), O); 14] = [
         (mutant("LV-01"), O::TimerRunsOut),
         (mutant("LV-02"), O::TimerIsReset),
         (mutant("LV-04"), O::LaterTermIsAdopted),
@@ -84,6 +158,7 @@ fn each_obligation_catches_a_bug_that_is_about_it() {
         (mutant("LV-06"), O::NothingIsLeftWaiting),
         (mutant("LV-13"), O::RequestGetsReply),
         (&no_reads, O::IdleLeaderAccepts),
+        (&Changed(snapshot_is_not_resent), O::HeartbeatFindsGap),
     ];
     let expected = O::ALL.iter().copied().map(Some).collect_vec();
     assert_eq!(bugs.map(|(_, obligation)| Some(obligation)), expected[..]);

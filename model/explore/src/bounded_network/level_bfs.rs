@@ -60,6 +60,19 @@ pub fn search<S: System>(
     threads: usize,
     control: &Control,
 ) -> LevelOutcome {
+    search_within(model, goal, u64::MAX, threads, control)
+}
+
+/// Like [`search`], but begins no further level once it has found more than `max_states`. So where it gives up depends
+/// on neither the threads nor the clock.
+#[doc(hidden)]
+pub fn search_within<S: System>(
+    model: &Model<S>,
+    goal: Goal,
+    max_states: u64,
+    threads: usize,
+    control: &Control,
+) -> LevelOutcome {
     let visited = Visited::new();
     let init = model.init();
     visited.insert(init.fingerprint);
@@ -77,6 +90,9 @@ pub fn search<S: System>(
     let mut depth = 0;
     loop {
         let noted = model.findings().broken;
+        if counts.distinct > max_states {
+            return LevelOutcome { counts, found_at: None, noted, complete: false };
+        }
         let level = Level { model, goal, visited: &visited, frontier: &frontier, control };
         let Expanded { next, orbit, hash, transitions, blocked, found } = level.expand(threads);
         if control.stopped().is_some() {

@@ -11,6 +11,7 @@
 
 mod clients;
 mod elections;
+mod probing;
 mod replication;
 mod step;
 
@@ -51,6 +52,7 @@ fn keeps(step: &Step<'_>, obligation: ProgressObligation) -> Kept {
         O::FollowerAnswers => replication::follower_answers(step),
         O::HeartbeatReachesAll => replication::heartbeat_reaches_all(step),
         O::ReplyMovesNextIndex => replication::reply_moves_next_index(step),
+        O::HeartbeatFindsGap => probing::heartbeat_finds_gap(step),
         O::NothingIsLeftWaiting => replication::nothing_is_left_waiting(step),
         O::RequestGetsReply => clients::request_gets_reply(step),
         O::IdleLeaderAccepts => clients::idle_leader_accepts(step),

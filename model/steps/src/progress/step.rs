@@ -61,12 +61,16 @@ impl<'s> Step<'s> {
         let mut heartbeat = Some(Input::Heartbeat);
         for _ in 0..MOST_REPORTS {
             let Some(input) = next_report(&node).or_else(|| heartbeat.take()) else { break };
-            let stimulus = Stimulus::Input(input, Vec::new());
-            let Ok((after, more)) = run(self.protocol, &node, &stimulus) else { break };
+            let Some((after, more)) = self.take(&node, input) else { break };
             node = after;
             effects.extend(more);
         }
         (node, effects)
+    }
+
+    /// Takes a further step. Returns `None` if it has no result, for example because it panics.
+    pub(super) fn take(&self, node: &Node, input: Input) -> Option<Taken> {
+        run(self.protocol, node, &Stimulus::Input(input, Vec::new())).ok()
     }
 
     pub(super) fn received(&self) -> Option<(NodeId, &'s Message)> {
@@ -101,7 +105,8 @@ impl<'s> Step<'s> {
     }
 }
 
-fn next_report(node: &Node) -> Option<Input> {
+/// Returns the next report that the disk or the state machine owes the node.
+pub(super) fn next_report(node: &Node) -> Option<Input> {
     if node.disk.durable < node.disk.issued {
         return Some(Input::Durable { mark: node.disk.issued });
     }

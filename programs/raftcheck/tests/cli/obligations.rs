@@ -41,7 +41,7 @@ fn an_enumeration_that_is_cut_short_is_incomplete() {
 }
 
 #[test]
-fn a_broken_obligation_is_shown_with_its_step_its_rules_and_its_damage() {
+fn a_broken_obligation_is_shown_with_its_step_its_rules_and_harm_that_a_client_sees() {
     let output = run("steps votes --mutant EL-02");
     assert_exit(&output, 1);
     let text = stdout(&output);
@@ -50,8 +50,10 @@ fn a_broken_obligation_is_shown_with_its_step_its_rules_and_its_damage() {
         "A server votes for at most one candidate",
         "before  n1 ",
         "input   n1 <- n2 vote?",
-        "no    one-vote-per-term",
-        "X election-safety is violated",
+        "one-vote-per-term no",
+        "A run with the harm",
+        "X state-machine-safety is violated",
+        "> The cause is step",
         "VIOLATED: ",
     ];
     assert!(parts.map(|part| text.rfind(part).expect(part)).is_sorted(), "{text}");
@@ -135,13 +137,18 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
 }
 
 #[test]
-fn if_no_run_shows_harm_that_is_said_before_the_wrong_step() {
-    // The search knows none of the configurations in this folder.
-    let (folder, _) = crate::support::folder_with("small.toml", crate::support::SMALL);
-    let output =
-        raftcheck(&["steps", "votes", "--mutant", "EL-02", "--configs", "."], folder.path());
-    assert_exit(&output, 1);
-    let text = stdout(&output);
-    let places = ["No run shows harm", "widen-an-obligation", "X A step violates"];
-    assert!(places.map(|it| text.find(it).expect(&text)).is_sorted(), "{text}");
+#[ignore = "sweep: a search for the harm of each liveness mutant"]
+fn every_liveness_mutant_gets_a_run_with_its_harm_in_a_short_report() {
+    let folder = tempfile::tempdir().unwrap();
+    for number in 1..=14 {
+        let id = format!("LV-{number:02}");
+        let slices = ["roles", "stability", "stable-probes", "elections", "read-majorities"];
+        let text =
+            stdout(&raftcheck(&[&["steps", "--mutant", &id][..], &slices].concat(), folder.path()));
+        let report = &text[text.find("\nX A step").expect(&text)..];
+        assert!(
+            report.contains("> The cause is step") && report.lines().count() <= 60,
+            "{id}: {report}"
+        );
+    }
 }

@@ -80,6 +80,16 @@ fn the_readme_shows_what_its_first_command_prints() {
 }
 
 #[test]
+fn cargo_verify_starts_in_any_directory_of_the_clone() {
+    let mut cargo = raft_cli::cargo::cargo();
+    let arguments = ["verify", "keep", "no-such-trace.jsonl"];
+    let output = cargo.args(arguments).current_dir(repository("model/core/src")).output().unwrap();
+    // It reads the trace only after it has found the clone's directory of counterexamples.
+    assert_exit(&output, 2);
+    assert!(stderr(&output).contains("no-such-trace.jsonl: cannot read"), "{}", stderr(&output));
+}
+
+#[test]
 #[ignore = "sweep: every check of two tutorials"]
 fn the_tutorials_show_what_their_checks_print() {
     for page in ["docs/your-own-invariant.md", "docs/verification.md"] {

@@ -40,6 +40,8 @@ pub(crate) struct Run {
     pub(crate) configs: Vec<(Conformed, Duration)>,
     /// What each of the configurations has left out.
     pub(crate) left_out: Vec<LeftOut>,
+    /// The configurations that are too large for the exact search, and got only random runs.
+    pub(crate) only_runs: Vec<String>,
     /// The number of configurations that were not begun.
     pub(crate) not_begun: usize,
     pub(crate) stopped: Option<StopReason>,
@@ -81,7 +83,11 @@ impl Run {
     }
 
     fn is_sample(&self) -> bool {
-        self.all_left_out().not_sampled > 0
+        self.all_left_out().not_sampled > 0 || self.has_only_runs()
+    }
+
+    fn has_only_runs(&self) -> bool {
+        !self.only_runs.is_empty() && self.only_runs.len() == self.configs.len()
     }
 
     /// Returns the whole report as text.
@@ -92,6 +98,13 @@ impl Run {
         }
         out.push_str(&self.beside());
         out.push_str(&left_out_text(self.all_left_out()));
+        if !self.only_runs.is_empty() {
+            let line = format!(
+                "Only random runs, because the exact search would not finish: {}.",
+                self.only_runs.join(", ")
+            );
+            let _ = writeln!(out, "\n{}", wrap(&line, ""));
+        }
         let _ = writeln!(out, "\n{}\n", wrap(OUTSIDE, ""));
         out.push_str(&self.differences(again));
         out.push_str(&self.verdict());
@@ -233,6 +246,10 @@ impl Run {
             Exit::Diverged => {
                 "DIVERGED: the server differs from the model; see above.\n".to_owned()
             }
+            Exit::Fine if self.has_only_runs() => format!(
+                "SAMPLED: no difference in {} random runs, in {seconds:.1} s. A sample does not show conformance.\n",
+                count(self.sum(|config| config.walks.runs))
+            ),
             Exit::Fine if self.is_sample() => format!(
                 "SAMPLED: no difference in {} of {} local transitions, in {seconds:.1} s.\n\
                  A sample does not show conformance. Omit --sample to find and test all \
@@ -292,6 +309,7 @@ impl Run {
             "hidden_state_collisions": self.sum(Conformed::collisions),
             "stopped": self.stopped,
             "configs_not_begun": self.not_begun,
+            "configs_with_only_runs": self.only_runs,
             "left_out": self.all_left_out(),
             "first_start": self.start.as_ref().map(counts_json),
             "log_store": self.log_stores.as_ref().map(counts_json),

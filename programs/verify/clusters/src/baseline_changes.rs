@@ -9,37 +9,29 @@ use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_cli::quantity::count;
 use raft_support::text_width::wrap;
 
+use crate::step_changes::StepChanges;
+
 /// The maximum number of changed Raft rules, and of changed transition classes, to print per configuration. A class
 /// groups the single-server transitions that have the same role, kind of input and kinds of effects.
 const MAX_SHOWN: usize = 12;
 
 /// Formats the differences from the baseline, and suggests the command line `bless`, which accepts them. `compared` is
-/// the number of configurations compared. `has_signals` is false for a baseline from an earlier release, which did not
-/// record timers and replies.
+/// the number of configurations compared.
 pub(crate) fn show(
     changes: &[Changes],
-    (compared, has_signals): (usize, bool),
+    steps: Option<&StepChanges>,
+    compared: usize,
     baseline: &Path,
     bless: &str,
 ) -> String {
-    let path = baseline.display();
-    if changes.is_empty() {
-        let same = if has_signals {
-            "counts, rules, local transitions, timers and replies are unchanged.".to_owned()
-        } else {
-            format!(
-                "counts, rules and local transitions are unchanged. It records no timers and replies yet; {bless} adds \
-                 them."
-            )
-        };
-        return wrap(&format!("Matches {path}: {same}"), "") + "\n";
-    }
-    let mut out = String::new();
+    let mut out = steps.map(StepChanges::show).unwrap_or_default();
     for change in changes {
         show_configuration(&mut out, change);
     }
-    let differ = changes.len();
-    let _ = writeln!(out, "CHANGED: {differ} of {compared} configurations differ from {path}.");
+    let (differ, path, steps) =
+        (changes.len(), baseline.display(), if steps.is_some() { "single steps and " } else { "" });
+    let _ =
+        writeln!(out, "CHANGED: {steps}{differ} of {compared} configurations differ from {path}.");
     let advice = format!(
         "A refactoring should cause no difference. To accept the change: {bless}. To see \
          every local transition, run raftcheck check CONFIG --transitions FILE before and after the change, \
@@ -50,13 +42,20 @@ pub(crate) fn show(
 }
 
 /// Formats the differences that the `bless` subcommand has just accepted and written into the baseline.
-pub(crate) fn accepted(changes: &[Changes], compared: usize, baseline: &Path) -> String {
-    let mut out = String::from("\n");
+pub(crate) fn accepted(
+    changes: &[Changes],
+    steps: Option<&StepChanges>,
+    compared: usize,
+    baseline: &Path,
+) -> String {
+    let mut out = String::from("\n") + &steps.map(StepChanges::show).unwrap_or_default();
     for change in changes {
         show_configuration(&mut out, change);
     }
     let (path, same) = (baseline.display(), compared - changes.len());
-    let _ = writeln!(out, "ACCEPTED in {path}: {} changed, {same} unchanged.", changes.len());
+    let steps = if steps.is_some() { "single steps and " } else { "" };
+    let _ =
+        writeln!(out, "ACCEPTED in {path}: {steps}{} changed, {same} unchanged.", changes.len());
     out
 }
 

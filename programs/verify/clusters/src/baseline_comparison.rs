@@ -2,30 +2,50 @@
 //! change of behaviour that violates no property. It can also list every local transition (one action of one server in
 //! one state) in a file.
 //!
-//! Only configurations whose verdict is HOLDS are compared, and only they can become part of a new baseline.
+//! Only configurations whose verdict is HOLDS are compared, and only they can become part of a new baseline. Those with the
+//! merged search are checked, but not compared: their cells may contain transitions that no run takes.
 
 use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
 use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Checked, LivenessReport, Options, Strategy, Task, check_task};
+use raft_checker::check::{
+    Checked, LivenessReport, MergedReport, Options, Strategy, Task, check_task,
+};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Engine, QueriedConfig, Tier};
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::node_properties::fair_runs::Answer;
 use raft_cli::file::Destination;
+use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
+use raft_cli::progress::{INTERVAL, Progress};
+use raft_core::Paper;
 use raft_support::text_width::wrap;
+use raft_support::watchdog::watched;
 use raft_trace::Action;
+use raft_verify::steps::OutputHashes;
 use raft_view::verdict::{Report, Verdict};
 
 use crate::blessed_core::BlessedCore;
 use crate::error::Error;
 use crate::growth_limit::GrowthLimit;
+use crate::step_changes::StepChanges;
 use crate::watch::Watch;
-use crate::{baseline_changes, queries, table};
+use crate::{baseline_changes, memory, queries, table};
+
+/// The results of several configurations.
+#[derive(Default)]
+pub(crate) struct Results {
+    pub(crate) reports: Vec<Report>,
+    /// The answers for `can-recover`.
+    pub(crate) recovery: Vec<LivenessReport>,
+    /// What the merged search contributed to the report at the same place.
+    pub(crate) merged: Vec<Option<MergedReport>>,
+}
 
 /// The baseline to compare with, and the results and differences collected so far.
 pub struct Comparison {
@@ -35,8 +55,17 @@ pub struct Comparison {
     changes: Vec<Changes>,
     /// A new baseline entry for each explored configuration whose verdict is HOLDS.
     entries: Vec<Entry>,
+    steps: StepsCompared,
     /// The version of raft-core that produced the baseline, compiled on first use, or the reason why it is unavailable.
     blessed_core: Option<Result<BlessedCore, String>>,
+}
+
+/// The result of comparing the outputs of single steps with the baseline.
+enum StepsCompared {
+    NotChecked,
+    NotRecorded,
+    Same,
+    Changed(StepChanges),
 }
 
 impl Comparison {
@@ -47,12 +76,19 @@ impl Comparison {
         transitions: Option<Destination>,
     ) -> Comparison {
         let (lines, changes, entries) = (Vec::new(), Vec::new(), Vec::new());
-        Comparison { baseline, transitions, lines, changes, entries, blessed_core: None }
+        Comparison {
+            baseline,
+            transitions,
+            lines,
+            changes,
+            entries,
+            steps: StepsCompared::NotChecked,
+            blessed_core: None,
+        }
     }
 
     /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place` is
-    /// the label shown in the progress line. The search is always exact, because cells may contain transitions that no
-    /// run takes.
+    /// the label shown in the progress line. The search is exact, unless the task demands the merged one.
     pub fn explore(
         &mut self,
         task: &Task<'_>,
@@ -61,7 +97,9 @@ impl Comparison {
         watch: &mut Watch<'_>,
     ) -> Result<Checked, Error> {
         let mut task = task.clone();
-        task.engine = Engine::Exact;
+        if task.engine == Engine::Automatic {
+            task.engine = Engine::Exact;
+        }
         let (config, lists_all) = (task.config, self.transitions.is_some());
         let before = self.accepted(config, options);
         let list =
@@ -69,7 +107,7 @@ impl Comparison {
         let (mut behaviour, mut transitions) = (Behaviour::default(), Vec::new());
         let (checked, peak_bytes) = watch.run(place, |control| {
             check_task(&task, options, &Scale::default(), control, &mut |all| {
-                let all: Vec<_> = all.collect();
+                let all: Vec<_> = all.filter(|_| task.engine == Engine::Exact).collect();
                 behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
                 if before.is_some_and(|entry| entry.classes != behaviour.classes) {
                     transitions.extend(all.into_iter().map(|(it, action)| (it.clone(), action)));
@@ -80,7 +118,9 @@ impl Comparison {
         checked.report.peak_bytes = peak_bytes;
         let listed = std::mem::take(&mut behaviour.listed);
         let entry = Entry::new(&checked.report, behaviour);
-        if let Some(mut entry) = entry.filter(|_| checked.report.verdict == Verdict::Holds) {
+        if let Some(mut entry) =
+            entry.filter(|_| checked.report.verdict == Verdict::Holds && checked.merged.is_none())
+        {
             record_liveness(&mut entry, &checked);
             if let Some(mut changes) = Changes::between(before, &entry, &listed) {
                 self.find_example(&mut changes, config, &transitions);
@@ -96,19 +136,20 @@ impl Comparison {
 
     /// Model-checks each configuration with the search options of the baseline, and prints its table row when it
     /// finishes. Stops after the first violation. If `limits_growth` is set, a search that grows far beyond its size in
-    /// the baseline is aborted. Returns the reports, and the answers for `can-recover`.
+    /// the baseline is aborted. Without `out`, it prints nothing.
     pub(crate) fn explore_each(
         &mut self,
         chosen: &[QueriedConfig],
         limits_growth: bool,
         watch: &mut Watch<'_>,
-        out: &mut Output,
-    ) -> Result<(Vec<Report>, Vec<LivenessReport>), Error> {
+        mut out: Option<&mut Output>,
+    ) -> Result<Results, Error> {
         let strategy = Strategy::Stateright(stateright::Strategy::Dfs);
         let options = Options { strategy, threads: watch.threads(), symmetry: true, network: None };
-        let mut reports: Vec<Report> = Vec::new();
-        let mut recovery = Vec::new();
-        out.print(&table::header());
+        let mut results = Results::default();
+        let Results { reports, recovery, merged } = &mut results;
+        let mut print = |text: &str| out.iter_mut().for_each(|out| out.print(text));
+        print(&table::header());
         for task in chosen.iter().map(Task::new) {
             if watch.is_interrupted()
                 || reports.last().is_some_and(|it| it.verdict == Verdict::Violated)
@@ -118,6 +159,9 @@ impl Comparison {
             let place = format!("{} ({} of {})", task.config.name, reports.len() + 1, chosen.len());
             let accepted = self.accepted(task.config, options).filter(|_| limits_growth);
             watch.growth_limit = accepted.and_then(GrowthLimit::of);
+            // It has no baseline to limit its growth.
+            watch.default_memory_limit =
+                (task.engine == Engine::Merged).then(memory::default_limit);
             let checked = self.explore(&task, &place, options, watch)?;
             let idle: String =
                 queries::idle_actions(&checked).map(|it| wrap(&it, "") + "\n").collect();
@@ -126,10 +170,42 @@ impl Comparison {
             if let Some(limit) = watch.growth_limit {
                 limit.explain(&mut report);
             }
-            out.print(&(table::row(&report, strategy) + &idle));
+            let counts_cells = checked.merged.as_ref().is_some_and(|it| it.counts_cells);
+            print(&(table::row(&report, counts_cells, strategy) + &idle));
             reports.push(report);
+            merged.push(checked.merged);
         }
-        Ok((reports, recovery))
+        Ok(results)
+    }
+
+    /// Compares the outputs of all single steps with the baseline.
+    pub(crate) fn compare_steps(&mut self, now: &OutputHashes, interrupt: &Interrupt) {
+        let Some((path, Baseline { steps: accepted, .. })) = &self.baseline else { return };
+        self.steps = match StepChanges::between(accepted, now) {
+            _ if accepted.is_empty() => StepsCompared::NotRecorded,
+            None => StepsCompared::Same,
+            Some(mut changes) => {
+                if let Ok(core) = self.blessed_core.get_or_insert_with(|| BlessedCore::start(path))
+                {
+                    let (watch, mut progress) = (raft_steps::Watch::default(), Progress::new());
+                    let look = || {
+                        watch.stop.fetch_or(interrupt.requested(), Relaxed);
+                        progress.show("searching for a step that differs", None);
+                    };
+                    let core = &*core;
+                    watched(INTERVAL, look, || {
+                        changes.find_example((core, &Paper), &|| core.has_answered(), &watch);
+                    });
+                    progress.clear();
+                }
+                StepsCompared::Changed(changes)
+            }
+        };
+    }
+
+    /// Returns the differences of the single steps from the baseline, if there are any.
+    pub(crate) fn step_changes(&self) -> Option<&StepChanges> {
+        if let StepsCompared::Changed(changes) = &self.steps { Some(changes) } else { None }
     }
 
     fn accepted(&self, config: &BoundedConfig, options: Options) -> Option<&Entry> {
@@ -176,8 +252,33 @@ impl Comparison {
         let Some((path, baseline)) = &self.baseline else { return String::new() };
         let accepted = self.entries.iter().filter_map(|it| baseline.get(&it.name, it.network));
         let has_signals = accepted.into_iter().all(Entry::has_signals);
-        self.excuse()
-            + &baseline_changes::show(&self.changes, (self.entries.len(), has_signals), path, bless)
+        if !self.changes.is_empty() || self.step_changes().is_some() {
+            let compared = self.entries.len();
+            return self.excuse()
+                + &baseline_changes::show(
+                    &self.changes,
+                    self.step_changes(),
+                    compared,
+                    path,
+                    bless,
+                );
+        }
+        let (same, lacking) = match (&self.steps, has_signals) {
+            (_, false) => ("counts, rules and local transitions", "timers and replies"),
+            (StepsCompared::NotChecked, _) => {
+                ("counts, rules, local transitions, timers and replies", "")
+            }
+            (StepsCompared::NotRecorded, _) => {
+                ("counts, rules, local transitions, timers and replies", "single steps")
+            }
+            _ => ("all single steps, counts, rules and local transitions", ""),
+        };
+        let advice = if lacking.is_empty() {
+            String::new()
+        } else {
+            format!(" It records no {lacking} yet; {bless} adds them.")
+        };
+        wrap(&format!("Matches {}: {same} are unchanged.{advice}", path.display()), "") + "\n"
     }
 
     /// Returns a note if the baseline's version of raft-core could not be built or started, because some changes then

@@ -10,6 +10,7 @@ use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
 use raft_verify::command::NOT_BLESSED;
+use raft_verify::steps::OutputHashes;
 use raft_view::exit_code::Exit;
 
 use crate::baseline_changes;
@@ -26,6 +27,8 @@ pub struct Selection {
     /// Whether to delete the baseline entries of configurations that are no longer in the catalog of named
     /// configurations.
     pub removes_unknown: bool,
+    /// The outputs of all single steps, if they are updated too.
+    pub steps: Option<OutputHashes>,
 }
 
 /// Model-checks the selected configurations and writes their results to the baseline at `path`. The file is left
@@ -36,7 +39,7 @@ pub fn run(
     path: &Path,
     limits: &SearchArgs,
 ) -> Result<Exit, Error> {
-    let Selection { mut chosen, with_accepted, removes_unknown } = selection;
+    let Selection { mut chosen, with_accepted, removes_unknown, steps } = selection;
     let exists = path.exists();
     let mut baseline = if exists { Baseline::read(path)? } else { Baseline::default() };
     let file = Destination::new(path, exists)?;
@@ -55,17 +58,31 @@ pub fn run(
             chosen.push(queried);
         }
     }
+    // Only an exact search can be recorded. The built-in configurations that are too large for it are just checked.
+    let built_in = Catalog::embedded()?;
+    for own in chosen.iter_mut().filter(|it| !built_in.all().contains(&it.config)) {
+        own.engine = None;
+    }
     let mut comparison = Comparison::new(Some((path.to_owned(), baseline.clone())), None);
     let mut out = Output::stdout();
-    let (reports, _) =
-        comparison.explore_each(&chosen, false, &mut Watch::new(limits), &mut out)?;
+    let mut watch = Watch::new(limits);
+    let reports = comparison.explore_each(&chosen, false, &mut watch, Some(&mut out))?.reports;
     let configs = chosen.into_iter().map(|it| it.config).collect_vec();
     let exit = Total::new(&reports, &configs, &[]).exit();
     if exit == Exit::Fine {
         comparison.entries().iter().cloned().for_each(|entry| baseline.set(entry));
+        if let Some(steps) = steps {
+            comparison.compare_steps(&steps, watch.interrupt());
+            baseline.steps = steps;
+        }
         file.write(baseline.to_toml().as_bytes())?;
         out.print(&comparison.excuse());
-        out.print(&baseline_changes::accepted(comparison.changes(), configs.len(), path));
+        out.print(&baseline_changes::accepted(
+            comparison.changes(),
+            comparison.step_changes(),
+            comparison.entries().len(),
+            path,
+        ));
         if !others.is_empty() {
             let names = others.iter().map(|it| &it.name).join(", ");
             let stale = format!(

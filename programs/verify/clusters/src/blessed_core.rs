@@ -5,11 +5,12 @@
 //! seconds. Nodes and inputs are exchanged as JSON, so the two versions stay compatible when a field with a default
 //! value is added.
 
-use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdout, Command, Stdio};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use raft_cli::cargo::{cargo, executable, target_directory};
 use raft_cli::progress::{INTERVAL, Progress};
@@ -24,10 +25,10 @@ const CORE: &str = "model/core/src";
 
 /// The child process that runs the baseline's version of raft-core.
 pub(crate) struct BlessedCore {
-    process: RefCell<(ProcessGroup, BufReader<ChildStdout>)>,
+    process: Mutex<(ProcessGroup, BufReader<ChildStdout>)>,
     /// Whether a call to the child process has failed, for example because its input contains a message type that the
     /// old version does not know.
-    has_failed: Cell<bool>,
+    has_failed: AtomicBool,
 }
 
 impl BlessedCore {
@@ -48,17 +49,17 @@ impl BlessedCore {
             format!("cannot start the program in {}: {error}", project.display())
         })?;
         let answers = BufReader::new(group.child.stdout.take().expect("it is piped"));
-        Ok(BlessedCore { process: RefCell::new((group, answers)), has_failed: Cell::new(false) })
+        Ok(BlessedCore { process: Mutex::new((group, answers)), has_failed: false.into() })
     }
 
     /// Returns whether the child process has answered every call since the previous call of this method, and clears the
     /// record of failed calls.
     pub(crate) fn has_answered(&self) -> bool {
-        !self.has_failed.take()
+        !self.has_failed.swap(false, Relaxed)
     }
 
     fn call<T: DeserializeOwned>(&self, arguments: &impl Serialize) -> Option<T> {
-        let (group, answers) = &mut *self.process.borrow_mut();
+        let (group, answers) = &mut *self.process.lock().ok()?;
         let mut exchange = || {
             let (request, mut answer) =
                 (serde_json::to_string(arguments).ok()? + "\n", String::new());
@@ -67,7 +68,7 @@ impl BlessedCore {
             serde_json::from_str(&answer).ok()
         };
         let answer = exchange();
-        self.has_failed.set(self.has_failed.get() || answer.is_none());
+        self.has_failed.fetch_or(answer.is_none(), Relaxed);
         answer
     }
 }

@@ -2,32 +2,33 @@
 //! Without a subcommand, it replays the stored regression traces, model-checks the configurations, and prints the
 //! overall verdict.
 
-use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser as _;
 use itertools::Itertools as _;
-use raft_checker::config::{Catalog, ConfigError, QueriedConfig};
+use raft_checker::config::{Catalog, ConfigError, Engine, QueriedConfig};
 use raft_checker::evidence::baseline::Baseline;
+use raft_cli::clone;
 use raft_cli::options::did_you_mean;
 use raft_cli::output::{Output, complain_with_help};
 use raft_cli::quantity::count;
 use raft_core::Paper;
-use raft_verify::args::{Args, Command, PROGRAM, WRONG_SLICE};
+use raft_steps::Failure as WrongStep;
+use raft_verify::args::{Args, Command, OUTPUT_HASHES, PROGRAM, WRONG_SLICE};
 use raft_verify::claims::{claims, paragraph};
 use raft_verify::command::NOT_BLESSED;
 use raft_verify::proof_record::Sources;
-use raft_verify::steps::{Options, Steps};
+use raft_verify::steps::{Options, OutputHashes, Steps};
 use raft_verify::thresholds::{DECLARATIONS, Thresholds};
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
 use raft_view::verdict::{Report, Verdict};
 
-use crate::baseline_comparison::Comparison;
+use crate::baseline_comparison::{Comparison, Results};
 use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
-use crate::harm::HarmSearch;
+use crate::harm::{self, HarmSearch};
 use crate::liveness::Assumptions;
 use crate::overview::FIGURE_3;
 use crate::recovery::print_recovery;
@@ -71,12 +72,13 @@ fn run(args: &Args) -> Result<Exit, Error> {
         Some(Command::Keep(args)) => keep::run(args),
         Some(Command::Bless { names }) => {
             let (chosen, all) = (catalog.choose_with_queries(names, None)?, names.is_empty());
-            let selection = Selection { chosen, with_accepted: all, removes_unknown: all };
+            let steps = Some(output_hashes()?).filter(|_| all);
+            let selection = Selection { chosen, with_accepted: all, removes_unknown: all, steps };
             if !keep::replay_all(&mut Output::stdout())? {
                 Output::stdout().print(NOT_BLESSED);
                 return Ok(Exit::Violated);
             }
-            let exit = bless::run(&catalog, selection, Path::new(BASELINE), &limits)?;
+            let exit = bless::run(&catalog, selection, &clone::path(BASELINE), &limits)?;
             if exit != Exit::Fine || !all {
                 return Ok(exit);
             }
@@ -84,22 +86,35 @@ fn run(args: &Args) -> Result<Exit, Error> {
             regenerate::run(&sources.missing(), &thresholds)
         }
         None => {
-            let slice = std::env::var(WRONG_SLICE).map_err(|_| {
-                Error::unusable("verify-clusters", &"no steps were checked; run `cargo verify`")
-            })?;
+            let slice = from_first_stage(WRONG_SLICE)?;
             let traces = Traces::open(None)?.of_program(PROGRAM);
             let (out, watch) = (Output::stdout(), Watch::new(&limits));
             let mut verification =
                 Verification { catalog, is_quick: args.quick, traces, out, watch };
-            let exit = verification.run(&slice)?;
+            let exit = if slice.is_empty() {
+                verification.after_right_steps()?
+            } else {
+                verification.after_wrong_step(&slice)?
+            };
             verification.out.finish()?;
             Ok(exit)
         }
     }
 }
 
+fn from_first_stage(variable: &str) -> Result<String, Error> {
+    std::env::var(variable).map_err(|_| {
+        Error::unusable("verify-clusters", &"no steps were checked; run `cargo verify`")
+    })
+}
+
+fn output_hashes() -> Result<OutputHashes, Error> {
+    serde_json::from_str(&from_first_stage(OUTPUT_HASHES)?)
+        .map_err(|error| Error::unusable(OUTPUT_HASHES, &error))
+}
+
 fn read_sources() -> Result<(Sources, Thresholds), Error> {
-    let root = Path::new(".");
+    let root = &clone::path(".");
     let sources = Sources::read(root).map_err(|error| Error::unusable("specs/proof", &error))?;
     let thresholds =
         Thresholds::read(root, &sources).map_err(|error| Error::unusable(DECLARATIONS, &error))?;
@@ -116,20 +131,15 @@ struct Verification<'a> {
 }
 
 impl Verification<'_> {
-    fn run(&mut self, wrong_slice: &str) -> Result<Exit, Error> {
-        let steps = if wrong_slice.is_empty() { Verdict::Holds } else { Verdict::Violated };
+    fn after_right_steps(&mut self) -> Result<Exit, Error> {
         if !keep::replay_all(&mut self.out)? {
             self.out.print(&paragraph("VIOLATED: a kept counterexample fails; see above."));
             return Ok(Exit::Violated);
         }
-        if steps == Verdict::Violated && self.report_wrong_step(wrong_slice)? {
-            self.out.print(&paragraph(&overall(steps, None)));
-            return Ok(Exit::Violated);
-        }
-        let (chosen, baseline) = (self.configurations()?, Baseline::read(Path::new(BASELINE))?);
-        let mut comparison = Comparison::new(Some((BASELINE.into(), baseline)), None);
-        let (mut reports, mut recovery) =
-            comparison.explore_each(&chosen, true, &mut self.watch, &mut self.out)?;
+        let mut comparison = Self::comparison()?;
+        let chosen = self.configurations()?;
+        let Results { mut reports, mut recovery, merged } =
+            comparison.explore_each(&chosen, true, &mut self.watch, Some(&mut self.out))?;
         let stored = reports.iter_mut().try_for_each(|report| {
             let answer = recovery.iter_mut().find(|it| it.config == report.name);
             self.traces.store(report, answer)
@@ -137,38 +147,37 @@ impl Verification<'_> {
         let by_name = |name: &str| Some(name.to_owned());
         counterexample::print(&mut self.out, &reports, &recovery, &self.traces, &by_name);
         let configs = chosen.into_iter().map(|it| it.config).collect_vec();
-        let total = Total::new(&reports, &configs, comparison.changes()).with_recovery(&recovery);
-        let assumptions = &mut Assumptions::default();
-        print_recovery(&mut self.out, &total, &self.traces, assumptions, &by_name);
+        let clusters = Total::new(&reports, &configs, &[]).verdict();
+        if clusters == Verdict::Holds {
+            comparison.compare_steps(&output_hashes()?, self.watch.interrupt());
+        }
+        let total = Total::new(&reports, &configs, comparison.changes())
+            .with_recovery(&recovery)
+            .with_merged(&merged);
+        print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
         let (sources, thresholds) = read_sources()?;
-        let ending = match (steps, total.verdict()) {
-            (Verdict::Holds, Verdict::Holds) => {
-                self.ending(&total, &comparison, &sources) + &undeclared(&thresholds)
-            }
-            (_, Verdict::Holds) => paragraph(&overall(steps, Some(Verdict::Holds))),
-            (_, Verdict::Violated) => paragraph(&overall(steps, Some(Verdict::Violated))),
-            (_, clusters) => {
-                format!("\n{}{}", total.conclusion(), paragraph(&overall(steps, Some(clusters))))
-            }
+        let both = paragraph(&overall(Verdict::Holds, Some(clusters)));
+        let ending = match clusters {
+            Verdict::Holds => self.ending(&total, &comparison, &sources) + &undeclared(&thresholds),
+            Verdict::Violated => both,
+            _ => format!("\n{}{both}", total.conclusion()),
         };
         self.out.print(&ending);
         stored?;
-        let of_thresholds = if thresholds.problems.is_empty() { Exit::Fine } else { Exit::Changed };
-        Ok(if steps == Verdict::Violated {
-            Exit::Violated
-        } else {
-            total.exit().min(of_thresholds)
-        })
+        let is_changed = !thresholds.problems.is_empty() || comparison.step_changes().is_some();
+        Ok(total.exit().min(if is_changed { Exit::Changed } else { Exit::Fine }))
     }
 
-    /// Reports the single-server transition that failed in the first stage of `cargo verify`. To find it again, reruns
-    /// `slice`, the named group of transitions that contains it. Returns false if the search for a cluster-level
-    /// counterexample finds none, in which case the regular configurations should still be checked.
-    fn report_wrong_step(&mut self, slice: &str) -> Result<bool, Error> {
+    /// Continues the report on the wrong step that the first stage has found in `slice`, and has printed.
+    fn after_wrong_step(&mut self, slice: &str) -> Result<Exit, Error> {
         let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
         let options = Options { names: vec![slice.to_owned()], ..Options::all(threads) };
         let steps = Steps::check(&options, &Paper, interrupt);
-        let Some(wrong) = steps.failure() else { return Ok(true) };
+        // Only an interrupt keeps the step from being found again.
+        let Some(wrong) = steps.failure() else {
+            self.out.print(&paragraph(&overall(Verdict::Violated, None)));
+            return Ok(Exit::Violated);
+        };
         let search = HarmSearch {
             catalog: &self.catalog,
             traces: &self.traces,
@@ -176,20 +185,59 @@ impl Verification<'_> {
             threads,
             interrupt,
         };
-        let is_decided = search.report(&mut self.out, wrong)?;
-        if !is_decided {
-            writeln!(
-                self.out,
-                "\nChecking the default configurations, which may find a counterexample:\n"
-            );
+        match (search.report(&mut self.out, wrong)?, keep::first_regression()?) {
+            (true, None) => {}
+            (true, Some(regression)) => self.out.print(&regression.line()),
+            (false, Some(regression)) => regression.print(&mut self.out)?,
+            (false, None) => self.seek_harm_in_defaults(wrong)?,
         }
-        Ok(is_decided)
+        self.out.print(&paragraph(&steps.sentence()));
+        Ok(Exit::Violated)
+    }
+
+    /// Explores the default configurations without a table, and prints a violation if there is one.
+    fn seek_harm_in_defaults(&mut self, wrong: &WrongStep) -> Result<(), Error> {
+        let chosen = self.configurations()?;
+        let reports =
+            Self::comparison()?.explore_each(&chosen, true, &mut self.watch, None)?.reports;
+        if let Some((name, violation)) =
+            reports.iter().find_map(|it| Some((&it.name, it.violation.as_ref()?)))
+        {
+            let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
+            let search = HarmSearch {
+                catalog: &self.catalog,
+                traces: &self.traces,
+                mutant: None,
+                threads,
+                interrupt,
+            };
+            return search.show_violation(&mut self.out, wrong, name, &violation.trace);
+        }
+        let configs = chosen.into_iter().map(|it| it.config).collect_vec();
+        let total = Total::new(&reports, &configs, &[]);
+        self.out.print(&match total.verdict() {
+            Verdict::Holds => harm::may_be_right(wrong.fault),
+            verdict => paragraph(&format!(
+                "The default configurations are {}; see `raftcheck check`.",
+                verdict.name()
+            )),
+        });
+        Ok(())
+    }
+
+    fn comparison() -> Result<Comparison, Error> {
+        let path = clone::path(BASELINE);
+        let baseline = Baseline::read(&path)?;
+        Ok(Comparison::new(Some((path, baseline)), None))
     }
 
     fn configurations(&self) -> Result<Vec<QueriedConfig>, Error> {
         let names = if self.is_quick { QUICK.map(str::to_owned).to_vec() } else { Vec::new() };
         let mut chosen = self.catalog.choose_with_queries(&names, None)?;
-        chosen.sort_by_key(|it| it.config.name != figure_3::NAME);
+        // The exact searches come first, because they find a run to a violation sooner.
+        chosen.sort_by_key(|it| {
+            (it.config.name != figure_3::NAME, it.engine == Some(Engine::Merged))
+        });
         Ok(chosen)
     }
 
@@ -206,13 +254,15 @@ impl Verification<'_> {
             let figure_3 =
                 total.reports.iter().find(|it| it.name == figure_3::NAME).map(under_stateright);
             (
-                total.numbers() + &figure_3.unwrap_or_default() + &claims(&sources.missing()),
+                total.numbers()
+                    + &total.merged_note()
+                    + &figure_3.unwrap_or_default()
+                    + &claims(&sources.missing()),
                 total.conclusion(),
             )
         };
         let baseline = comparison.show(&format!("`{PROGRAM} bless`"));
-        let is_same = comparison.changes().is_empty();
-        if is_same {
+        if comparison.changes().is_empty() && comparison.step_changes().is_none() {
             format!("{details}\n{baseline}{holds}")
         } else {
             format!("{details}\n{holds}\n{baseline}")

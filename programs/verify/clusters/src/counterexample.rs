@@ -12,7 +12,7 @@ use raft_checker::runs::{explanation, trace_file};
 use raft_cli::file::{FileError, probe_folder, write_numbered};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
-use raft_core::{Paper, Rule};
+use raft_core::Paper;
 use raft_support::text_width;
 use raft_trace::{ClusterTrace, Subject};
 use raft_view::properties::{Property, PropertySet};
@@ -93,8 +93,8 @@ impl Traces {
         Ok(())
     }
 
-    /// Saves a counterexample for raft-core or for a mutant (raft-core with an injected bug). Returns a hint with the
-    /// commands that replay the counterexample and store it as a regression test.
+    /// Saves a run of raft-core or of a mutant (raft-core with an injected bug). Returns a hint with the command that replays
+    /// it and, if the run violates a property, with the command that keeps it as a regression test.
     pub fn store_and_advise(
         &self,
         name: &str,
@@ -107,9 +107,9 @@ impl Traces {
             return Ok(self.excuse().unwrap_or_default() + "\n");
         };
         let path = path.to_string_lossy();
-        let replay =
-            format!("To replay the counterexample:\n    raftcheck replay {}\n", shell_word(&path));
-        Ok(replay + &self.how_to_keep(&path))
+        let replay = format!("To replay the run:\n    raftcheck replay {}\n", shell_word(&path));
+        let is_violation = run.lasso.is_some() || run.replay.violation().is_some();
+        Ok(if is_violation { replay + &self.how_to_keep(&path) } else { replay })
     }
 
     /// Writes `text` to a new file in the trace directory and returns its path, or `None` if the directory is unusable.
@@ -148,8 +148,7 @@ impl Traces {
     }
 }
 
-/// Prints one counterexample in full: the shortest among the most severe violations. Then lists the other violations,
-/// and the Raft rules that no explored step evaluated, because the change under test may have deleted such a rule.
+/// Prints one counterexample in full: the shortest among the most severe violations. Then lists the other violations.
 pub fn print(
     out: &mut Output,
     reports: &[Report],
@@ -181,7 +180,6 @@ pub fn print(
         let trace = report.trace.as_deref().unwrap_or("without a trace");
         writeln!(out, "    {property}, {} steps: {trace}", steps(&report));
     }
-    print_never_asked(out, reports);
 }
 
 /// Ranks a violated property; a lower number is more severe. The safety properties of the paper's Figure 3 come first,
@@ -195,25 +193,6 @@ fn severity(property: Property) -> u8 {
         | Property::StateMachineSafety => 0,
         Property::CanRecover | Property::RecoversOnAnyGraph => 2,
         _ => 1,
-    }
-}
-
-fn print_never_asked(out: &mut Output, reports: &[Report]) {
-    let known: Option<Vec<_>> = reports.iter().map(|report| report.rules_asked.as_ref()).collect();
-    let Some(known) = known else { return };
-    let asked = |rule: &Rule| known.iter().any(|asked| asked.contains(rule));
-    let never: Vec<Rule> = Rule::ALL.iter().copied().filter(|rule| !asked(rule)).collect();
-    if never.is_empty() {
-        writeln!(
-            out,
-            "\nEvery Raft rule was evaluated in some explored step, so no rule is missing entirely."
-        );
-        return;
-    }
-    writeln!(out, "\nRules that no explored step evaluated:");
-    for rule in never {
-        writeln!(out, "    {}  ({})", rule.name(), rule.text().source);
-        writeln!(out, "{}", text_width::wrap(rule.text().sentence, "        "));
     }
 }
 

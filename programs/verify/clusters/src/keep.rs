@@ -1,14 +1,15 @@
 //! The regression corpus of saved counterexamples: `cargo verify keep` adds a trace to it, and `cargo verify` replays
 //! all its traces.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raft_checker::evidence::mutants;
 use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
-use raft_checker::runs::corpus::{self, Counterexample, EXTENSION, FOLDER};
+use raft_checker::runs::corpus::{self, Counterexample, EXTENSION, FOLDER, Recurrence};
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;
+use raft_cli::clone;
 use raft_cli::file::write_numbered;
 use raft_cli::output::Output;
 use raft_cli::text::{self, printable};
@@ -25,12 +26,12 @@ use crate::error::Error;
 use crate::liveness::print_lasso;
 use crate::queries::violating;
 
-/// Copies a trace into the stored regression traces of the repository in the current directory, and reports whether the
+/// Copies a trace into the stored regression traces of the clone around the current directory, and reports whether the
 /// current raft-core still fails on it.
 pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
-    let folder = Path::new(FOLDER);
+    let folder = &clone::path(FOLDER);
     if !folder.is_dir() {
-        return Err(Error::unusable(folder, &"no such directory; run this in the root of a clone"));
+        return Err(Error::unusable(folder, &"no such directory; run this in a clone"));
     }
     let (kept, subject) = read(trace)?;
     if subject.lasso.is_some_and(|marks| !marks.is_violation) {
@@ -72,34 +73,66 @@ pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     Ok(Exit::Fine)
 }
 
-/// Replays every trace in the regression corpus, stopping at and printing the first failure. Returns whether all traces
-/// pass.
-pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
-    let paths =
-        corpus::paths(Path::new(FOLDER)).map_err(|error| Error::unusable(FOLDER, &error))?;
-    for path in &paths {
-        let (kept, subject) = read(path)?;
-        let Some(recurrence) = kept.recurrence(&Paper) else { continue };
-        let replay = Replay::run(&recurrence.trace.settings, &recurrence.trace.actions)
-            .map_err(|error| Error::unusable(path, &error))?;
+/// A kept counterexample that fails again.
+pub(crate) struct Regression {
+    path: PathBuf,
+    subject: Subject,
+    recurrence: Recurrence,
+}
+
+impl Regression {
+    /// Returns one line about it, for a report that has already shown the cause.
+    pub(crate) fn line(&self) -> String {
+        let line = format!("The kept counterexample {} fails too.", text::name(&self.path));
+        wrap(&printable(&line), "") + "\n"
+    }
+
+    pub(crate) fn print(&self, out: &mut Output) -> Result<(), Error> {
+        let trace = &self.recurrence.trace;
+        let replay = Replay::run(&trace.settings, &trace.actions)
+            .map_err(|error| Error::unusable(&self.path, &error))?;
         writeln!(out);
-        if let Some(lasso) = lasso_of_query(&recurrence.trace, &subject) {
+        if let Some(lasso) = lasso_of_query(trace, &self.subject) {
             print_lasso(out, &lasso, &Paper, "");
         } else if replay.violation().is_some() || replay.stuck.is_some() {
-            let run = ExplainedRun::new(&recurrence.trace, &replay, &Paper, None);
-            run.print_without_rules(out, terminal_width());
+            ExplainedRun::new(trace, &replay, &Paper, None)
+                .print_without_rules(out, terminal_width());
         } else {
             writeln!(out, "{}", table(violating(&replay), terminal_width(), out.has_colours()));
         }
-        let verdict = format!("X The kept counterexample {} fails: {recurrence}.", path.display());
+        let verdict = format!(
+            "X The kept counterexample {} fails: {}.",
+            self.path.display(),
+            self.recurrence
+        );
         writeln!(out, "{}", wrap(&printable(&verdict), ""));
-        return Ok(false);
+        Ok(())
     }
-    writeln!(
-        out,
-        "Regression tests: replayed {}, and none fails.\n",
-        counted(paths.len() as u64, "kept counterexample")
-    );
+}
+
+fn paths() -> Result<Vec<PathBuf>, Error> {
+    let folder = clone::path(FOLDER);
+    corpus::paths(&folder).map_err(|error| Error::unusable(&folder, &error))
+}
+
+/// Replays the regression corpus, and returns the first trace that fails.
+pub(crate) fn first_regression() -> Result<Option<Regression>, Error> {
+    for path in paths()? {
+        let (kept, subject) = read(&path)?;
+        if let Some(recurrence) = kept.recurrence(&Paper) {
+            return Ok(Some(Regression { path, subject, recurrence }));
+        }
+    }
+    Ok(None)
+}
+
+/// Replays the regression corpus, and prints the first failure. Returns whether all traces pass.
+pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
+    if let Some(regression) = first_regression()? {
+        return regression.print(out).map(|()| false);
+    }
+    let all = counted(paths()?.len() as u64, "kept counterexample");
+    writeln!(out, "Regression tests: replayed {all}, and none fails.\n");
     Ok(true)
 }
 

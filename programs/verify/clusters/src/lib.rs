@@ -10,11 +10,10 @@
 //!
 //! `cargo verify` without a subcommand does the following, in `command`:
 //!
-//! 1. `keep` replays the regression corpus of saved counterexamples.
-//! 2. If the first stage found a faulty transition, `harm` searches for a cluster-level counterexample. Finding one
-//!    ends the run.
-//! 3. `baseline_comparison` model-checks each configuration, and compares the result with `specs/baseline.toml`.
-//!    Meanwhile `watch` shows progress and enforces the limits.
+//! 1. If the first stage found a wrong step, `harm` searches for a run in which it does harm. Finding one ends the run.
+//! 2. `keep` replays the regression corpus of saved counterexamples.
+//! 3. `baseline_comparison` model-checks each configuration, and compares the results and the outputs of the steps with
+//!    `specs/baseline.toml`. Meanwhile `watch` shows progress and enforces the limits.
 //! 4. `counterexample` saves and prints any violation.
 //! 5. `verdict` combines the reports into one verdict and an exit code.
 //!
@@ -23,7 +22,7 @@
 //! | purpose | modules |
 //! | --- | --- |
 //! | updating the baseline and the generated files | `bless`, `regenerate` |
-//! | showing how behaviour has changed | `baseline_changes`, `blessed_core` |
+//! | showing how behaviour has changed | `baseline_changes`, `step_changes`, `blessed_core` |
 //! | limiting and scheduling searches | `growth_limit`, `memory`, `side_by_side` |
 //! | formatting results and errors | `table`, `queries`, `liveness`, `recovery`, `error` |
 //!
@@ -64,6 +63,7 @@ pub mod recovery;
 mod regenerate;
 #[doc(hidden)]
 pub mod side_by_side;
+mod step_changes;
 #[doc(hidden)]
 pub mod table;
 #[doc(hidden)]

@@ -5,6 +5,7 @@
 use std::process::Stdio;
 
 use raft_cli::cargo::cargo;
+use raft_cli::clone;
 use raft_cli::output::Output;
 use raft_support::text_width::{WIDTH, cut, wrap};
 use raft_verify::proof_record::Check;
@@ -33,7 +34,7 @@ pub(crate) fn run(missing: &[Check], thresholds: &Thresholds) -> Result<Exit, Er
     for (files, arguments) in COMMANDS {
         writeln!(out, "\nUpdating {files}.");
         let mut command = cargo();
-        command.args(arguments.split(' ')).env("BLESS", "1");
+        command.args(arguments.split(' ')).env("BLESS", "1").current_dir(clone::path("."));
         // Pass cargo's progress on stderr through to the user. Capture the tests' stdout, which is needed only if a
         // test fails.
         let done = command

@@ -47,12 +47,12 @@ pub(crate) fn header() -> String {
 }
 
 /// Returns one row of the fixed-width results table.
-pub(crate) fn row(report: &Report, strategy: Strategy) -> String {
-    fixed_columns().row(" ", &cells(report, false, strategy))
+pub(crate) fn row(report: &Report, counts_cells: bool, strategy: Strategy) -> String {
+    fixed_columns().row(" ", &cells(report, counts_cells, strategy))
 }
 
 fn fixed_columns() -> Columns {
-    Columns::new([22, 10, 7, 7, 9, 11, 6, 5, 6], "  ").right_aligned(4..)
+    Columns::new([22, 10, 7, 7, 7, 10, 9, 5, 6], "  ").right_aligned(4..)
 }
 
 fn cells(report: &Report, is_merged: bool, strategy: Strategy) -> [String; 9] {

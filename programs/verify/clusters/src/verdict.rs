@@ -139,9 +139,25 @@ impl<'a> Total<'a> {
         PropertySet::all().without(self.tested)
     }
 
-    /// Returns the properties that apply, but that a merged search could not check.
+    /// Returns the properties that apply, but that a merged search could not check, and that no other search has tested.
     fn unchecked(&self) -> PropertySet {
-        self.merged.iter().flatten().flat_map(|it| &it.unchecked).copied().collect()
+        let of_merged: PropertySet =
+            self.merged.iter().flatten().flat_map(|it| &it.unchecked).copied().collect();
+        of_merged.without(self.tested)
+    }
+
+    /// Returns a line about the properties that only the other configurations check, if some used the merged search.
+    pub(crate) fn merged_note(&self) -> String {
+        let merged =
+            self.merged.iter().flatten().filter(|it| !it.unchecked.is_empty()).collect_vec();
+        if merged.is_empty() {
+            return String::new();
+        }
+        let unchecked = names(merged.iter().flat_map(|it| &it.unchecked).copied().collect());
+        wrap(
+            &format!("{} with the merged search, which does not check {unchecked}.", merged.len()),
+            "",
+        ) + "\n"
     }
 
     pub fn json(&self) -> Json<'_> {
@@ -258,7 +274,10 @@ impl<'a> Total<'a> {
         let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
         let (all, bounded) = (reports.len(), reports.len() - any);
         let size = self.size();
-        let mut out = format!("\n{size} ({folded}) in {seconds:.1} s, at most {peak} of memory.\n");
+        let mut out = format!(
+            "\n{}\n",
+            wrap(&format!("{size} ({folded}) in {seconds:.1} s, at most {peak} of memory."), "")
+        );
         if any > 0 {
             let _ = writeln!(
                 out,

@@ -5,6 +5,9 @@
 //! are compared with it. A refactoring must leave it unchanged. After a change of behaviour, [`Changes`] reports which
 //! rules evaluate differently, which transitions appeared or disappeared, and one example before and after.
 //!
+//! The file also records hashes of the outputs of all steps that [`raft_steps`] enumerates. Those steps have settings
+//! and states that no configuration has.
+//!
 //! Invariant: only a complete exploration produces an [`Entry`].
 
 // Functions that call `toml::from_str`, directly or not, are `#[inline]`. Its many generic instantiations are then
@@ -43,13 +46,17 @@ const IN_EVERY_FAIR_RUN: &str = "-in-every-fair-run";
 const HEAD: &str = "\
 # What the explorations have found, as it was accepted last. Written by `raftcheck bless`; do not edit.
 # Read the difference before you accept it: every changed number is a changed behaviour. `states-hash`
-# and `hash` are hashes of all visited states and of all local transitions of a class.
+# and `hash` are hashes of all visited states and of all local transitions of a class. `steps` has hashes
+# of the outputs of all single steps, for each slice.
 ";
 
 /// The accepted results of explorations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Baseline {
     entries: Vec<Entry>,
+    /// The hashes of the outputs of single steps, by the name of their slice. Releases up to 0.5.0 recorded none.
+    #[doc(hidden)]
+    pub steps: BTreeMap<String, String>,
 }
 
 /// The accepted result of the exploration of one configuration over one network.
@@ -108,6 +115,8 @@ pub enum BaselineError {
 struct File {
     #[expect(dead_code, reason = "it is read before the rest")]
     schema: u64,
+    #[serde(default)]
+    steps: BTreeMap<String, String>,
     #[serde(default)]
     configuration: Vec<EntryInFile>,
 }
@@ -187,12 +196,16 @@ impl Baseline {
             let EntryInFile { name, network, states_hash, counts, rules, .. } = entry;
             entries.push(Entry { name, network, counts, states_hash, rules, classes });
         }
-        Ok(Baseline { entries })
+        Ok(Baseline { entries, steps: file.steps })
     }
 
     /// Serialises the baseline as the contents of its file.
     pub fn to_toml(&self) -> String {
         let mut out = format!("{HEAD}schema = {SCHEMA}\n");
+        out += if self.steps.is_empty() { "" } else { "\n[steps]\n" };
+        for (slice, hashes) in &self.steps {
+            let _ = writeln!(out, "{} = {}", quoted(slice), quoted(hashes));
+        }
         for entry in &self.entries {
             entry.write(&mut out);
         }

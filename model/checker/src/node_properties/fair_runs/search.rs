@@ -16,6 +16,9 @@ use crate::node_properties::cancellation::Cancellation;
 /// that can be reached from a single start.
 const MAX_STATES: usize = 1 << 24;
 
+/// The limit for a search that may give up: a few seconds.
+const MAX_STATES_OF_ATTEMPT: usize = 1 << 21;
+
 /// The limit for a graph that judges a single run.
 const MAX_STATES_OF_ONE_RUN: usize = 1 << 18;
 
@@ -71,6 +74,14 @@ impl FairRuns {
             cancellation,
             graph,
             seen,
+        }
+    }
+
+    /// Creates the graph for a search that seeks a violation, and claims nothing if it finds none.
+    pub(crate) fn of_attempt(renamings: Vec<Renaming>) -> FairRuns {
+        FairRuns {
+            max_states: MAX_STATES_OF_ATTEMPT,
+            ..FairRuns::new(Fairness::default(), renamings, Arc::default())
         }
     }
 
