@@ -349,6 +349,20 @@ reads = ["core"]
     }
 
     #[test]
+    fn the_suite_reads_every_input_of_the_tests_that_are_left_to_it() {
+        let merge = ours().of_tier(Tier::Merge);
+        let [suite, tests] =
+            ["suite", "tests"].map(|name| merge.iter().find(|it| it.name == name).unwrap());
+        let config = std::fs::read_to_string(repository(".cargo/config.toml")).unwrap();
+        let config: toml::Table = config.parse().unwrap();
+        let words = config["alias"]["suite"].as_str().unwrap().split_whitespace();
+        let packages = words.tuple_windows().filter(|(option, _)| *option == "-p").map(|it| it.1);
+        let with_tests = packages.filter(|it| *it != "workspace-hack").sorted().collect_vec();
+        assert_eq!(suite.tests.keys().collect_vec(), with_tests);
+        assert_eq!(suite.reads, tests.reads);
+    }
+
+    #[test]
     fn the_check_of_the_released_api_reads_every_crate() {
         let check = ours().checks.iter().find(|it| it.name == "released crates").unwrap();
         let crates = Crates::of_workspace(&repository("")).unwrap();
