@@ -99,6 +99,15 @@ mod tests {
     }
 
     #[test]
+    fn the_host_models_are_affected_by_the_node_and_not_by_the_checker() {
+        for model in ["lifecycle model", "log model", "requests model"] {
+            assert!(narrowed(model, "impl/node/src/lib.rs").is_some(), "{model}");
+            assert!(narrowed(model, "programs/raftgate/src/model.rs").is_some(), "{model}");
+            assert!(narrowed(model, "model/checker/src/lib.rs").is_none(), "{model}");
+        }
+    }
+
+    #[test]
     fn a_change_of_the_library_or_raftctl_runs_chaos() {
         for file in ["impl/checked-raft/src/feed.rs", "impl/kv/src/bin/raftctl/backup.rs"] {
             assert!(narrowed("chaos", file).is_some(), "{file}");
