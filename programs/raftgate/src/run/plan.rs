@@ -403,6 +403,16 @@ reads = ["core"]
     }
 
     #[test]
+    fn a_new_mutant_adds_the_sweeps_over_all_mutants_to_a_merge() {
+        let is_added = |file: &str| {
+            let added = ours().added_to_merge(&[file.to_owned()]);
+            added.iter().any(|it| it.name == "sweeps over all mutants")
+        };
+        assert!(is_added("model/checker/src/evidence/mutants/bugs.rs"));
+        assert!(!is_added("model/checker/src/lib.rs"));
+    }
+
+    #[test]
     fn a_change_of_the_lab_or_the_server_does_not_repeat_the_model_check() {
         let plan = ours();
         let check = plan.checks.iter().find(|it| it.name == "smoke configurations").unwrap();
