@@ -1,10 +1,10 @@
-# Every night: the programs can be packaged and installed, and keep what the releases had. A tag such as v0.2.0 also
-# makes a draft of a release, with the wheels and archives.
+# Every week, and for each tag: the programs can be packaged and installed, and keep what the releases had. A tag such as
+# v0.2.0 also makes a draft of a release, with the wheels and archives.
 name: release
 
 on:
   schedule:
-    - cron: "47 2 * * *"
+    - cron: "47 2 * * 6"
   push:
     tags: ["v*"]
   workflow_dispatch:
