@@ -113,7 +113,15 @@ fn the_page_about_results_has_every_property_with_its_sentence() {
 
 #[test]
 fn every_assumption_about_the_host_names_tests_that_exist() {
-    let path = Path::new("specs/host.md");
+    assert_each_section_names_tests_that_exist(Path::new("specs/host.md"));
+}
+
+#[test]
+fn every_model_of_the_host_names_tests_that_exist() {
+    assert_each_section_names_tests_that_exist(Path::new("specs/host-models.md"));
+}
+
+fn assert_each_section_names_tests_that_exist(path: &Path) {
     let page = std::fs::read_to_string(repository(path)).unwrap();
     for section in page.split("\n## ").skip(1) {
         let links = section.split("[`").filter_map(|rest| rest.split_once(')'));
