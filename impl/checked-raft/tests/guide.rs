@@ -14,6 +14,7 @@ fn all_code_of_the_guide_is_code_that_is_built() {
     let built = without_space(concat!(
         include_str!("../examples/locks.rs"),
         include_str!("../examples/tls.rs"),
+        include_str!("readme.rs"),
         include_str!("upgrades.rs"),
         include_str!("version_gate.rs"),
         include_str!("large_states.rs"),

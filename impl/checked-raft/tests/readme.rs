@@ -1,11 +1,11 @@
-//! The service in the repository's README runs, and its test prints the report that is shown there.
-//! `.ci/readme` builds the same code in a new crate.
+//! The smallest service of the tutorial, this crate's README, runs, and its test prints the report that is shown there.
+//! `guide.rs` checks that the tutorial shows this code, and `.ci/readme` builds it in a new crate.
 
 #![expect(unreachable_pub, reason = "the example is the root of a library")]
 
 use checked_raft::Check;
 use checked_raft::proptest::strategy::Just;
-use raft_testing::{Ports, repository};
+use raft_testing::Ports;
 
 use checked_raft::{Config, Service, State};
 use std::{error::Error, time::Duration};
@@ -46,23 +46,6 @@ fn survives_faults() {
     checked_raft::check::<Counter>(1..10_u64, checked_raft::proptest::strategy::Just(()));
 }
 
-/// Asserts that a text contains each part of the README's code blocks in a language, whatever the whitespace.
-fn assert_has_blocks(text: &str, language: &str, separator: &str) {
-    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    let without_space = |text: &str| text.split_whitespace().collect::<String>();
-    let blocks = readme.split("```").filter_map(|it| it.strip_prefix(language));
-    let parts: Vec<_> = blocks.flat_map(|it| it.split(separator)).collect();
-    assert!(!parts.is_empty());
-    for part in parts {
-        assert!(without_space(text).contains(&without_space(part)), "{part}\nis not in\n{text}");
-    }
-}
-
-#[test]
-fn the_code_of_the_readme_is_the_code_of_this_file() {
-    assert_has_blocks(include_str!("readme.rs"), "rust", "\n\n");
-}
-
 #[tokio::test]
 async fn three_servers_that_start_one_by_one_and_submit_the_same_order_count_it_once() {
     /// The delay is what is tested: the first server has no quorum for longer than the 5 s timeout of a command.
@@ -79,5 +62,8 @@ async fn three_servers_that_start_one_by_one_and_submit_the_same_order_count_it_
 #[test]
 fn the_check_prints_the_report_of_the_readme() {
     let check = Check::<Counter>::new(1..10_u64, Just(())).seed(1).regressions(None);
-    assert_has_blocks(&check.run().unwrap_err().to_string(), "text", "...");
+    let report = check.run().unwrap_err().to_string();
+    let (_, section) = include_str!("../README.md").split_once("## The smallest service").unwrap();
+    let (shown, _) = section.split_once("```text\n").unwrap().1.split_once("\n```").unwrap();
+    assert!(report.contains(shown.trim()), "{shown}\nis not in\n{report}");
 }

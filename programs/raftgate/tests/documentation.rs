@@ -206,6 +206,16 @@ fn the_troubleshooting_page_has_a_row_for_each_alarm_and_library_error() {
     }
 }
 
+#[test]
+fn the_readme_and_the_guarantees_say_in_the_same_words_what_is_proved_and_trusted() {
+    let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
+    let (readme, guarantees) = (read("README.md"), read("docs/guarantees.md"));
+    for start in ["- **Proved", "- **Trusted"] {
+        let claim = readme.lines().find(|line| line.starts_with(start)).unwrap();
+        assert!(guarantees.contains(claim), "docs/guarantees.md should say: {claim}");
+    }
+}
+
 fn words(page: impl AsRef<Path>) -> usize {
     std::fs::read_to_string(repository(page)).unwrap().split_whitespace().count()
 }
