@@ -216,6 +216,27 @@ fn the_readme_and_the_guarantees_say_in_the_same_words_what_is_proved_and_truste
     }
 }
 
+#[test]
+fn the_search_times_of_the_readme_are_the_measured_ones() {
+    let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
+    let (readme, measurements) = (read("README.md"), read("specs/measurements.md"));
+    let summary = |row: &str| {
+        let cells: Vec<_> = row.split('|').map(str::trim).collect();
+        let [_, servers, terms, commands, _, seconds, _, _, _] = cells[..] else { return None };
+        let seconds: u32 = seconds.replace(',', "").parse().ok()?;
+        let (time, unit) = if seconds < 60 { (seconds, "s") } else { ((seconds + 30) / 60, "min") };
+        let commands = commands.split(':').next()?;
+        Some(format!("| {servers}, {terms}, {commands} | {time} {unit}, one core |"))
+    };
+    let section = measurements.split("\n## ").find(|it| it.starts_with("The merged search"));
+    let measured: Vec<_> = section.unwrap().lines().filter_map(summary).collect();
+    let shown: Vec<_> = readme.lines().filter(|row| row.starts_with("| `raftcheck`")).collect();
+    assert!(!shown.is_empty());
+    for row in shown {
+        assert!(measured.iter().any(|it| row.ends_with(it)), "{row} is not among {measured:#?}");
+    }
+}
+
 fn words(page: impl AsRef<Path>) -> usize {
     std::fs::read_to_string(repository(page)).unwrap().split_whitespace().count()
 }
