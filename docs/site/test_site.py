@@ -26,7 +26,7 @@ QUERIES = {
     "invariant": ["docs/your-own-invariant", "docs/query-language"],
     "migrate": ["impl/checked-raft/MIGRATING"],
     "changelog": ["docs/release-notes"],
-    "troubleshooting": ["docs/troubleshooting"],
+    "troubleshooting": ["docs/troubleshooting", "docs/troubleshooting-checks"],
 }
 
 
