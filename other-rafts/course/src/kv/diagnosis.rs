@@ -1,10 +1,13 @@
 //! Says whose mistake a violation is, and what the run shows between a call and its answer. It does not read the source.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
 
-use super::history::{Call, Event, Kind, Operation};
+use super::history::{Call, Event, Judgement, Kind, Operation, judge};
 use super::runner::{Property, Run};
 use super::script::MISSING_KEY;
 
@@ -194,6 +197,7 @@ impl Evidence<'_> {
         suspects()
             .find_map(|it| self.given_up(it))
             .or_else(|| suspects().find_map(|it| self.by_index(it, self.last_request(it)?.0)))
+            .or_else(|| suspects().find_map(|it| self.rejected_retry(it)))
             .or_else(|| calls.find_map(|it| self.repeated(it, last)))
             .or_else(|| suspects().find_map(|it| self.without_log(it)))
     }
@@ -247,6 +251,42 @@ impl Evidence<'_> {
         })
     }
 
+    /// Finds that a Put has taken effect, and has returned the `ErrVersion` of its retry. Only the labs since 2025 have
+    /// versions, and they need no deduplication table. The run does not show whether a service has one all the same.
+    fn rejected_retry(&self, call: &Call) -> Option<String> {
+        let applications = self.applications(call);
+        let (first, since) = applications.first_key_value()?;
+        let is_retried = applications.len() > 1
+            || self
+                .events(Kind::Request)
+                .any(|it| it.1.clerk == call.clerk && (*since..call.end()).contains(&it.0));
+        if !(call.has_returned("ErrVersion") && is_retried && self.is_right_with_err_maybe()) {
+            return None;
+        }
+        let table = self.restorer_of_answer(*since, call).map(|server| {
+            format!(
+                " This lab needs no deduplication table. If your clerk relies on one instead, that table is not in the \
+                 snapshot, which S{server} restores before it rejects the retry."
+            )
+        });
+        Some(format!(
+            "Likely cause: a retry is treated as a new call. {call} takes effect at index {first}, and its retry is \
+             rejected. The clerk must then return ErrMaybe: after a failed RPC, and also after ErrWrongLeader from a \
+             server that has appended the command to its log.{}",
+            table.unwrap_or_default()
+        ))
+    }
+
+    /// Returns whether the history would be linearizable with `ErrMaybe` in place of each `ErrVersion`.
+    fn is_right_with_err_maybe(&self) -> bool {
+        let mut calls = self.run.calls.clone();
+        let answers = calls.iter_mut().filter_map(|it| it.returned.as_mut());
+        for (_, answer) in answers.filter(|it| it.1.error == "ErrVersion") {
+            "ErrMaybe".clone_into(&mut answer.error);
+        }
+        matches!(judge(&calls), Judgement::Linearizable)
+    }
+
     /// Finds that a write is in the log twice, and that the last answer shows it.
     fn repeated(&self, call: &Call, last: &Call) -> Option<String> {
         let (value, applications) = (call.written()?, self.applications(call));
@@ -256,35 +296,24 @@ impl Evidence<'_> {
         let shows = match call.operation {
             Operation::Append(_) => read.value.matches(value).count() > 1,
             Operation::Put(_) => read.value.starts_with(value),
-            Operation::PutIf(_, version) => {
-                call.has_returned("ErrVersion")
-                    || (read.value == value && read.version > version + 1)
-            }
+            Operation::PutIf(_, version) => read.value == value && read.version > version + 1,
             Operation::Get => false,
         };
-        let (is_refused, is_twice) = (call.has_returned("ErrVersion"), first != second);
-        let requests = self
-            .events(Kind::Request)
-            .filter(|it| it.1.clerk == call.clerk && (*since..call.end()).contains(&it.0));
-        if !shows || !(is_twice || (is_refused && requests.count() > 0)) {
+        if !shows || first == second {
             return None;
         }
-        let twice = if is_twice {
-            format!("{call} is in the log at index {first}, and again at index {second}.")
-        } else {
-            format!("{call} is in the log at index {first}, and its retry is rejected.")
-        };
-        Some(if let Some(server) = self.restorer(*since, last.end()) {
+        let twice = format!("{call} is in the log at index {first}, and again at index {second}.");
+        Some(if matches!(call.operation, Operation::PutIf(..)) {
+            let advice = format!(
+                "Likely cause: a retried call is executed twice. {twice} Each server must compare the version when \
+                 applying a Put, and a retry needs the same version as the original request."
+            );
+            [advice].into_iter().chain(self.snapshot(last.end())).join(" ")
+        } else if let Some(server) = self.restorer_of_answer(*since, last) {
             format!(
                 "Likely cause: the deduplication table is not in the snapshot. {twice} In between, S{server} restores \
                  its state from a snapshot, and then does not recognise the retry. Save all deduplication state in \
                  the snapshot, and restore it from there."
-            )
-        } else if is_refused {
-            format!(
-                "Likely cause: a retry is treated as a new call. {call} takes effect at index {first}, and its retry \
-                 is rejected. The clerk must then return ErrMaybe: after a failed RPC, and also after ErrWrongLeader \
-                 from a server that has appended the command to its log."
             )
         } else {
             format!(
@@ -330,16 +359,23 @@ impl Evidence<'_> {
         Some(format!(
             "S{} restores its state from a snapshot, and the run does not fail without snapshots. A snapshot must \
              contain the complete state at its index, and all of it must be restored.",
-            self.restorer(0, end)?
+            self.restorers(0, end).next_back()?
         ))
     }
 
-    /// Returns the last server that gets its state from a snapshot between two places, if snapshots matter.
-    fn restorer(&self, from: usize, to: usize) -> Option<u8> {
+    /// Returns the servers that get their state from a snapshot between two places, if snapshots matter.
+    fn restorers(&self, from: usize, to: usize) -> impl DoubleEndedIterator<Item = u8> {
         let restores =
             |it: &&Event| it.kind == Kind::Snapshot || (it.kind == Kind::Boot && it.number > 0);
-        let between = self.run.events.get(from..to).filter(|_| self.needs_snapshots)?;
-        between.iter().rfind(restores).map(|it| it.server)
+        let between = self.run.events.get(from..to).filter(|_| self.needs_snapshots);
+        between.unwrap_or_default().iter().filter(restores).map(|it| it.server)
+    }
+
+    /// Returns the server that answers a call, if it has restored a snapshot since a place. A snapshot on any other
+    /// server cannot have changed the answer.
+    fn restorer_of_answer(&self, since: usize, call: &Call) -> Option<u8> {
+        let (_, server) = self.last_request(call)?;
+        self.restorers(since, call.end()).find(|it| *it == server)
     }
 
     /// Says what still happens in the second half of the wait for a call, and where goroutines wait at the end.

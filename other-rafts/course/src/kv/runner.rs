@@ -62,7 +62,7 @@ pub(super) struct Run {
 
 impl Run {
     /// Judges a run. `exit` is why its process has ended, if it has.
-    fn of(events: Vec<Event>, exit: Option<(Property, String)>) -> Run {
+    pub(super) fn of(events: Vec<Event>, exit: Option<(Property, String)>) -> Run {
         let broken = events.iter().find(|it| it.kind == Kind::Broken).map(|event| {
             let known = [Property::CallsEnd, Property::LogIsTrimmed]
                 .into_iter()

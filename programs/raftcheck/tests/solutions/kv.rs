@@ -346,3 +346,22 @@ fn a_table_that_is_missed_only_after_a_refusal_is_found() {
         );
     is_found(&course, &["-> ErrVersion", "not in the snapshot"]);
 }
+
+#[test]
+#[ignore = "takes many runs"]
+fn a_retry_after_a_refusal_at_a_snapshot_needs_err_maybe_and_no_table() {
+    let refuses = "machine.Restore(message.Snapshot)\n\
+        for index := range message.SnapshotIndex { r.answer(index+1, result{}) }";
+    let course = with_versions()
+        .edit(SERVER_1, "op == kv.Last[op.Clerk]", "false")
+        .edit(RSM, "machine.Restore(message.Snapshot)", refuses)
+        .edit(RSM, "150 * time.Millisecond", "15 * time.Second")
+        .edit(CLERK_1, "; ; isRetry = true", "; ;")
+        .edit(CLERK_1, "if ck.clnt.Call", "if !ck.clnt.Call")
+        .edit(
+            CLERK_1,
+            " && reply.Err != \"\" {",
+            " { isRetry = true } else if reply.Err != \"\" {",
+        );
+    is_found(&course, &["Likely cause: a retry is treated as a new", "must then return ErrMaybe"]);
+}
