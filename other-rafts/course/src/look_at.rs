@@ -10,7 +10,8 @@ use itertools::Itertools as _;
 use crate::cause::Cause;
 use crate::change::{Change, one_of, sentences, unsure};
 use crate::damage::Damage;
-use crate::record::{Field, RunRecord};
+use crate::observer::natural;
+use crate::record::{Field, Recorded, RunRecord};
 use crate::script::StepKind;
 
 /// The most functions that are named for a wrong message on `applyCh`.
@@ -21,8 +22,8 @@ pub(crate) fn look_at(played: &RunRecord, damage: Damage, cause: Option<&Cause>)
     let of_damage = match damage {
         Damage::TwoLeaders => of_lost_vote(played).unwrap_or_default(),
         Damage::AppliedOutOfOrder => of_apply_ch(played),
-        // Whoever has taken the snapshot may be at fault instead, and need not have written anything.
-        Damage::SnapshotGoesBack => unsure(of_apply_ch(played)),
+        // The handler that has accepted the snapshot may pass it on through a field of any name.
+        Damage::SnapshotGoesBack => unsure([of_old_snapshot(played), of_apply_ch(played)].concat()),
         _ => Vec::new(),
     };
     sentences(&match cause.filter(|it| !it.places.is_empty()) {
@@ -52,12 +53,28 @@ fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
 /// The order on `applyCh` rests on the statements that send there, and on those that write `lastApplied`. Returns the
 /// last one of each function since the server's start.
 fn of_apply_ch(played: &RunRecord) -> Vec<Change> {
-    let server = played.steps.last().map(|it| it.0.server);
-    let own = played.recorded().rev().filter(|it| Some(it.0.server) == server);
-    let own = own.take_while_inclusive(|it| it.0.what != StepKind::Crash).map(|it| it.1);
+    let own = since_start(played).map(|it| it.1);
     let writes = |field| own.clone().flat_map(move |it| it.writes(field).iter().rev());
     let places = writes(Field::ApplyCh).chain(writes(Field::Applied)).unique_by(|it| it.function());
     let places = places.take(MOST_SUSPECTS).cloned().collect();
     let sees_both = [Field::ApplyCh, Field::Applied].iter().all(|it| writes(*it).next().is_some());
     if sees_both { one_of(places) } else { unsure(places) }
+}
+
+/// Returns the handler that has last received a snapshot which ends below an index that the service has reached. A slow
+/// service may reach that index only after the request.
+fn of_old_snapshot(played: &RunRecord) -> Vec<Change> {
+    let reached = since_start(played).map(|it| it.1.commands.len() as u64).max().unwrap_or(0);
+    let is_old = |(step, record): &Recorded<'_>| {
+        let request = record.request.as_ref().filter(|_| step.what == StepKind::Request);
+        request.is_some_and(|it| it.is_snapshot() && natural(it.index) < reached)
+    };
+    since_start(played).find(is_old).map(|it| Change::at(&it.1.place)).unwrap_or_default()
+}
+
+/// Returns the steps of the server that fails, from the last back to its latest start.
+fn since_start(played: &RunRecord) -> impl Iterator<Item = Recorded<'_>> + Clone {
+    let server = played.steps.last().map(|it| it.0.server);
+    let own = played.recorded().rev().filter(move |it| Some(it.0.server) == server);
+    own.take_while_inclusive(|it| it.0.what != StepKind::Crash)
 }
