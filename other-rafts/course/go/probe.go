@@ -33,6 +33,8 @@ type profile struct {
 	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
 	// Counters are the fields that rise in a cluster which has nothing to do.
 	Counters []string `json:"counters,omitempty"`
+	// FirstIndex is the index that Start returns for the first command of a cluster.
+	FirstIndex int `json:"first_index"`
 	// Shared is the place that starts a goroutine for all servers together.
 	Shared string `json:"shared"`
 	// OtherSnapshots says why the solution's snapshots are none of the lab.
@@ -66,6 +68,9 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 	p.Counters = counters(fresh(p.Solution))
 	p.noteZeros(fresh(p.Solution))
 	c.take(Step{Server: leader.me, Do: "start"})
+	if len(c.promises) > 0 {
+		p.FirstIndex = c.promises[0].index
+	}
 	if p.Commands = c.failure != nil || len(c.promises) > 0; p.Commands {
 		c.take(Step{Do: "agree"})
 	}

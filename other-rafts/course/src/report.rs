@@ -114,7 +114,13 @@ impl SolutionReport {
                 missing: (is_missing && is_whole).then(|| profile.missing(stage).to_owned()),
             }
         });
+        let shifted = format!(
+            "Start returns index {} for the first command, as it does if a new leader appends a no-op entry. Raft allows \
+             that, but the course's tests expect index 1: MIT's TestBasicAgree fails with any other.",
+            profile.first_index
+        );
         let remarks = [
+            (profile.first_index > 1, shifted.as_str()),
             (
                 !profile.shows_log,
                 "The log and commitIndex were not recognised among the fields of the Raft struct, so raftcheck \
@@ -397,6 +403,17 @@ mod tests {
         assert_eq!(of_crashes(true, 1, false), [Verdict::Incomplete; 2]);
         assert_eq!(of_crashes(true, 0, true), [Verdict::Incomplete; 2]);
         assert_eq!(of_crashes(false, 0, true), [Verdict::NotYet; 2]);
+    }
+
+    #[test]
+    fn a_first_command_above_index_1_gets_a_note() {
+        let has_note = |first_index| {
+            let mut profile = Profile::default();
+            (profile.features.commands, profile.first_index) = (true, first_index);
+            let report = SolutionReport::new(Path::new(""), &profile, &Stage::ALL, true);
+            report.notes.iter().any(|it| it.contains("the course's tests expect index 1"))
+        };
+        assert_eq!([1, 2].map(has_note), [false, true]);
     }
 
     #[test]

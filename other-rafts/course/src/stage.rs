@@ -86,6 +86,9 @@ pub(crate) struct Profile {
     /// The fields that rise in a cluster which has nothing to do.
     #[serde(skip_serializing, default)]
     pub(crate) counters: Vec<String>,
+    /// The index that `Start` returns for the first command of a cluster; 0 if it accepts none.
+    #[serde(skip_serializing, default)]
+    pub(crate) first_index: i64,
     /// The place that starts a goroutine for all servers together; empty if there is none.
     #[serde(skip_serializing)]
     shared: String,

@@ -138,10 +138,18 @@ fn a_correct_solution_gets_no_alarm_and_no_new_file() {
     let folder = course.folder();
     let text = without_alarm(folder.path(), &[], 50);
     assert!(text.contains("3D snapshots"), "{text}");
-    for alarm in ["not yet", "not recognised", "proves nothing"] {
+    for alarm in ["not yet", "not recognised", "proves nothing", "expect index 1"] {
         assert!(!text.contains(alarm), "{text}");
     }
     assert_eq!(Course::read(folder.path()), course);
+}
+
+#[test]
+fn a_no_op_that_shifts_the_first_index_gets_a_note_and_no_alarm() {
+    let no_op = "rf.role, rf.log = leader, append(rf.log, Entry{rf.currentTerm, 0}); rf.persist()";
+    let folder = Course::correct().edit(RAFT, "rf.role = leader", no_op).folder();
+    let text = without_alarm(folder.path(), &["--stage", "3B"], 10);
+    assert!(text.contains("Start returns index 2 for the first command"), "{text}");
 }
 
 #[test]
