@@ -64,19 +64,19 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
     for _ in 0..MOST_SUSPECTS {
         let Some((script, damage)) = tasks.find()? else { break };
         (options.progress)("shrinking the counterexample");
-        let script = tasks.shortest(&script, damage)?;
+        let shrunk = tasks.shortest(&script, damage)?;
         (options.progress)("confirming the counterexample");
-        match Counterexample::of(&folder, &tasks.harness, &script, damage, deadline)? {
+        match Counterexample::of(&folder, &tasks.harness, &shrunk, damage, deadline)? {
             Some(finding) if finding.confirmed => {
                 tasks.report.finding = Some(finding);
                 break;
             }
             Some(suspect) => match suspect.why_no_verdict() {
-                Some(cause) => tasks.report.give_up(script.stage(), &cause),
+                Some(cause) => tasks.report.give_up(shrunk.script.stage(), &cause),
                 None => _ = tasks.report.finding.get_or_insert(suspect),
             },
             None => tasks.report.doubt(
-                script.stage(),
+                shrunk.script.stage(),
                 "A run violated a property, but the violation did not reproduce on replay.",
             ),
         }

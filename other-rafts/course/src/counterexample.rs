@@ -19,6 +19,7 @@ use crate::look_at::look_at;
 use crate::record::RunRecord;
 use crate::run_table;
 use crate::script::{Script, StepKind};
+use crate::shrink_script::{NOT_MINIMAL, Shrunk};
 use crate::stage::Stage;
 use crate::stall::stall;
 use crate::test_file::TestFile;
@@ -59,6 +60,9 @@ pub struct Counterexample {
     run: Vec<Row>,
     /// Whether the run goes on after its last row.
     cut: bool,
+    /// Whether shrinking has stopped early.
+    #[serde(skip)]
+    may_be_shorter: bool,
     deviation: Option<Cause>,
     /// What a cluster that does not recover ends with.
     stall: Option<String>,
@@ -93,7 +97,7 @@ impl Counterexample {
     pub(crate) fn of(
         folder: &BuildFolder<'_>,
         harness: &Harness,
-        script: &Script,
+        Shrunk { script, is_cut_short }: &Shrunk,
         damage: Damage,
         deadline: Deadline<'_>,
     ) -> Result<Option<Counterexample>, Error> {
@@ -106,6 +110,7 @@ impl Counterexample {
         else {
             return Ok(None);
         };
+        found.may_be_shorter = *is_cut_short;
         let BuildFolder { sources, solution, .. } = folder;
         let (package, command) = (solution.name(), printable_line(&sources.layout.test_command()));
         let file = TestFile {
@@ -157,6 +162,7 @@ impl Counterexample {
             run,
             deviation,
             played,
+            may_be_shorter: false,
             confirmed: false,
             test_obstacle: None,
             holds_a_lock: false,
@@ -220,6 +226,7 @@ impl Counterexample {
         parts.extend((!self.look_at.is_empty()).then(|| wrap(&self.look_at.join("\n"))));
         parts.extend(self.stall.as_deref().map(wrap));
         parts.push(wrap(demand(self.failure.damage)));
+        parts.extend(self.may_be_shorter.then(|| wrap(NOT_MINIMAL)));
         if !self.run.is_empty() {
             let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
             let table = table_of_rows(&names, &self.run, width);

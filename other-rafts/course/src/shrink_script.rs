@@ -15,6 +15,17 @@ use crate::script::{Script, ScriptStep, StepKind};
 /// Split votes can take five seconds in a correct solution, but not with so many seeds in a row.
 const SEEDS_OF_A_RECOVERY: u64 = 10;
 
+/// What a report says of a run whose shrinking has not come to its end.
+pub(crate) const NOT_MINIMAL: &str = "Shrinking stopped early, so this run may not be minimal: some of its steps may \
+    have nothing to do with the failure.";
+
+/// The result of shrinking.
+pub(crate) struct Shrunk {
+    pub(crate) script: Script,
+    /// Whether steps are left that were not tried. A run into a busy loop takes seconds, so few are tried there.
+    pub(crate) is_cut_short: bool,
+}
+
 /// Returns whether a script does this damage again and again.
 pub(crate) fn repeats(
     harness: &mut Harness,
@@ -50,7 +61,7 @@ pub(crate) fn shrink(
     script: &Script,
     damage: Damage,
     deadline: Deadline<'_>,
-) -> Result<Script, Error> {
+) -> Result<Shrunk, Error> {
     let mut run = Shrinking { harness, best: script.clone(), damage, deadline };
     if damage != Damage::NoRecovery {
         run.unfold_healing()?;
@@ -64,11 +75,14 @@ pub(crate) fn shrink(
             run.leave_out_pairs()?;
         }
         if run.best == before {
+            let is_late = deadline.is_over();
             run.deliver_early()?;
             let deadline = deadline.renewed(Duration::from_secs(5));
             let is_sure =
                 damage != Damage::NoRecovery || repeats(run.harness, &run.best, damage, deadline)?;
-            return Ok(if is_sure { &run.best } else { script }.renumbered());
+            let script = if is_sure { &run.best } else { script }.renumbered();
+            let is_cut_short = (is_late || !is_sure) && script.steps.len() > 1;
+            return Ok(Shrunk { script, is_cut_short });
         }
     }
 }
@@ -186,5 +200,36 @@ impl Shrinking<'_> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_cli::interrupt::Interrupt;
+
+    use super::{Damage, Deadline, Duration, Harness, Script, ScriptStep, StepKind, shrink};
+    use crate::stage::Profile;
+
+    /// Shrinks a run with a harness in which no shorter run fails.
+    fn is_cut_short(steps: usize, time: Duration) -> bool {
+        let command = r#"while read -r job; do echo '{"end": null}'; done"#;
+        let (mut harness, interrupt) =
+            (Harness::new(command, &Profile::default()), Interrupt::default());
+        let script = Script::empty(3, 0)
+            .with((1..=steps).map(|n| ScriptStep::local(n, 0, StepKind::Timeout)));
+        let deadline = Deadline::new(time, &interrupt);
+        shrink(&mut harness, &script, Damage::BusyLoop, deadline).unwrap().is_cut_short
+    }
+
+    #[test]
+    fn shrinking_is_cut_short_if_its_time_ends_while_steps_are_untried() {
+        assert!(is_cut_short(3, Duration::ZERO));
+        assert!(!is_cut_short(1, Duration::ZERO));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn shrinking_that_has_tried_every_step_is_not_cut_short() {
+        assert!(!is_cut_short(3, Duration::from_mins(5)));
     }
 }

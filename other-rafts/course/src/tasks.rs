@@ -18,7 +18,7 @@ use crate::random_runs::walk;
 use crate::report::{Searched, SolutionReport};
 use crate::script::Script;
 use crate::search::{LeftOut, Plan, all_have_the_commit, explore, restless_field};
-use crate::shrink_script::shrink;
+use crate::shrink_script::{Shrunk, shrink};
 use crate::solution::Solution;
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
 use crate::{kv, script_of_run};
@@ -338,17 +338,17 @@ impl<'c> Tasks<'c> {
     }
 
     /// Shrinks a run, and some others with the same damage. Returns the shortest.
-    pub(crate) fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Script, Error> {
+    pub(crate) fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Shrunk, Error> {
         let rivalry = self.deadline.renewed(TIME_FOR_RIVALS);
         let mut best =
             shrink(&mut self.harness, script, damage, self.deadline.renewed(TIME_TO_SHRINK))?;
         while let Some((rival, other)) =
-            self.walk(best.stage(), &Script::empty(3, 0), rivalry.left())?
+            self.walk(best.script.stage(), &Script::empty(3, 0), rivalry.left())?
         {
             if other == damage {
                 let rival = shrink(&mut self.harness, &rival, damage, rivalry)?;
                 best = std::cmp::min_by_key(best, rival, |it| {
-                    (it.late_request().is_some(), it.steps.len())
+                    (it.script.late_request().is_some(), it.script.steps.len())
                 });
             }
         }

@@ -17,6 +17,7 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::exit_cause::cause_of_exit;
 use crate::part::{Block, GoTest, Violation};
+use crate::shrink_script::NOT_MINIMAL;
 use crate::test_file::Frame;
 use crate::verdict::Verdict;
 
@@ -71,7 +72,9 @@ impl Examiner<'_> {
         if property == Property::Harness {
             return Ok(Finding::Doubt(text));
         }
-        let (script, needs_snapshots) = self.shrink(script, property)?;
+        let shrinking = self.deadline.renewed(TIME_TO_SHRINK.max(self.time_limit / 10));
+        let (script, needs_snapshots) = self.shrink(script, property, shrinking)?;
+        let is_cut_short = shrinking.is_over();
         let Some((script, run, is_tapped)) = self.record(&script, property)? else {
             let name = property.name();
             return Ok(Finding::Doubt(format!(
@@ -91,6 +94,7 @@ impl Examiner<'_> {
         let evidence = Evidence { run: &run, is_tapped, needs_snapshots };
         let mut explanation =
             vec![Block::Text(format!("{} {}: {text}", verdict.word(), property.name()))];
+        explanation.extend(is_cut_short.then(|| Block::Text(NOT_MINIMAL.to_owned())));
         let drawing = time_line::draw(&run);
         explanation.extend((!drawing.is_empty()).then_some(Block::Drawing(drawing)));
         explanation.push(Block::Text(evidence.diagnosis(property).replace(RENAMED, "")));
@@ -106,9 +110,13 @@ impl Examiner<'_> {
 
     /// Leaves out all that the failure does not need. A shorter run has to fail twice, so that it fails reliably.
     /// Also returns whether the run has been taken without its snapshots, and has not failed.
-    fn shrink(&self, mut best: Script, property: Property) -> Result<(Script, bool), Error> {
+    fn shrink(
+        &self,
+        mut best: Script,
+        property: Property,
+        deadline: Deadline<'_>,
+    ) -> Result<(Script, bool), Error> {
         let mut runner = Runner::new(self.command, Detail::Calls);
-        let deadline = self.deadline.renewed(TIME_TO_SHRINK.max(self.time_limit / 10));
         let mut adopt = |best: &mut Script, shorter: Script| -> Result<bool, Error> {
             for seed in shorter.seed..shorter.seed + SEEDS {
                 let script = Script { seed, ..shorter.clone() };

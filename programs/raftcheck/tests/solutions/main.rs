@@ -76,6 +76,21 @@ fn a_leader_that_repeats_a_refused_request_at_once_is_found_to_be_stuck() {
 }
 
 #[test]
+#[ignore = "each run into the loop takes seconds"]
+fn a_run_into_a_busy_loop_is_short_or_said_not_to_be_minimal() {
+    let spins = "\t\trf.commit(rf.base)\n\t} else if reply.Success {\ngo func() { for {} }()\n}";
+    let said = Course::correct().edit(RAFT, "\t\trf.commit(rf.base)\n\t}", spins).check(&[
+        "--stage",
+        "3D",
+        "--time-limit",
+        "5m",
+    ]);
+    said.expect(1, &["VIOLATED no-busy-loop"]);
+    let is_long = said.stdout.lines().any(|it| it.trim_start().starts_with("20  S"));
+    assert!(!is_long || said.text.contains("may not be minimal"), "{}", said.text);
+}
+
+#[test]
 fn a_pre_vote_gets_no_mark() {
     let ask = "func (rf *Raft) ask() {
         args := &VoteArgs{Term: rf.currentTerm + 1}
