@@ -28,6 +28,10 @@ use crate::wrap::wrap;
 /// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
 const ATTEMPTS: usize = 20;
 
+const MISSING_MESSAGES: &str = "A message that does not arrive is lost or delayed.";
+
+const ENTRIES: &str = "The entry 101@2 is command 101 of term 2.";
+
 const SLOW_SERVICE: &str = "The service reads applyCh slowly in this run. The course's tester reads it immediately, \
     so its tests rarely or never produce this run. Raft must tolerate a slow service.";
 
@@ -225,13 +229,13 @@ impl Counterexample {
         parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
         parts.extend((!self.look_at.is_empty()).then(|| wrap(&self.look_at.join("\n"))));
         parts.extend(self.stall.as_deref().map(wrap));
-        parts.push(wrap(demand(self.failure.damage)));
+        parts.extend(demand(self.failure.damage, &self.played).map(wrap));
         parts.extend(self.may_be_shorter.then(|| wrap(NOT_MINIMAL)));
         if !self.run.is_empty() {
             let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
             let table = table_of_rows(&names, &self.run, width);
-            parts.push(wrap("A message that does not arrive is lost or delayed. The entry 101@2 is command 101 of \
-                term 2."));
+            let messages = self.played.has_messages().then_some(MISSING_MESSAGES);
+            parts.push(wrap(&messages.into_iter().chain([ENTRIES]).join(" ")));
             let rest = if self.cut { "\n        and so on" } else { "" };
             parts.push(format!("{}{rest}", table.trim_end()));
         }
@@ -253,9 +257,10 @@ impl Counterexample {
     }
 }
 
-/// Returns what the paper or the lab asks for.
-fn demand(damage: Damage) -> &'static str {
-    match damage {
+/// Returns what the paper or the lab asks for. A panic breaks no particular rule, so it gets one only if the run has
+/// the faults that the rule is about.
+fn demand(damage: Damage, played: &RunRecord) -> Option<&'static str> {
+    Some(match damage {
         Damage::TwoLeaders => "Figure 3, Election Safety: a term has at most one leader.",
         Damage::DifferentCommands => {
             "Figure 3, State Machine Safety: once a server has applied an entry, no server ever applies a different \
@@ -287,8 +292,9 @@ fn demand(damage: Damage) -> &'static str {
         Damage::BusyLoop => {
             "The lab forbids busy-waiting: a waiting loop must sleep, or block on a condition variable or a channel."
         }
-        Damage::Panic | Damage::HarnessFailed => {
+        Damage::Panic if played.has_network_fault() => {
             "A server must tolerate lost, delayed and reordered messages."
         }
-    }
+        Damage::Panic | Damage::HarnessFailed => return None,
+    })
 }

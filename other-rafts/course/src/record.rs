@@ -1,6 +1,6 @@
 //! What the harness records of a run; see `recorder.go`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use itertools::Itertools as _;
 use raft_driver::{Entry, Position, Role};
@@ -45,6 +45,36 @@ impl RunRecord {
             step.what == StepKind::Fail && record.as_ref().is_some_and(|it| it.sent.is_empty())
         };
         self.steps.extend(healing.into_iter().filter(|it| !is_idle(it)));
+    }
+
+    pub(crate) fn has_messages(&self) -> bool {
+        self.recorded().any(|it| !it.1.sent.is_empty())
+    }
+
+    /// Returns whether a server is affected by a lost, delayed or reordered message: its call fails, or it gets a later
+    /// message or a timeout first. A message to a server that takes no further step affects nobody.
+    pub(crate) fn has_network_fault(&self) -> bool {
+        // For each server, the steps that have sent the messages which are on their way to it.
+        let mut inboxes = BTreeMap::<usize, VecDeque<&ScriptStep>>::new();
+        for (step, record) in &self.steps {
+            let inbox = inboxes.entry(step.server).or_default();
+            let is_affected = match step.what {
+                StepKind::Fail => true,
+                StepKind::Timeout | StepKind::Heartbeat => !inbox.is_empty(),
+                StepKind::Request | StepKind::Reply => {
+                    inbox.pop_front().is_some_and(|oldest| !step.receives_from(oldest))
+                }
+                _ => false,
+            };
+            if is_affected {
+                return true;
+            }
+            let requests = record.iter().flat_map(|it| &it.sent).map(|it| it.to);
+            for to in requests.chain((step.what == StepKind::Request).then_some(step.peer)) {
+                inboxes.entry(to).or_default().push_back(step);
+            }
+        }
+        false
     }
 
     /// Returns the steps with those of a healing in its place.

@@ -55,6 +55,18 @@ impl ScriptStep {
     pub(crate) fn local(n: usize, server: usize, what: StepKind) -> ScriptStep {
         ScriptStep { n, server, what, peer: 0, method: String::new(), sent_at: 0, nth: 0 }
     }
+
+    /// Returns whether an earlier step has sent the message that arrives in this one.
+    pub(crate) fn receives_from(&self, earlier: &ScriptStep) -> bool {
+        match self.what {
+            StepKind::Request => earlier.n == self.sent_at,
+            StepKind::Reply => {
+                (earlier.what, earlier.server, earlier.sent_at)
+                    == (StepKind::Request, self.peer, self.sent_at)
+            }
+            _ => false,
+        }
+    }
 }
 
 /// A run from the first starts on.

@@ -184,13 +184,7 @@ impl Shrinking<'_> {
             let spread = |it: ScriptStep| ScriptStep { n: 2 * it.n, sent_at: 2 * it.sent_at, ..it };
             let mut steps = self.best.renumbered().steps.into_iter().map(spread).collect_vec();
             let Some(step) = steps.get(place) else { break };
-            let is_cause = |it: &ScriptStep| match step.what {
-                StepKind::Request => it.n == step.sent_at,
-                StepKind::Reply => {
-                    (it.what, it.server, it.sent_at) == (StepKind::Request, step.peer, step.sent_at)
-                }
-                _ => false,
-            };
+            let is_cause = |it: &ScriptStep| step.receives_from(it);
             if let Some(cause) =
                 steps[..place].iter().rposition(is_cause).filter(|cause| cause + 1 < place)
             {

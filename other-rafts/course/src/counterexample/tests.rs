@@ -66,6 +66,15 @@ fn pruned(value: Value) -> Value {
     }
 }
 
+fn explained(recording: &str) -> String {
+    let (servers, played) = serde_json::from_str(recording).unwrap();
+    Counterexample::of_record(played, servers).unwrap().show(100)
+}
+
+fn report_of(name: &str) -> String {
+    explained(&fs::read_to_string(in_tests(&format!("recorded/{name}.json"))).unwrap())
+}
+
 #[test]
 fn every_recorded_run_is_explained_and_no_look_at_is_on_right_code() {
     let complaint = |(name, mistake): (String, Mistake)| {
@@ -76,9 +85,7 @@ fn every_recorded_run_is_explained_and_no_look_at_is_on_right_code() {
         let Ok(text) = fs::read_to_string(path) else {
             return Some(format!("{name} has no run: see the top of this file"));
         };
-        let (servers, played) = serde_json::from_str(&text).unwrap();
-        let report = Counterexample::of_record(played, servers).unwrap().show(100);
-        Some(format!("{name}: {}", mistake.complaint(&report)?))
+        Some(format!("{name}: {}", mistake.complaint(&explained(&text))?))
     };
     let complaints = mistakes().into_iter().filter_map(complaint).join("\n\n");
     assert!(complaints.is_empty(), "{complaints}");
@@ -95,4 +102,19 @@ fn a_test_that_ends_in_its_harness_confirms_no_panic() {
     };
     assert!(confirms("course/raft.(*Raft).Start"));
     assert!(!confirms("course/raft_test.(*service).read"));
+}
+
+#[test]
+fn a_run_without_messages_says_nothing_of_messages() {
+    let report = report_of("begins-without-a-first-entry");
+    assert!(!report.contains("message"), "{report}");
+}
+
+#[test]
+fn a_panic_gets_advice_on_the_network_only_if_a_message_is_lost_or_late() {
+    let is_advised = |name| report_of(name).contains("must tolerate lost, delayed and reordered");
+    for name in ["reads-beyond-its-log", "expects-no-late-reply", "reads-below-its-snapshot"] {
+        assert!(is_advised(name), "{name}");
+    }
+    assert!(!is_advised("panics-at-its-first-heartbeat"));
 }
