@@ -118,3 +118,9 @@ fn a_panic_gets_advice_on_the_network_only_if_a_message_is_lost_or_late() {
     }
     assert!(!is_advised("panics-at-its-first-heartbeat"));
 }
+
+#[test]
+fn a_snapshot_that_goes_back_without_a_request_is_not_blamed_on_its_handler() {
+    let report = report_of("moves-its-service-backwards");
+    assert!(!report.contains("in InstallSnapshot"), "{report}");
+}
