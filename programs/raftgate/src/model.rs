@@ -24,7 +24,7 @@ use crate::failure::Failure;
 
 /// Model-check a protocol of the production server with stateright.
 ///
-/// The search runs the code that ships. specs/host.md describes the properties and what is abstracted.
+/// The search runs the code that ships. specs/host-models.md describes the properties and what is abstracted.
 ///
 /// Exit codes: 0 HOLDS; 1 VIOLATED; 2 wrong usage; 5 VACUOUS; 6 INCOMPLETE.
 #[derive(clap::Args)]
@@ -184,7 +184,7 @@ fn show(reports: &[Report], verdict: Verdict) -> String {
             "no state within the bounds violates a property ({properties} checked). --list shows the bounds."
         ),
         Verdict::Violated => {
-            "see the counterexample above, and the properties in specs/host.md.".into()
+            "see the counterexample above, and the properties in specs/host-models.md.".into()
         }
         Verdict::Vacuous => {
             "no violation, but a configuration never reaches the situation it is meant to test."

@@ -1,4 +1,4 @@
-//! What has to hold. `specs/host.md` states each property in words.
+//! What has to hold. `specs/host-models.md` states each property in words.
 
 use itertools::Itertools as _;
 use raft_core::{Index, Payload};
