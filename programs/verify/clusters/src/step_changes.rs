@@ -101,8 +101,16 @@ impl Both<'_> {
 
 impl Protocol for Both<'_> {
     fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
-        self.compare(&Case::of(node.clone(), input.clone()));
-        self.now.step(node, memory, input, effects);
+        if self.watch.stop.load(Relaxed) {
+            return self.now.step(node, memory, input, effects);
+        }
+        let (before, mut accepted) = (node.clone(), (node.clone(), effects.clone()));
+        self.accepted.step(&mut accepted.0, &mut memory.clone(), input.clone(), &mut accepted.1);
+        self.now.step(node, memory, input.clone(), effects);
+        if (self.has_answered)() && (&accepted.0, &accepted.1) != (node, effects) {
+            // `Case::of` would build the sender's whole log, and the indexes of a moved step reach 2^62.
+            self.compare(&Case::new(LoneServer::of(before), Stimulus::Input(input, Vec::new())));
+        }
     }
 
     fn restart(
@@ -175,6 +183,16 @@ mod tests {
     #[test]
     fn the_same_code_has_the_same_hashes_with_any_number_of_threads() {
         assert!(StepChanges::between(&hashes(&Paper, 1), &hashes(&Paper, 3)).is_none());
+    }
+
+    #[test]
+    fn hashes_that_differ_for_the_same_behaviour_have_no_example() {
+        let hashes = |first: &str| {
+            OutputHashes::from([("roles".to_owned(), first.to_owned() + &" 0".repeat(15))])
+        };
+        let mut changes = StepChanges::between(&hashes("0"), &hashes("1")).unwrap();
+        changes.find_example((&Paper, &Paper), &|| true, &Watch::default());
+        assert_eq!((changes.slices, changes.example), (vec!["roles"], None));
     }
 
     #[test]
