@@ -26,7 +26,9 @@ fn selecting_the_workspace_hack_gives_every_library_the_features_of_cargo_test()
     let (of_tests, of_hack) = (features(&[]), features(&["--package", HACK, "--edges=no-dev"]));
     assert!(of_tests.len() > 100);
     // No package can depend on these, which have no library.
-    let is_library = |package: &&String| !package.starts_with("raft-node-driver ") && !package.starts_with(LAUNCHER);
+    let is_library = |package: &&String| {
+        !package.starts_with("raft-node-driver ") && !package.starts_with(LAUNCHER)
+    };
     let different: Vec<_> = of_tests.symmetric_difference(&of_hack).filter(is_library).collect();
     assert!(different.is_empty(), "update programs/{HACK}/Cargo.toml for these: {different:#?}");
 }

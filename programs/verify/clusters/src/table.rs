@@ -52,7 +52,7 @@ pub(crate) fn row(report: &Report, counts_cells: bool, strategy: Strategy) -> St
 }
 
 fn fixed_columns() -> Columns {
-    Columns::new([22, 10, 7, 7, 7, 10, 9, 5, 6], "  ").right_aligned(4..)
+    Columns::new([22, 10, 7, 7, 7, 11, 7, 5, 6], "  ").right_aligned(4..)
 }
 
 fn cells(report: &Report, is_merged: bool, strategy: Strategy) -> [String; 9] {
