@@ -54,7 +54,8 @@ pub fn production_node(run: &ClusterTrace) -> Result<(), ReplayError> {
     found.map_or(Ok(()), |it| Err(ReplayError::Differs(Box::new(it))))
 }
 
-fn without_idle_steps(run: &ClusterTrace) -> ClusterTrace {
+/// Removes the steps that [`production_node`] skips.
+pub(crate) fn without_idle_steps(run: &ClusterTrace) -> ClusterTrace {
     let (mut cluster, mut kept) = (Cluster::boot(&run.settings, &Paper), run.clone());
     // The pairs of a leader and a follower whose last reply in the leader's term was a rejection.
     let mut rejecting = BTreeSet::new();

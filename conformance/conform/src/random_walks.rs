@@ -14,6 +14,7 @@ use stateright::Model;
 
 use super::Found;
 use super::fault_variant::stable_hash;
+use super::production_node::without_idle_steps;
 use super::server_projection::Projected;
 use super::shrink_trace::shrink;
 use super::trace_replay::{Effort, ReplayCounts};
@@ -28,6 +29,9 @@ const MAX_STEPS: usize = 80;
 /// The number of runs of a configuration that gets no other test, and the phases of the generator in each.
 const FAR_RUNS: u64 = 64;
 const PHASES: u64 = 12;
+
+/// Production combines further reads into one round, which the model does not do.
+const MAX_PENDING_READS: usize = 3;
 
 /// The numbers of runs and steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -58,12 +62,15 @@ pub(crate) fn walk_far(
     refinement: &Refinement,
     control: &Control,
 ) -> (Walks, Option<Found>) {
-    replay_runs(config, (FAR_RUNS, &|seed| generated(&config.settings, seed)), refinement, control)
+    let mut config = config.clone();
+    config.settings.limits.reads = MAX_PENDING_READS;
+    replay_runs(&config, (FAR_RUNS, &|seed| generated(&config.settings, seed)), refinement, control)
 }
 
 fn generated(settings: &Settings, seed: u64) -> Vec<Action> {
     let phases: Vec<u64> = (0..PHASES).map(|phase| stable_hash((seed, phase))).collect();
-    Test::of(&Paper).run_phases(settings, seed, &phases).actions
+    without_idle_steps(&Test::of(&Paper).run_phases(settings, seed, &phases).trace(String::new()))
+        .actions
 }
 
 fn replay_runs(
@@ -137,7 +144,12 @@ mod tests {
         let kinds: BTreeSet<_> = actions.iter().map(action_kind).collect();
         // All kinds except the three that need a queued disk or a separate state machine.
         assert_eq!(kinds.len(), ACTIONS.len() - 3, "{kinds:?}");
-        let is_batch = |it: &Action| matches!(it, Action::Deliver(it) if matches!(&it.message, Message::AppendEntries(it) if it.entries.len() > 2));
-        assert!(actions.iter().any(is_batch));
+        let mut messages = actions.iter().filter_map(|action| match action {
+            Action::Deliver(envelope) => Some(&envelope.message),
+            _ => None,
+        });
+        assert!(
+            messages.any(|it| matches!(it, Message::AppendEntries(it) if it.entries.len() > 2))
+        );
     }
 }
