@@ -16,7 +16,7 @@ use crate::node_properties::cancellation::Cancellation;
 /// that can be reached from a single start.
 const MAX_STATES: usize = 1 << 24;
 
-/// The limit for a search that may give up: a few seconds.
+/// The limit for a search that may give up, for all its starts together: a few seconds.
 const MAX_STATES_OF_ATTEMPT: usize = 1 << 21;
 
 /// The limit for a graph that judges a single run.
@@ -38,6 +38,8 @@ pub(crate) struct FairRuns {
     renamings: Vec<Renaming>,
     max_states: usize,
     is_sample: bool,
+    /// Whether a full graph is given up, instead of cleared for the next start.
+    is_attempt: bool,
     cancellation: Arc<Cancellation>,
     graph: Mutex<Graph>,
     /// The union of all outcomes so far.
@@ -71,6 +73,7 @@ impl FairRuns {
             renamings,
             max_states: MAX_STATES,
             is_sample: false,
+            is_attempt: false,
             cancellation,
             graph,
             seen,
@@ -81,6 +84,7 @@ impl FairRuns {
     pub(crate) fn of_attempt(renamings: Vec<Renaming>) -> FairRuns {
         FairRuns {
             max_states: MAX_STATES_OF_ATTEMPT,
+            is_attempt: true,
             ..FairRuns::new(Fairness::default(), renamings, Arc::default())
         }
     }
@@ -143,7 +147,7 @@ impl FairRuns {
             if result.is_err() || !self.is_full(scheduler) {
                 break result;
             }
-            *graph = if was_empty { Graph::Overflowed } else { Graph::Empty };
+            *graph = if was_empty || self.is_attempt { Graph::Overflowed } else { Graph::Empty };
         };
         self.seen.fetch_or(result.unwrap_or(Outcome::STUCK).0, Relaxed);
         result

@@ -104,7 +104,7 @@ impl Plan<'_> {
         let others = self.catalog.all().iter().filter(|it| {
             !names.contains(&it.name.as_str())
                 && features.are_in(it)
-                && (it.recover || harm != Harm::Stall)
+                && (harm != Harm::Stall || it.recover && it.tier == Tier::Smoke)
         });
         let others: Vec<_> = others.take(MAX_OTHER_CONFIGS).cloned().collect();
         names.into_iter().filter_map(|name| self.catalog.find(name).ok()).chain(others).map(
@@ -196,7 +196,8 @@ impl Plan<'_> {
 
 /// Returns whether the step gets several entries in one message, which only a leader with larger batches sends.
 fn is_batch(case: &Case) -> bool {
-    matches!(&case.stimulus, Stimulus::Input(Input::Receive { message: Message::AppendEntries(it), .. }, _) if it.entries.len() > 1)
+    let Stimulus::Input(Input::Receive { message, .. }, _) = &case.stimulus else { return false };
+    matches!(message, Message::AppendEntries(it) if it.entries.len() > 1)
 }
 
 /// Returns the targets of membership changes: the first server alone, each initial voter removed, and the last server added
@@ -270,5 +271,64 @@ impl Features {
             ) || node.disk.issued > node.disk.durable,
             lag: node.last_applied < node.commit_index,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{Config, Effect, HaltReason, Index, Node, Paper, PersistentState};
+    use raft_steps::{Scale, Watch, enumerate, slices};
+    use raft_view::protocol::Memory;
+
+    use super::*;
+
+    /// A leader that sends no heartbeats if its settings meet a condition.
+    struct Silent(fn(&Config) -> bool);
+
+    impl Protocol for Silent {
+        fn step(
+            &self,
+            node: &mut Node,
+            memory: &mut Memory,
+            input: Input,
+            effects: &mut Vec<Effect>,
+        ) {
+            if input != Input::Heartbeat || !self.0(&node.config) {
+                Paper.step(node, memory, input, effects);
+            }
+        }
+
+        fn restart(
+            &self,
+            config: Config,
+            disk: PersistentState,
+            applied: Index,
+        ) -> Result<Node, HaltReason> {
+            Paper.restart(config, disk, applied)
+        }
+    }
+
+    fn settings_of_attempts(protocol: &Silent) -> Vec<Settings> {
+        let slice =
+            slices(Scale::DEFAULT).into_iter().find(|it| it.name == "stable-probes").unwrap();
+        let wrong = enumerate(&slice.size, protocol, 1, &Watch::default()).stall.unwrap();
+        let all = attempts(&wrong, protocol, &Catalog::embedded().unwrap());
+        assert!(!all.is_empty());
+        all.into_iter().map(|it| it.config.settings).collect()
+    }
+
+    #[test]
+    fn every_cluster_has_check_quorum_if_the_wrong_step_needs_it() {
+        let all = settings_of_attempts(&Silent(|it| it.stability.check_quorum));
+        assert!(all.iter().all(|it| it.stability.check_quorum));
+    }
+
+    #[test]
+    fn every_cluster_has_batches_if_the_wrong_step_needs_them() {
+        assert!(
+            settings_of_attempts(&Silent(|it| it.limits.batch > 1))
+                .iter()
+                .all(|it| it.limits.batch > 1)
+        );
     }
 }
