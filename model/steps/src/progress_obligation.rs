@@ -59,5 +59,5 @@ obligations! {
     IdleLeaderAccepts "idle-leader-accepts" "8; thesis 3.10, 4.1"
         "A leader with nothing in progress accepts a command, a read, a transfer, and a change of one member.";
     HeartbeatFindsGap "heartbeat-finds-gap" "5.3; 7"
-        "After lost messages, heartbeats alone let the leader find out what a follower lacks and send it, also behind a full window or a snapshot.";
+        "Heartbeats let the leader find out what a follower lacks and send it, also behind a full window or a snapshot.";
 }

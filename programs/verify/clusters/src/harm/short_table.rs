@@ -3,8 +3,8 @@
 use raft_view::run::{Fate, Run};
 use raft_view::table::{Row, rows, table_of_rows};
 
-/// Returns the table of a run. If it has more than `max_lines` lines, lost messages are left out, and then the first steps are folded into one
-/// row with the state after them.
+/// Returns the table of a run. If it has more than `max_lines` lines, lost messages are left out, and then the first steps
+/// are folded into one row with the state after them.
 pub(super) fn short_table(run: &Run, max_lines: usize, width: usize, colours: bool) -> String {
     let names: Vec<String> = run.start.iter().map(|server| server.id.to_string()).collect();
     let mut rows = rows(run, colours);
