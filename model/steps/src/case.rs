@@ -1,6 +1,9 @@
 //! A case: one state and one input.
 
-use raft_core::{Entry, Input, LogPosition, Message, Node, NodeId, Payload};
+use raft_core::{
+    Config, Entry, Index, Input, LogPosition, Message, Node, NodeId, Paper, Payload,
+    PersistentState,
+};
 use raft_view::obligations::ServerStep;
 use raft_view::obligations::whole_log::{last, up_to};
 use raft_view::protocol::Protocol;
@@ -46,6 +49,14 @@ impl Case {
             _ => Vec::new(),
         };
         Case { server, stimulus: Stimulus::Input(input, offered) }
+    }
+
+    /// Returns the case of a restart: its node holds the contents of the disk, and has `applied` as its commit index.
+    /// Returns `None` if raft-core refuses to start from them.
+    #[doc(hidden)]
+    pub fn of_restart(config: Config, disk: PersistentState, applied: Index) -> Option<Case> {
+        let node = Node::restart(&Paper, config, disk, applied).ok()?;
+        Some(Case::new(LoneServer::of(Node { commit_index: applied, ..node }), Stimulus::Restart))
     }
 
     /// Makes a case of a size from any numbers; smaller numbers make a smaller case. Returns none if they lead to a

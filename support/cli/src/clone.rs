@@ -7,8 +7,7 @@ const MARKER: &str = "specs/gate.toml";
 
 /// Returns the path from the current directory to the root of its clone, such as `../..`. It is empty in the root itself,
 /// and outside any clone. The path is relative, so that it is short in messages.
-#[must_use]
-pub fn root() -> PathBuf {
+fn root() -> PathBuf {
     root_from(&std::env::current_dir().unwrap_or_default())
 }
 

@@ -3,8 +3,8 @@
 
 use std::cell::RefCell;
 
-use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
-use raft_steps::{Case, LoneServer, Stimulus};
+use raft_core::{Config, Effect, HaltReason, Index, Input, Node, PersistentState};
+use raft_steps::Case;
 use raft_trace::{Action, Settings};
 use raft_view::protocol::{Memory, Protocol};
 
@@ -43,11 +43,7 @@ impl Protocol for Recorder<'_> {
         disk: PersistentState,
         applied: Index,
     ) -> Result<Node, HaltReason> {
-        // A restart case encodes the disk contents as a node, and the applied index as that node's commit index.
-        if let Ok(node) = Node::restart(&Paper, config.clone(), disk.clone(), applied) {
-            let server = LoneServer::of(Node { commit_index: applied, ..node });
-            self.cases.borrow_mut().push(Case::new(server, Stimulus::Restart));
-        }
+        self.cases.borrow_mut().extend(Case::of_restart(config.clone(), disk.clone(), applied));
         self.protocol.restart(config, disk, applied)
     }
 }

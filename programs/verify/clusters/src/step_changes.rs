@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
-use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
+use raft_core::{Config, Effect, HaltReason, Index, Input, Node, PersistentState};
 use raft_steps::{Case, LoneServer, Scale, Stimulus, Watch, enumerate_shard, sample_shard};
 use raft_support::shard::Shard;
 use raft_support::text_width::wrap;
@@ -119,11 +119,8 @@ impl Protocol for Both<'_> {
         disk: PersistentState,
         applied: Index,
     ) -> Result<Node, HaltReason> {
-        if let Ok(node) = Node::restart(&Paper, config.clone(), disk.clone(), applied) {
-            self.compare(&Case::new(
-                LoneServer::of(Node { commit_index: applied, ..node }),
-                Stimulus::Restart,
-            ));
+        if let Some(case) = Case::of_restart(config.clone(), disk.clone(), applied) {
+            self.compare(&case);
         }
         self.now.restart(config, disk, applied)
     }
@@ -132,7 +129,7 @@ impl Protocol for Both<'_> {
 #[cfg(test)]
 mod tests {
     use raft_cli::interrupt::Interrupt;
-    use raft_core::{Message, Pace, Role};
+    use raft_core::{Message, Pace, Paper, Role};
     use raft_verify::steps::{Options, Steps};
 
     use super::*;
