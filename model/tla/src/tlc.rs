@@ -124,7 +124,7 @@ fn cached(folder: &Path) -> Result<PathBuf, Error> {
             .map_err(Error::file(&jar))?;
     }
     let checksum = Sha256::digest(fs::read(&jar).map_err(Error::file(&jar))?);
-    if format!("{checksum:x}") == JAR_SHA256 { Ok(jar) } else { Err(Error::Checksum(jar)) }
+    if hex::encode(checksum) == JAR_SHA256 { Ok(jar) } else { Err(Error::Checksum(jar)) }
 }
 
 /// Runs a program. An error has its name and what it has written to standard error.

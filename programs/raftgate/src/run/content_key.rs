@@ -20,7 +20,7 @@ pub(crate) fn of_texts(texts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Con
         hasher.update((text.as_ref().len() as u64).to_le_bytes());
         hasher.update(text);
     }
-    format!("{:x}", hasher.finalize())
+    hex::encode(hasher.finalize())
 }
 
 /// The keys of the files below a root. Each file is read once.
