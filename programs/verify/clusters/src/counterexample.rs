@@ -310,7 +310,7 @@ impl<'a> ExplainedRun<'a> {
     }
 
     /// Like [`print`](ExplainedRun::print), but omits the list of evaluated Raft rules.
-    pub fn print_without_rules(&self, out: &mut Output, width: usize) {
+    pub(crate) fn print_without_rules(&self, out: &mut Output, width: usize) {
         let run = self.run();
         if !run.steps.is_empty() {
             let table = table(run, width, out.has_colours());
