@@ -185,7 +185,7 @@ pub struct Member {
     /// the last 5 seconds.
     pub refused: Option<String>,
     /// The reason why the member refuses the answering server's connections, if it refused one in
-    /// the last 5 seconds.
+    /// the last 5 seconds, or if the answering server has learnt that it was removed.
     pub refuses: Option<String>,
     /// On a leader, the state of the replication to the member.
     pub replication: Option<Replication>,

@@ -54,7 +54,8 @@ pub struct PeerStatus {
     pub receives_snapshot: bool,
     /// The reason why this server recently refused a greeting of the other server, if it did.
     pub refused: Option<String>,
-    /// The reason why the other server recently refused a greeting of this server, if it did.
+    /// The reason why the other server recently refused a greeting of this server, if it did. For a server that has
+    /// learnt of its removal, it stays.
     pub refuses: Option<String>,
     /// On a leader, whether the other server keeps up with the replication.
     pub replication: Option<Replication>,

@@ -19,6 +19,7 @@ use std::time::Duration;
 use raft_core::{Index, LogPosition, Node, NodeId};
 
 use super::lifecycle::Fence;
+use super::lifecycle::handshake::Mismatch;
 use super::replica::Replica;
 use super::replica::consensus::Consensus as _;
 use super::replica::health::Summary;
@@ -223,12 +224,16 @@ impl Monitor {
     ) -> (NodeStatus, Vec<(NodeId, Alarm)>) {
         let mut status = replica.status(now);
         let alarms = self.alarms.active(replica, &status, &self.peers, &self.addresses, links);
+        // A server that knows of its removal stops dialling, so its links no longer show the refusal.
+        let removal = matches!(replica.fence(), Some(Fence::Removed(_)))
+            .then(|| Mismatch::Removed(replica.id()).to_string());
         for (&id, peer) in &mut status.peers {
             let link = links.peers.get(&id).cloned().unwrap_or_default();
             let is_refused =
                 alarms.iter().any(|it| it.0 == id && matches!(it.1, Alarm::Refused(_)));
             peer.refused = link.refused.filter(|_| is_refused).map(|it| it.reason);
-            (peer.refuses, peer.receives_snapshot) = (link.refuses, link.receives_snapshot);
+            peer.refuses = link.refuses.or_else(|| removal.clone());
+            peer.receives_snapshot = link.receives_snapshot;
             let has_state = self.peers.has_applied(id, replica.due_applied())
                 && !self.stored_alarms().differing.contains_key(&id);
             peer.replication = peer.replication.map(|by_answers| match by_answers {

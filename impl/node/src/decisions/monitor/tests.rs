@@ -3,6 +3,7 @@
 use raft_core::{Config, LeaderStability, Limits, Membership, Paper};
 
 use super::*;
+use crate::decisions::lifecycle::Participation;
 use crate::decisions::replica::timers::Timing;
 use crate::messages::wire::HEADER;
 use crate::types::Bounds;
@@ -144,6 +145,19 @@ fn a_server_that_is_alone_or_removed_keeps_its_verdict_but_not_a_dispute() {
     for voter in [2, 3] {
         assert!(keeps(Alarm::Differs(Index(1)), voter) && !keeps(Alarm::Disputed(Index(1)), voter));
     }
+}
+
+#[test]
+fn a_removed_server_that_has_stopped_dialling_still_shows_why_its_peers_refuse_it() {
+    let refusal_with = |fence| {
+        let mut replica = replica();
+        replica.set_participation(Participation::None, Some(fence));
+        let (status, _) = Monitor::default().status(Duration::ZERO, &replica, &Links::default());
+        status.peers[&TWO].refuses.clone()
+    };
+    let why = refusal_with(Fence::Removed("two:1".into())).expect("a refusal");
+    assert!(why.starts_with("n1 was removed from the cluster. Stop it."), "{why}");
+    assert_eq!(refusal_with(Fence::Rival("two:1".into())), None);
 }
 
 #[test]
