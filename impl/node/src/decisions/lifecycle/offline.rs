@@ -119,11 +119,11 @@ pub fn restore(
 ///
 /// # Errors
 ///
-/// That could create a second cluster.
+/// That could create a second cluster, or the server is a wiped initial member and another one answers that has met its former disk.
 pub fn recover(
     member: &Member,
     node: &NodeView,
-    ask: impl FnMut(BTreeSet<String>) -> Answers,
+    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<Record, Refusal> {
     let (settings, mut peers) = (&member.settings, member.peers(node));
     peers.extend(member.remembered_members().into_values());
@@ -141,7 +141,18 @@ pub fn recover(
     let known = former_members.iter().chain(cluster.aliases.values()).cloned().collect();
     let own = member.profile(node);
     let deployment = Deployment::new(settings, Some(&own), known);
-    permit_new_cluster(settings, &deployment, &former_members, ask)?;
+    // A wiped member would give up all data, and behind NAT its new cluster would have nothing in common with the old one. It has
+    // nothing to lose by a refusal, so the answers of strangers count too.
+    let mut reused_id = None;
+    permit_new_cluster(settings, &deployment, &former_members, |addresses| {
+        let answers = ask(addresses);
+        let found = reports(&answers).find_map(|(at, it)| member.reused_id(node, at, it));
+        reused_id = reused_id.take().or(found);
+        answers
+    })?;
+    if let Some(fence) = reused_id {
+        return Err(Refusal::Fenced(fence));
+    }
     Ok(Record { address, former_members, cluster, ..Record::default() })
 }
 

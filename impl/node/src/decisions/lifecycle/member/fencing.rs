@@ -22,13 +22,24 @@ impl Member {
         }
     }
 
+    /// Returns the fence for an empty initial member, if the answer from an address shows that its id was used before.
+    pub(in super::super) fn reused_id(
+        &self,
+        node: &NodeView,
+        address: &str,
+        report: &Report,
+    ) -> Option<Fence> {
+        let (witness, was_removed) = (address, report.has_removed_asker);
+        (self.may_reuse_id(node) && self.has_reused_id(&self.profile(node), report))
+            .then(|| Fence::ReusedId { witness: witness.to_owned(), was_removed })
+    }
+
     /// Returns the fence that the answer from an address demands.
     pub(super) fn fence(&self, node: &NodeView, address: &str, report: &Report) -> Option<Fence> {
         let (own, other) = (self.profile(node), &report.profile);
         // A fenced server has still met the earlier disk, and may have the last copy of the data.
-        if self.may_reuse_id(node) && self.has_reused_id(&own, report) {
-            let (witness, was_removed) = (address.to_owned(), report.has_removed_asker);
-            return Some(Fence::ReusedId { witness, was_removed });
+        if let Some(fence) = self.reused_id(node, address, report) {
+            return Some(fence);
         }
         if other.status == Status::Fenced {
             return None;
