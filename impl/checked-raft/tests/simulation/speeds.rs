@@ -208,6 +208,11 @@ fn overload_a_slow_follower_and_outages_of_the_other_cause_no_stall() {
 }
 
 #[test]
+fn a_slow_follower_does_not_use_up_its_log_while_the_leader_keeps_to_the_pace_of_another() {
+    assert_no_stall(542_449_105);
+}
+
+#[test]
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.

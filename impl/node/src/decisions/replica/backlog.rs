@@ -29,8 +29,10 @@ pub(super) struct Backlog {
     bytes: u64,
     /// An index that the leader has had in its log since this time, and has not committed.
     pending: Option<(Duration, Index)>,
-    /// Whether the leader may depend on this server: that takes long, or it keeps to the speed of a lagging follower.
-    is_awaited: bool,
+    /// Whether that takes long, so that the leader probably waits for this server.
+    is_late: bool,
+    /// Whether the leader keeps to the speed of a lagging follower, which may be another one.
+    is_paced: bool,
     /// Whether the leader would replace this server's log if it were full.
     is_far_behind: bool,
     /// The term of the first leader that was heard after the start, and its commit index then.
@@ -57,8 +59,8 @@ impl Backlog {
         let committed = leader.commits.index.max(leader.applied);
         let is_open = |(_, index): &(Duration, Index)| committed < *index && *index <= end;
         self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
-        let is_late = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
-        self.is_awaited = is_late || leader.commits.are_paced;
+        self.is_late = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
+        self.is_paced = leader.commits.are_paced;
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -81,12 +83,13 @@ impl Backlog {
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
             () if cx.restores() => cx.is_log_full(),
             // No snapshot has the commands in flight, so the log may grow to 1.5 times its limit to take them.
-            () if self.is_long(cx) && self.is_awaited && !self.is_far_behind => {
+            // Pacing alone does not open this reserve: at a faster follower's pace, it would be gone before it is needed.
+            () if self.is_long(cx) && self.is_late && !self.is_far_behind => {
                 cx.log.bytes() / 3 >= cx.bounds.log_bytes / 2
             }
             // Without a snapshot, a full log may need the next entry before any of it is committed.
             () if cx.is_log_full() => takes_snapshot || self.is_long(cx),
-            () => self.is_long(cx) && !self.is_awaited,
+            () => self.is_long(cx) && !self.is_late && !self.is_paced,
         }
     }
 
@@ -145,6 +148,8 @@ pub(super) fn is_over_limit(cx: &Context, entries: u64, bytes: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use raft_core::{Entry, Payload, Term};
+
     use super::*;
 
     /// Returns whether a follower over its limit refuses entries after reports of its leader: milliseconds, last index
@@ -175,6 +180,16 @@ mod tests {
     fn it_accepts_entries_from_a_late_commit_on_until_that_has_happened() {
         assert!(!refuses_after(&[(0, 9, 5), (500, 12, 6), (1000, 12, 8)]));
         assert!(refuses_after(&[(0, 9, 5), (1000, 12, 8), (1200, 12, 9)]));
+    }
+
+    #[test]
+    fn with_a_full_log_it_accepts_entries_for_a_late_commit_but_not_for_pacing_alone() {
+        let entry = Entry { term: Term(1), payload: Payload::Command(vec![0; 1000].into()) };
+        let mut cx = Context::of_follower_with(|node| node.log.append([entry]));
+        cx.bounds.log_bytes = cx.log.bytes();
+        let paced = Backlog { bytes: cx.log.bytes(), is_paced: true, ..Backlog::default() };
+        assert!(paced.refuses_entries(&cx, false));
+        assert!(!Backlog { is_late: true, ..paced }.refuses_entries(&cx, false));
     }
 
     #[test]

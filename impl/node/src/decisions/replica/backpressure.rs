@@ -96,12 +96,50 @@ fn of_quorum<T: Ord + Default>(cx: &Context, value: impl Fn(NodeId) -> Option<T>
 /// Returns the health of a follower whose link and disk could complete a commit in time.
 fn in_reach(now: Duration, cx: &Context, follower: NodeId) -> Option<&ServerHealth> {
     let due = cx.due_index().min(cx.node().commit_index);
+    // The acknowledgement that ends a stall comes before the next report. Pacing must not lapse in between: the
+    // follower would take a whole window of commands, and then none until it has applied as many.
+    let has_due = |it: &ServerHealth| it.speed.received >= due || cx.matched(follower) >= Some(due);
     let health = cx.peers.of(now, follower);
-    health.filter(|it| it.speed.received >= due && it.speed.disk.latest < cx.bounds.request_timeout)
+    health.filter(|it| has_due(it) && it.speed.disk.latest < cx.bounds.request_timeout)
 }
 
 /// Returns whether a follower is halfway to refusing entries.
 fn lags(cx: &Context, health: &ServerHealth) -> bool {
     let entries = health.speed.received.since(health.applied);
     is_over_limit(cx, entries.saturating_mul(2), health.backlog_bytes.saturating_mul(2))
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{Entry, Index, Leadership, Pace, Payload, Progress, ReadRound, Role, Term};
+
+    use super::*;
+
+    #[test]
+    fn pacing_goes_on_between_an_acknowledgement_and_the_next_report() {
+        let (now, follower, last) = (Duration::ZERO, NodeId(2), Index(100));
+        let mut cx = Context::of_follower_with(|node| {
+            let progress = Progress {
+                next_index: last.next(),
+                match_index: last,
+                pace: Pace::Replicate,
+                acked_round: ReadRound::default(),
+            };
+            node.role = Role::Leader(Leadership {
+                followers: [(follower, progress)].into(),
+                read_round: ReadRound::default(),
+                reads: [].into(),
+                answered: [].into(),
+                transfer: None,
+            });
+            node.log.append(vec![Entry { term: Term(1), payload: Payload::Noop }; 100]);
+            node.commit_index = last;
+        });
+        let mut report =
+            ServerHealth { backlog_bytes: cx.bounds.log_bytes, ..ServerHealth::default() };
+        (report.speed.received, report.speed.machine.per_entry) =
+            (Index(50), Duration::from_millis(80));
+        cx.peers.note(now, follower, &report);
+        assert_eq!(quorum_pace(now, &cx), Duration::from_millis(90));
+    }
 }
