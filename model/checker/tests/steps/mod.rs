@@ -27,6 +27,7 @@ fn cases(size: Size, seed: u64) -> impl Iterator<Item = Case> {
 /// A size that has every case of the other tests.
 fn huge() -> Size {
     let mut size = Size::everything(7, 16, 12, 16);
-    size.limits = 1024;
+    // The largest limit is the window of the configurations with production's settings.
+    size.limits = 8192;
     size
 }
