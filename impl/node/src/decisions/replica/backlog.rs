@@ -21,6 +21,17 @@ use crate::messages::server_health::{ServerHealth, SpeedHealth};
 /// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by this.
 const BACKLOG_SHARE: u64 = 8;
 
+/// How the leader commits, which tells a follower whether it is needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Commits {
+    #[default]
+    InTime,
+    /// The leader keeps to the speed of a lagging follower, which may be another one.
+    Paced,
+    /// A commit takes long, so the leader probably waits for this server.
+    Late,
+}
+
 /// The committed entries that wait for the state machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backlog {
@@ -29,10 +40,7 @@ pub(super) struct Backlog {
     bytes: u64,
     /// An index that the leader has had in its log since this time, and has not committed.
     pending: Option<(Duration, Index)>,
-    /// Whether that takes long, so that the leader probably waits for this server.
-    is_late: bool,
-    /// Whether the leader keeps to the speed of a lagging follower, which may be another one.
-    is_paced: bool,
+    commits: Commits,
     /// Whether the leader would replace this server's log if it were full.
     is_far_behind: bool,
     /// The term of the first leader that was heard after the start, and its commit index then.
@@ -59,8 +67,11 @@ impl Backlog {
         let committed = leader.commits.index.max(leader.applied);
         let is_open = |(_, index): &(Duration, Index)| committed < *index && *index <= end;
         self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
-        self.is_late = self.pending.is_some_and(|(since, _)| now >= since + lagging_round(cx));
-        self.is_paced = leader.commits.are_paced;
+        self.commits = match self.pending {
+            Some((since, _)) if now >= since + lagging_round(cx) => Commits::Late,
+            _ if leader.commits.are_paced => Commits::Paced,
+            _ => Commits::InTime,
+        };
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -84,12 +95,12 @@ impl Backlog {
             () if cx.restores() => cx.is_log_full(),
             // No snapshot has the commands in flight, so the log may grow to 1.5 times its limit to take them.
             // Pacing alone does not open this reserve: at a faster follower's pace, it would be gone before it is needed.
-            () if self.is_long(cx) && self.is_late && !self.is_far_behind => {
+            () if self.is_long(cx) && self.commits == Commits::Late && !self.is_far_behind => {
                 cx.log.bytes() / 3 >= cx.bounds.log_bytes / 2
             }
             // Without a snapshot, a full log may need the next entry before any of it is committed.
             () if cx.is_log_full() => takes_snapshot || self.is_long(cx),
-            () => self.is_long(cx) && !self.is_late && !self.is_paced,
+            () => self.is_long(cx) && self.commits == Commits::InTime,
         }
     }
 
@@ -187,9 +198,10 @@ mod tests {
         let entry = Entry { term: Term(1), payload: Payload::Command(vec![0; 1000].into()) };
         let mut cx = Context::of_follower_with(|node| node.log.append([entry]));
         cx.bounds.log_bytes = cx.log.bytes();
-        let paced = Backlog { bytes: cx.log.bytes(), is_paced: true, ..Backlog::default() };
+        let paced =
+            Backlog { bytes: cx.log.bytes(), commits: Commits::Paced, ..Backlog::default() };
         assert!(paced.refuses_entries(&cx, false));
-        assert!(!Backlog { is_late: true, ..paced }.refuses_entries(&cx, false));
+        assert!(!Backlog { commits: Commits::Late, ..paced }.refuses_entries(&cx, false));
     }
 
     #[test]
