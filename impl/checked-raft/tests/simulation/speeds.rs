@@ -157,8 +157,8 @@ fn assert_steady(seed: u64) {
     let (term, counts) = (load.term(), [(); 4].map(|()| load.period().succeeded));
     // One stall of a slow quorum can fill a period, so the rate is taken over two.
     let worst = counts.windows(2).map(|pair| pair[0] + pair[1]).min().unwrap();
-    // A leader stays unless it is several times slower than the others. About one seed in 125 fails here by a known limit,
-    // a slow link beside a slow disk under overload: see impl/node/SLOW_SERVERS.md.
+    // A leader stays unless it is several times slower than the others. About one seed in 125, such as 542449189, fails
+    // here by a known limit: the leader's own link is too slow for its heartbeats. See impl/node/SLOW_SERVERS.md.
     assert!(load.term() <= term + 1, "seed {seed}: terms keep growing");
     assert!(f64::from(worst) / 2.0 >= capacity / 8.0, "seed {seed}: too few commands succeed");
 }
