@@ -105,6 +105,14 @@ fn the_correct_subject_holds_in_every_project() {
 }
 
 #[test]
+#[ignore = "takes minutes"]
+fn a_follower_that_ignores_a_deposed_leader_lets_a_removed_leader_stall_the_cluster() {
+    let course =
+        subject().edit(RAFT, "m.Term < r.Term && kind == pb.MessageType_MsgAppend", "false");
+    is_violated(&course, &["3A members VIOLATED", "is removed but remains leader"]);
+}
+
+#[test]
 #[ignore = "takes a minute"]
 fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
     let course = subject()

@@ -108,6 +108,9 @@ func (r *Raft) Step(m pb.Message) error {
 		r.campaign()
 	case kind == pb.MessageType_MsgBeat:
 		r.broadcast()
+	case m.Term < r.Term && kind == pb.MessageType_MsgAppend:
+		// Only this reply deposes a leader whose raftstore drops the messages of its successor, a removed server.
+		r.reject(m)
 	case m.Term < r.Term:
 	case kind == pb.MessageType_MsgTimeoutNow:
 		r.campaign()
@@ -177,7 +180,7 @@ func (r *Raft) handleAppendEntries(m pb.Message) {
 	r.becomeFollower(m.Term)
 	l := r.RaftLog
 	if m.Index < l.committed || !l.has(m.Index, m.LogTerm) {
-		r.send(pb.Message{MsgType: pb.MessageType_MsgAppendResponse, To: m.From, Index: l.committed, Reject: true})
+		r.reject(m)
 		return
 	}
 	for _, entry := range m.Entries {
@@ -189,6 +192,10 @@ func (r *Raft) handleAppendEntries(m pb.Message) {
 	last := m.Index + uint64(len(m.Entries))
 	l.committed = max(l.committed, min(m.Commit, last))
 	r.send(pb.Message{MsgType: pb.MessageType_MsgAppendResponse, To: m.From, Index: last})
+}
+
+func (r *Raft) reject(m pb.Message) {
+	r.send(pb.Message{MsgType: pb.MessageType_MsgAppendResponse, To: m.From, Index: r.RaftLog.committed, Reject: true})
 }
 
 // handleAppendResponse relies on a refusal naming the follower's commit index, up to which the logs agree.
