@@ -1,9 +1,10 @@
 //! Hunts and searches with the driver, and decides which findings count against a solution.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_driver::{Input, Obstacle, Pipe, Property, PropertySet, RunStep, Trace};
+use raft_driver::{Input, Obstacle, Pipe, Property, PropertySet, Role, Run, RunStep, Trace, View};
 use raft_hunt::{Check, Finding, Harm, Script};
 
 use super::plan::Plan;
@@ -44,6 +45,7 @@ pub(super) fn weight(finding: &Finding) -> Option<Weight> {
         matches!(last.check, Check::MembersCanChange | Check::Property(Property::TransferEnds));
     match finding.harm() {
         Harm::Stall if is_request || needs_destroyed_peer(finding) => None,
+        Harm::Stall if follower_would_time_out(&stuck_servers(&finding.run)) => None,
         Harm::Danger => Some(Weight::Remark),
         Harm::Slip => None,
         _ if finding.disorder.repeats || has_two_changes(finding) => Some(Weight::Suspicion),
@@ -57,6 +59,27 @@ fn needs_destroyed_peer(finding: &Finding) -> bool {
     finding.run.stuck.as_ref().is_some_and(|stuck| {
         let mut steps = finding.run.steps.iter().chain(&stuck.steps);
         steps.any(|step| is_gone(step) && stuck.up.contains(&step.action.server))
+    })
+}
+
+/// Returns the last views of the servers that are up in a stall. One that never took a step is left out.
+fn stuck_servers(run: &Run) -> BTreeMap<u64, &View> {
+    let Some(stuck) = &run.stuck else { return BTreeMap::new() };
+    let steps = run.steps.iter().chain(&stuck.steps);
+    steps.map(|it| (it.action.server, &it.after)).filter(|(id, _)| stuck.up.contains(id)).collect()
+}
+
+/// Raftstore drops the leader's messages at a follower that has applied the leader's removal. That follower's timer would
+/// start an election, but the fair schedule fires none while there is a leader. So the stall proves nothing.
+fn follower_would_time_out(servers: &BTreeMap<u64, &View>) -> bool {
+    let leaders = servers.iter().filter(|(_, it)| it.role == Role::Leader);
+    let Some((id, leader)) = leaders.max_by_key(|(_, it)| it.term) else { return false };
+    let entries = (leader.snapshot.index + 1..).zip(&leader.log);
+    let changes: Vec<_> =
+        entries.filter_map(|(index, it)| Some((index, it.voters.as_ref()?))).collect();
+    let removal = changes.iter().rev().take_while(|(_, voters)| !voters.contains(id)).last();
+    removal.is_some_and(|(index, _)| {
+        servers.values().any(|it| it.role != Role::Leader && it.applied >= *index)
     })
 }
 
@@ -145,4 +168,37 @@ pub(super) fn search(
         _ => engines::obstacle(&report).map_or(End::Unfinished, End::GivenUp),
     };
     (end, report.summary.distinct_states)
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_driver::Entry;
+
+    use super::*;
+
+    /// Server 3 leads with these changes in its log, and server 1 has an older term.
+    fn would_time_out(changes: &[&[u64]], role: Role, applied: u64) -> bool {
+        let change = |voters: &&[u64]| Entry { voters: Some(voters.to_vec()), ..Entry::default() };
+        let log = changes.iter().map(change).collect();
+        let leader = View { term: 2, role: Role::Leader, log, ..View::default() };
+        let other = View { term: 1, role, applied, ..View::default() };
+        follower_would_time_out(&[(1, &other), (3, &leader)].into())
+    }
+
+    #[test]
+    fn a_follower_times_out_once_it_has_applied_the_removal_of_its_leader() {
+        let changes: [&[u64]; 4] = [&[1, 2], &[1, 2, 3], &[1, 2], &[1, 2, 4]];
+        let outcomes = [1, 2, 3, 4].map(|it| would_time_out(&changes, Role::Follower, it));
+        assert_eq!(outcomes, [false, false, true, true]);
+    }
+
+    #[test]
+    fn a_deposed_leader_has_no_timer_that_would_end_a_stall() {
+        assert!(!would_time_out(&[&[1, 2]], Role::Leader, 1));
+    }
+
+    #[test]
+    fn a_leader_that_is_a_member_is_heard() {
+        assert!(!would_time_out(&[&[1, 2], &[1, 2, 3]], Role::Follower, 2));
+    }
 }
