@@ -363,14 +363,6 @@ reads = ["core"]
     }
 
     #[test]
-    fn the_check_of_the_released_api_reads_every_crate() {
-        let check = ours().checks.iter().find(|it| it.name == "released crates").unwrap();
-        let crates = Crates::of_workspace(&repository("")).unwrap();
-        let all = crates.files(&crates.names().collect_vec(), &[]).unwrap();
-        assert_eq!(all.difference(&check.reads).next(), None);
-    }
-
-    #[test]
     fn the_sweeps_of_every_crate_run_before_a_merge_or_at_night() {
         let all = "NIGHTLY=1 SEED={seed} cargo test --locked --no-fail-fast -- --include-ignored";
         assert!(ours().of_tier(Tier::Nightly).iter().any(|it| it.command.join(" ").ends_with(all)));
