@@ -3,7 +3,7 @@
 
     release/service.py build SOURCES DIR      builds release/service against a release, as DIR/debug/service
     release/service.py data SERVER ARCHIVE    writes the data and backups that later releases have to open
-    release/service.py rolling OLD NEW        upgrades one server at a time under load, and rolls back
+    release/service.py rolling OLD NEW        upgrades one server at a time under load, with a rollback before the last
 
 An upgrade fails if an acknowledged command is lost, if one is applied twice, or if a server raises an alarm.
 With discovery, wiped servers of both releases also have to rejoin the mixed cluster.
@@ -70,10 +70,16 @@ class Servers:
             process.communicate()
         self.processes.clear()
 
+    def command(self, binary: str, server: int) -> list[str]:
+        return [binary, self.kind, str(server), str(self.port), f"{self.directory}/{server}"]
+
     def start(self, binary: str, *servers: int) -> None:
         for server in servers:
-            command = [binary, self.kind, str(server), str(self.port), f"{self.directory}/{server}"]
-            self.processes[server], self.binaries[server] = subprocess.Popen(command, stdin=subprocess.PIPE), binary
+            self.processes[server] = subprocess.Popen(self.command(binary, server), stdin=subprocess.PIPE)
+            self.binaries[server] = binary
+        if not self.ids:
+            # 0.6.0 needs no request, and may refuse it.
+            subprocess.run(self.command(binary, 0), stderr=subprocess.DEVNULL, check=False)
         for server in servers:
             joined = self.done(server, "join")
             assert self.ids.setdefault(server, joined) == joined, f"server {server} has changed its id"
@@ -254,31 +260,45 @@ def outrun(servers: Servers, leader: int) -> None:
     servers.compact(leader)
 
 
-def replace_all(servers: Servers, binary: str) -> str:
+def replace(servers: Servers, binary: str, which: tuple[int, ...]) -> str:
     mixed: list[bool] = []
     with load(servers) as positions:
         # The first server, too, gets a snapshot and a log of the other release.
         outrun(servers, FOUNDERS[0])
-        for server in FOUNDERS:
+        for server in which:
             servers.stop(server)
             servers.start(binary, server)
-            if server != FOUNDERS[-1]:
-                mixed += lead_in_turn(servers)
-                if servers.uses_discovery:
-                    mixed += wipe_in_turn(servers)
-    wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
+            mixed += lead_in_turn(servers)
+            if servers.uses_discovery:
+                mixed += wipe_in_turn(servers)
+    if len(set(servers.binaries.values())) == 1:
+        wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
     return (
-        f"{len(positions)} commands, none lost or applied twice; no alarm in {len(mixed)} consistency checks of mixed "
-        f"servers, {sum(mixed)} of them with three equal digests"
+        f"{len(positions)} commands, none lost or applied twice; no alarm in {len(mixed)} consistency checks, "
+        f"{sum(mixed)} of them with three equal digests"
     )
 
 
+def roll_back_too_late(servers: Servers, server: int, old: str) -> None:
+    """Checks that the old release serves nothing from the data of an upgraded cluster, and does no harm."""
+    with load(servers):
+        outrun(servers, server)
+        servers.stop(server)
+        with subprocess.Popen(servers.command(old, server), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as late:
+            assert late.wait(30) != 0, "the old release has ended without an error"
+        servers.start(servers.binaries[server], server)
+    wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
+
+
 def rolling(old: str, new: str) -> None:
+    passes = ("upgrade of two", new, FOUNDERS[:2]), ("rollback", old, FOUNDERS[:2]), ("upgrade", new, FOUNDERS)
     for kind in KINDS:
         with tempfile.TemporaryDirectory() as home, contextlib.closing(Servers(kind, pathlib.Path(home))) as servers:
             servers.start(old, *FOUNDERS)
-            for name, binary in ("upgrade", new), ("rollback", old):
-                print(f"{kind}, {name}: {replace_all(servers, binary)}", flush=True)
+            for name, binary, which in passes:
+                print(f"{kind}, {name}: {replace(servers, binary, which)}", flush=True)
+            roll_back_too_late(servers, FOUNDERS[0], old)
+            print(f"{kind}: after the upgrade, the old release stops and does no harm", flush=True)
 
 
 if __name__ == "__main__":

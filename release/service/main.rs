@@ -1,9 +1,9 @@
-//! One of three servers of a `checked_raft::Service`, for `release/service.py`. It compiles against every release from
-//! `a2401177` on.
+//! One of three servers of a `checked_raft::Service`, for `release/service.py`. It also compiles against the last
+//! release.
 //!
 //! The arguments are `KIND NUMBER PORT DIRECTORY`. `KIND` is `memory` or `disk`, and then `NUMBER` is the server's id;
 //! with the suffix `-discovery`, the server generates its id. It takes one request per connection at `PORT + NUMBER` of
-//! 127.0.0.1, and stops when its standard input ends.
+//! 127.0.0.1, and stops when its standard input ends. The number 0 requests the bootstrap instead.
 
 pub(crate) mod ledger;
 
@@ -31,11 +31,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let (number, port): (u64, u64) = (number.parse()?, port.parse()?);
     let address = |number: u64| format!("127.0.0.1:{}", port + 10 + number);
+    let (is_bootstrap, number) = (number == 0, number.max(1));
     let config = if kind.ends_with("-discovery") {
         Config::discover("test", address(number), directory, [1, 2, 3].map(address))
     } else {
         Config::new("test", number, directory, [1, 2, 3].map(|id| (id, address(id))))
     };
+    if is_bootstrap {
+        return Ok(block_on(Service::<InMemory>::bootstrap(config))?);
+    }
     // A server that was down during a snapshot then needs that snapshot.
     let config = config.tune(|it| it.bounds.compaction_patience = 0);
     let clients = TcpListener::bind(format!("127.0.0.1:{}", port + number))?;

@@ -103,7 +103,6 @@ features! {
         Nat: "a cluster was healthy behind NAT or gateways",
         Proxies: "a proxy without a backend accepted a connection, and closed it",
         StrictDurability: "a server started with strict durability",
-        ManualBootstrap: "a cluster was created on request",
         RelativePaths: "a server changed its working directory",
         OwnDatabase: "a server opened a database beside its state directory",
     }
@@ -162,7 +161,7 @@ impl Feature {
             | F::Poison
             | F::Import => target.is_service(),
             F::StreamedWrites => !target.is_service(),
-            F::ManualBootstrap | F::SelfHealing => target.uses_discovery(),
+            F::SelfHealing => target.uses_discovery(),
             F::OwnDatabase => target.is_service() && !target.is_in_memory(),
             F::Nat | F::ReuseId | F::ReinitFounders | F::WipeMajority => !target.uses_discovery(),
             _ => true,

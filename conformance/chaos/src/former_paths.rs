@@ -35,7 +35,7 @@ macro_rules! former_features {
 
 former_features! {
     IdempotencyKeys Reads Subscriptions Backups Snapshots ConsistencyChecks LargeState Learner
-    TwoVersions Tls StrictDurability ManualBootstrap RelativePaths OwnDatabase Kill KillAll
+    TwoVersions Tls StrictDurability RelativePaths OwnDatabase Kill KillAll
     CrashAtFsync Pause Partition SlowDisk FailingDisk FullDisk NoDescriptors RollingRestart
     Transfer ReplaceServer ReplaceDisk MoveServer MoveAll Damage Scrub SelfHealing Divergence
     FullLog Poison Restore Import Recover Salvage OverwriteData RecoverBesideQuorum StartRemoved

@@ -99,8 +99,6 @@ pub(crate) struct Settings {
     /// The servers that the operator runs: the seeds of discovery, or raftd's fallback addresses.
     pub(crate) seeds: Vec<(u64, Host)>,
     pub(crate) is_upgraded: bool,
-    /// Whether the server has run before, so that it may not start empty.
-    pub(crate) has_data: bool,
     /// The program applies the poison commands up to this index.
     pub(crate) poison_fixed_through: u64,
     /// How long self-healing waits for a quorum, if it is on.

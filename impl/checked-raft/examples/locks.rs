@@ -1,6 +1,6 @@
 //! The in-memory lock service of the tutorial. Run `cargo run -p checked-raft --example locks -- ID` for the ids 1 to 3,
-//! and later for 4. Server `ID` accepts one request per line on port `7400 + ID`: `NAME lock LOCK OWNER`,
-//! `NAME unlock LOCK OWNER` or `who LOCK`. `NAME` is an idempotency key that the client chooses.
+//! then once with `init` for the id, and later for 4. Server `ID` accepts one request per line on port `7400 + ID`:
+//! `KEY lock LOCK OWNER`, `KEY unlock LOCK OWNER` or `who LOCK`. `KEY` is an idempotency key that the client chooses.
 
 use std::collections::HashMap;
 use std::error::Error;
@@ -59,13 +59,22 @@ impl State for Locks {
     }
 }
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let id: u64 = std::env::args().nth(1).ok_or("usage: locks ID")?.parse()?;
+fn config(id: u64) -> Config {
     let address = |id: u64| format!("127.0.0.1:{}", 7300 + id);
     let initial_members = [1, 2, 3].map(|id| (id, address(id)));
-    let config =
-        Config::new("locks", id, format!("locks-data/{id}"), initial_members).address(address(id));
-    let service = Service::<Locks>::start(config).map_err(|error| error.to_string())?;
+    Config::new("locks", id, format!("locks-data/{id}"), initial_members).address(address(id))
+}
+
+fn main() -> Result<(), Box<dyn Error>> {
+    match std::env::args().nth(1).ok_or("usage: locks ID, or: locks init")?.as_str() {
+        "init" => block_on(Service::<Locks>::bootstrap(config(1))).map_err(Box::from),
+        id => run(id.parse()?),
+    }
+    .map_err(|error| error.to_string().into())
+}
+
+fn run(id: u64) -> Result<(), Box<dyn Error>> {
+    let service = Service::<Locks>::start(config(id))?;
     block_on(service.join(Duration::from_mins(1)))?;
 
     let (clients, shared) =
@@ -76,7 +85,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             std::thread::spawn(move || serve(&service, &client));
         }
     });
-    Ok(service.wait().map_err(|error| error.to_string())?)
+    Ok(service.wait()?)
 }
 
 fn serve(service: &Service<Locks>, mut client: &TcpStream) -> std::io::Result<()> {

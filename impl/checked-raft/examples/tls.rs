@@ -1,5 +1,6 @@
 //! A counter with mutual TLS. Create the certificates in `pki` as `impl/node/TLS.md` shows, and run
-//! `cargo run -p checked-raft --example tls -- ID` for the ids 1 to 3. Each server keeps writing, and prints its alarms.
+//! `cargo run -p checked-raft --example tls -- ID` for the ids 1 to 3, and once with `1 init`. Each server keeps
+//! writing, and prints its alarms.
 
 use std::error::Error;
 use std::time::Duration;
@@ -28,11 +29,14 @@ impl State for Counter {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().init();
-    let id: u64 = std::env::args().nth(1).ok_or("usage: tls ID")?.parse()?;
+    let id: u64 = std::env::args().nth(1).ok_or("usage: tls ID [init]")?.parse()?;
     let members = [1, 2, 3].map(|id| (id, format!("127.0.0.1:{}", 7500 + id)));
     let config = Config::new("counter", id, format!("tls-data/{id}"), members);
     let (certificate, key) = (format!("pki/node-{id}.pem"), format!("pki/node-{id}.key"));
     let config = config.tls_files("pki/ca.pem", certificate, key)?;
+    if std::env::args().nth(2).is_some_and(|it| it == "init") {
+        return Ok(Service::<Counter>::bootstrap(config).await?);
+    }
     let service = Service::<Counter>::open(config).await?;
     service.join(Duration::from_mins(1)).await?;
     loop {

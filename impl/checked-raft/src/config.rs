@@ -23,7 +23,6 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The configuration of one server: its identity, its peers and its data directory.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent settings")]
 pub struct Config {
     options: Options,
     listen: Option<SocketAddr>,
@@ -34,13 +33,11 @@ pub struct Config {
     pub(crate) is_strict: bool,
     pub(crate) tolerates_divergence: bool,
     pub(crate) heals: bool,
-    pub(crate) creates_data: bool,
     transport: Option<Transport>,
     #[cfg(feature = "tls")]
     pub(crate) tls: crate::tls::Tls,
     /// With seeds, discovery replaces the id and the founders in `options`.
     pub(crate) seeds: Option<BTreeSet<String>>,
-    pub(crate) bootstrap: Mode,
     pub(crate) discovery_timeout: Duration,
 }
 
@@ -51,6 +48,8 @@ impl Config {
     /// the same on every server and must never change; their addresses may. `folder` is this server's data directory,
     /// and must not be shared. A relative path is resolved when this configuration or a clone of it is first used, so the
     /// working directory may change afterwards.
+    ///
+    /// An initial member without data waits until [`Service::bootstrap`](crate::Service::bootstrap) creates the cluster.
     pub fn new<A: Into<String>>(
         name: &str,
         id: u64,
@@ -71,12 +70,10 @@ impl Config {
             is_strict: false,
             tolerates_divergence: false,
             heals: false,
-            creates_data: true,
             transport: None,
             #[cfg(feature = "tls")]
             tls: crate::tls::Tls::default(),
             seeds: None,
-            bootstrap: Mode::Automatic,
             discovery_timeout: Duration::from_mins(5),
         }
     }
@@ -87,8 +84,8 @@ impl Config {
     /// - If the data directory `folder` contains data, the server resumes from it. It keeps asking the seeds, to notice a
     ///   second cluster.
     /// - Otherwise it joins the cluster of any seed that knows a leader, replacing a member that had the same address.
-    /// - If `address` is one of the seeds, the seeds are the initial members. They bootstrap the cluster once all of
-    ///   them respond, have no data, and have the same seed list. See also [`manual_bootstrap`](Config::manual_bootstrap).
+    /// - If no cluster exists, it waits until [`Service::bootstrap`](crate::Service::bootstrap) creates one. The seeds are
+    ///   then the initial members.
     ///
     /// Call [`Service::join`](crate::Service::join) after every start.
     pub fn discover(
@@ -101,20 +98,11 @@ impl Config {
         Config { seeds, ..Config::new(name, 0, folder, [(0, address)]) }
     }
 
-    /// Makes a server that uses [discovery](Config::discover) bootstrap a cluster only when
-    /// [`Service::bootstrap`](crate::Service::bootstrap) requests it. Joining and replacement stay automatic.
-    ///
-    /// Use this in production. Seeds that have all lost their disks look exactly like a first start, so by default they
-    /// can create a second, empty cluster.
-    pub fn manual_bootstrap(self) -> Config {
-        Config { bootstrap: Mode::OnRequest, ..self }
-    }
-
     /// Makes a server that uses [discovery](Config::discover) replace itself if it finds its data damaged at startup. It
     /// moves the data to `damaged-1` inside its directory, and [joins](crate::Service::join) under a new id.
     ///
     /// It first waits for a quorum of the other members, for up to the [discovery timeout](Config::discovery_timeout). It
-    /// heals at most three times, never deletes data, and never bootstraps a cluster afterwards. Each start reads the log
+    /// heals at most three times, and never deletes data. Each start reads the log
     /// and the snapshot once more.
     pub fn self_healing(self) -> Config {
         Config { heals: true, ..self }
@@ -136,10 +124,10 @@ impl Config {
         Config { tolerates_divergence: true, ..self }
     }
 
-    /// Limits the memory that the server uses besides its state, in bytes: the log, and every queue and buffer. The default
+    /// Limits the memory that the server uses besides its state, in bytes: the log, idempotency keys, and every queue and buffer. The default
     /// is 2 GiB, and the minimum is 128 MiB. Give the process half as much again, for the allocator.
     ///
-    /// A smaller budget rejects bursts of large commands sooner, and makes a lagging follower need a snapshot sooner.
+    /// A smaller budget rejects bursts of large commands or of new keys sooner, and makes a lagging follower need a snapshot sooner.
     pub fn memory_budget(mut self, bytes: u64) -> Config {
         self.options.bounds.set_memory_budget(bytes);
         Config { memory_budget: Some(bytes), ..self }
@@ -168,15 +156,14 @@ impl Config {
         Config { listen: Some(address), ..self }
     }
 
-    /// Makes startup fail if the data directory has no data. Use this for every start after the first.
-    ///
-    /// A server that lost its data has forgotten its votes and its log, and needs a new id. Without this option it
-    /// starts empty, and only peers that have seen it before reject it.
-    pub fn existing_data_only(self) -> Config {
-        Config { creates_data: false, ..self }
+    /// Lets the server listen beyond loopback without TLS. **Anyone who can reach its port can then read
+    /// and change the state**, so use it only where a firewall or a service mesh admits nobody but the servers.
+    pub fn insecure_plaintext(mut self) -> Config {
+        self.options.insecure_plaintext = true;
+        self
     }
 
-    /// Enables mutual TLS between servers. Without it, anyone who can reach their ports can modify the state.
+    /// Enables mutual TLS between servers. A server that listens beyond loopback does not start without it.
     ///
     /// A server's certificate must be issued for `node-ID` or, with [discovery](Config::discover), for the host in its
     /// address. `authority` has the trusted CA certificates, `certificate` this server's chain, and `key` its private
@@ -308,7 +295,10 @@ impl Config {
                 tracing::warn!("{warning}");
             }
         }
-        Ok(self.clone().listen(listen))
+        let resolved = self.clone().listen(listen);
+        // The node checks this too, but only after the data was created or moved aside.
+        let exposure = resolved.network().exposure(&resolved.options()?);
+        exposure.map_or(Ok(resolved), |why| Err(NodeError::Config(why)))
     }
 
     fn addresses(&self) -> BTreeSet<&String> {
@@ -323,7 +313,7 @@ impl Config {
     pub(crate) fn network(&self) -> Network {
         Network {
             transport: self.transport.clone(),
-            mode: if self.seeds.is_some() { self.bootstrap } else { Mode::FixedIds },
+            mode: if self.seeds.is_some() { Mode::Discovery } else { Mode::FixedIds },
             seeds: self.seeds.clone().unwrap_or_default(),
             seat: None,
             tolerates_divergence: self.tolerates_divergence,
@@ -334,10 +324,6 @@ impl Config {
     fn complaint(&self) -> Option<String> {
         if self.seeds.as_ref().is_some_and(|it| !(1..=MAX_VOTERS).contains(&it.len())) {
             return Some(format!("discovery needs 1 to {MAX_VOTERS} seeds"));
-        }
-        if self.seeds.is_none() && self.bootstrap == Mode::OnRequest {
-            let why = "`manual_bootstrap` needs `Config::discover`; with fixed ids, use `existing_data_only`";
-            return Some(why.to_owned());
         }
         if self.seeds.is_none() && self.heals {
             return Some(

@@ -125,7 +125,7 @@ impl<S: StateWithContext> Replicated for InMemory<S> {
 impl<S: StateWithContext> OpenWith for InMemory<S> {
     type Context = S::Context;
 
-    fn open_with(directory: Arc<dyn Directory>, context: S::Context) -> Opened<Self> {
+    fn open_with(_: Arc<dyn Directory>, context: S::Context) -> Opened<Self> {
         let context = Arc::new(context);
         let (for_commands, for_snapshots) = (context.clone(), context.clone());
         let rules = Rules::<S> {
@@ -136,7 +136,7 @@ impl<S: StateWithContext> OpenWith for InMemory<S> {
             frozen_view: S::frozen_view,
             restored: Box::new(move |state| state.restored(&for_snapshots)),
         };
-        let (machine, state) = rules.begin_with(S::new(&context), directory);
+        let (machine, state) = rules.begin_with(S::new(&context));
         Ok((machine, InMemory { state, context }))
     }
 }

@@ -10,8 +10,8 @@ pub enum ServiceError {
     /// A problem with the configuration, the stored data, the port or the state machine.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// A server without data timed out before it could bootstrap or join a cluster. Contains what it was waiting for.
-    #[error("this server has no data, and has found no cluster: {0}")]
+    /// A server without data, or a bootstrap, timed out before there was a cluster. Contains what it was waiting for.
+    #[error("found no cluster: {0}")]
     NoCluster(String),
     /// A backup failed because the cluster did not confirm that the state is current, or the snapshot was not stored.
     #[error(transparent)]

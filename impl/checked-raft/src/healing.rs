@@ -26,16 +26,6 @@ fn attempts(config: &Config) -> usize {
         .count()
 }
 
-/// Returns the configuration for a start. A server that has healed may be empty, and must not bootstrap a cluster.
-pub(crate) fn afterwards(config: &Config) -> Config {
-    let (healings, mut config) = (attempts(config), config.clone());
-    if config.seeds.is_some() {
-        config.bootstrap = config.bootstrap.after_healings(healings);
-        config.creates_data |= config.heals && healings > 0;
-    }
-    config
-}
-
 /// Moves damaged data aside, if that is permitted, and then returns what has happened. `is_state_empty` opens the state
 /// in its new directory.
 pub(crate) fn heal(

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raft_node::discovery::{find_seat, seat_file};
+use raft_node::discovery::{find_seat, operations, seat_file};
 use raft_node::lifecycle::Seat;
 use raft_node::storage::directory::{Directory, OsDirectory};
 use raft_node::{Network, NodeError, Options, RunningNode, large_stack};
@@ -26,12 +26,12 @@ impl Identity {
         is_cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Identity, ServiceError> {
         match Identity::stored(config) {
-            Err(NodeError::NoData { .. }) if config.creates_data => {}
+            Err(NodeError::NoData { .. }) => {}
             stored => return Ok(stored?),
         }
         let (options, began) = (config.options()?, Instant::now());
         if config.seeds.is_none() {
-            RunningNode::create_data(&options)?;
+            operations::create_data(&options)?;
             return Ok(Identity::new(config, options, None));
         }
         let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;

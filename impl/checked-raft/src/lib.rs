@@ -39,11 +39,12 @@
 //! # let ports = raft_testing::Ports::reserve();
 //! # let servers = servers.map(|(id, _)| (id, format!("127.0.0.1:{}", ports.at(id as u16))));
 //! // Each server is usually a process on a machine of its own.
-//! let start = |id: u64| {
-//!     let folder = home.path().join(id.to_string());
-//!     Service::<Counter>::start(Config::new("counter", id, folder, servers.clone()))
-//! };
+//! let config = |id| Config::new("counter", id, home.path().join(format!("{id}")), servers.clone());
+//! let start = |id| Service::<Counter>::start(config(id));
 //! let (one, two, three) = (start(1)?, start(2)?, start(3)?);
+//!
+//! // Once in the life of a cluster. In a real program, this is a command of its own.
+//! block_on(Service::<Counter>::bootstrap(config(1)))?;
 //!
 //! // Any server takes any call. A command with a name counts once, wherever it is asked for again.
 //! assert_eq!(block_on(one.submit(2))?, 2);
@@ -66,7 +67,8 @@
 //! | follow a change feed | [`Service::subscribe`] |
 //! | pass application handles to the state | [`StateWithContext`], [`OpenWith`] |
 //! | share the application's port | [`Transport`] |
-//! | bootstrap from seed addresses | [`Config::discover`], [`Config::manual_bootstrap`] |
+//! | create a cluster | [`Service::bootstrap`] |
+//! | find a cluster by seed addresses | [`Config::discover`] |
 //! | change the membership | [`Service::join`], [`Service::add_server`], [`Service::remove_server`] |
 //! | monitor a server | [`Service::watch`], [`Service::alarms`] |
 //! | create a cluster from existing data | [`Service::import`] |

@@ -4,7 +4,6 @@ use std::io::Read;
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::storage::directory::Directory;
 use raft_node::{
     EntryRef, Locked as _, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
     announce_entry,
@@ -29,17 +28,13 @@ pub(crate) struct Rules<S> {
 
 impl<S: Value> Rules<S> {
     /// Returns the state machine that begins with this state, and the state for queries.
-    pub(crate) fn begin_with(
-        self,
-        state: S,
-        directory: Arc<dyn Directory>,
-    ) -> (Box<dyn StateMachine>, Arc<RwLock<S>>) {
+    pub(crate) fn begin_with(self, state: S) -> (Box<dyn StateMachine>, Arc<RwLock<S>>) {
         let state = Arc::new(RwLock::new(state));
         let machine = Machine {
             state: state.clone(),
             applied: Index::ZERO,
             rules: self,
-            workspace: Workspace::in_directory(directory).into(),
+            workspace: Arc::default(),
             prepared: Arc::default(),
         };
         (Box::new(machine), state)
@@ -155,18 +150,12 @@ impl<S: Value> StateMachine for Machine<S> {
 mod tests {
     use std::io::Cursor;
 
-    use raft_node::storage::directory::OsDirectory;
-
     use super::*;
 
     type Texts = Vec<Arc<str>>;
 
     /// Returns a machine whose state is `mib` texts of 1 MiB, followed by the text `end`.
-    fn machine(
-        home: &tempfile::TempDir,
-        mib: usize,
-        end: &str,
-    ) -> (Box<dyn StateMachine>, Arc<RwLock<Texts>>) {
+    fn machine(mib: usize, end: &str) -> (Box<dyn StateMachine>, Arc<RwLock<Texts>>) {
         let rules = Rules {
             version: 0,
             apply: Box::new(|_, _, _| Ok(Bytes::empty())),
@@ -175,7 +164,7 @@ mod tests {
         };
         let mut state = vec![Arc::from("x".repeat(1 << 20)); mib];
         state.push(end.into());
-        rules.begin_with(state, OsDirectory::at(home.path()).unwrap())
+        rules.begin_with(state)
     }
 
     fn digest(machine: &dyn StateMachine) -> Vec<u8> {
@@ -186,20 +175,15 @@ mod tests {
 
     #[test]
     fn the_digest_of_a_large_state_depends_on_its_last_byte_and_not_on_earlier_checks() {
-        let home = tempfile::tempdir().unwrap();
-        // The first state goes to a temporary file, and the second is only hashed.
-        for mib in [ORDERED >> 20, 128] {
-            let [one, other] = ["a", "b"].map(|end| machine(&home, mib, end).0);
-            let first = digest(&*one);
-            assert_eq!(digest(&*one), first, "{mib} MiB");
-            assert_ne!(digest(&*other), first, "{mib} MiB");
-        }
+        let [one, other] = ["a", "b"].map(|end| machine(ORDERED >> 20, end).0);
+        let first = digest(&*one);
+        assert_eq!(digest(&*one), first);
+        assert_ne!(digest(&*other), first);
     }
 
     #[test]
     fn a_prepared_snapshot_of_a_large_state_restores_the_state_at_its_view() {
-        let home = tempfile::tempdir().unwrap();
-        let (large, state) = machine(&home, ORDERED >> 20, "before");
+        let (large, state) = machine(ORDERED >> 20, "before");
         // Only an encoding shows that the state is large.
         drop(large.snapshot().unwrap());
         large.prepare_snapshot().expect("a large state needs preparation")();
@@ -208,7 +192,7 @@ mod tests {
         view.write_unverified(&mut file).unwrap();
         let open: Reopen<'_> = &|| Ok(Box::new(Cursor::new(file.clone())));
         view.verify_stored(open).unwrap();
-        let (mut empty, restored) = machine(&home, 0, "");
+        let (mut empty, restored) = machine(0, "");
         empty.restore_stored(view.index(), open).unwrap();
         assert!(*restored.read().unwrap() == *state.read().unwrap());
     }

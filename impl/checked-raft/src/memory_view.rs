@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::encoding::{
-    EncodedState, EncodingError, ORDERED, Origin, StateDigest, Summary, Turn, Workspace,
-    decode_state, decode_stored,
+    EncodedState, EncodingError, ORDERED, StateDigest, Summary, Turn, Workspace, decode_state,
+    decode_stored,
 };
 
 pub(crate) trait Value: Serialize + DeserializeOwned + Send + Sync + 'static {}
@@ -24,10 +24,9 @@ pub(crate) type Capture<S> = fn(&S, &Workspace) -> Content<S>;
 pub(crate) enum Content<S> {
     /// The state itself, how to capture it for a digest, and the result once that is asked for.
     Frozen(S, Capture<S>, OnceCell<Box<Content<S>>>),
-    /// For a snapshot. Its digest is exact, so `check` reports any value that a restore changes.
     Encoded(EncodedState<S>),
-    /// For a consistency check. Its digest is that of the normal form.
-    Compared(StateDigest<S>),
+    /// The fingerprint of a large state, for a consistency check.
+    Hashed(u128),
     /// Its bytes are in the file of a snapshot.
     Summarised(Summary<S>),
     /// A state without bytes is an alarm, and no reason to stop.
@@ -50,7 +49,11 @@ impl<S: Value> Content<S> {
     }
 
     pub(crate) fn digested(state: &S, workspace: &Workspace) -> Content<S> {
-        StateDigest::of(state, workspace).map_or_else(Content::Failed, Content::Compared)
+        match StateDigest::of(state, workspace) {
+            Ok(StateDigest::Encoded(encoded)) => Content::Encoded(encoded),
+            Ok(StateDigest::Hashed(fingerprint)) => Content::Hashed(fingerprint),
+            Err(error) => Content::Failed(error),
+        }
     }
 
     fn digest(&self, workspace: &Workspace) -> &Content<S> {
@@ -143,15 +146,7 @@ impl<S: Value> SnapshotView for View<S> {
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         let fingerprint = match self.content.borrow().digest(&self.workspace) {
             Content::Encoded(encoded) => encoded.fingerprint()?,
-            Content::Compared(StateDigest::Encoded(encoded)) => {
-                let _turn = self.turn_for(encoded.length());
-                encoded.normal_fingerprint()?
-            }
-            Content::Compared(StateDigest::Spilled(spilled)) => {
-                let _turn = self.workspace.await_turn();
-                spilled.normal_fingerprint()?
-            }
-            Content::Compared(StateDigest::Hashed(fingerprint)) => *fingerprint,
+            Content::Hashed(fingerprint) => *fingerprint,
             Content::Summarised(summary) => summary.fingerprint,
             other => return Err(other.failure()),
         };
@@ -160,9 +155,7 @@ impl<S: Value> SnapshotView for View<S> {
 
     fn order(&self) -> Order {
         match self.content.borrow().digest(&self.workspace) {
-            Content::Encoded(encoded) | Content::Compared(StateDigest::Encoded(encoded)) => {
-                encoded.order()
-            }
+            Content::Encoded(encoded) => encoded.order(),
             _ => Order::Unknown,
         }
     }
@@ -170,9 +163,10 @@ impl<S: Value> SnapshotView for View<S> {
 
 /// Reads the state in a snapshot, for a program of this version.
 pub(crate) fn restore<S: Value>(data: &mut dyn Read, version: u32) -> Result<S, StateMachineError> {
-    let (origin, mut bytes) = (origin(data, version)?, Vec::new());
+    check_version(data, version)?;
+    let mut bytes = Vec::new();
     data.read_to_end(&mut bytes)?;
-    Ok(decode_state(&bytes, origin)?)
+    Ok(decode_state(&bytes)?)
 }
 
 /// Does the same without holding the bytes.
@@ -180,18 +174,17 @@ pub(crate) fn restore_stored<S: Value>(
     open: Reopen<'_>,
     version: u32,
 ) -> Result<S, StateMachineError> {
-    let origin = origin(&mut open()?, version)?;
-    decode_stored(&|| after_version(open()?), origin)
+    check_version(&mut open()?, version)?;
+    decode_stored(&|| after_version(open()?))
 }
 
 /// Reads the version of a snapshot, and refuses one that is later than the program's `own`.
-fn origin(data: &mut dyn Read, own: u32) -> io::Result<Origin> {
+fn check_version(data: &mut dyn Read, own: u32) -> io::Result<()> {
     match read_version(data)? {
         version if version > own => Err(io::Error::other(format!(
             "the snapshot has version {version}, but this binary has version {own}; upgrade this server"
         ))),
-        version if version == own => Ok(Origin::SameVersion),
-        _ => Ok(Origin::Earlier),
+        _ => Ok(()),
     }
 }
 

@@ -7,8 +7,10 @@ use std::time::Duration;
 use raft_core::{Bytes, Entry, Index};
 use raft_node::{
     CallError, EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
+    announce_entry,
 };
 
+use crate::encoding::check_command;
 use crate::feed::Feed;
 use crate::read_gate::ReadGate;
 use crate::replicated::Replicated;
@@ -72,6 +74,12 @@ impl<S: Replicated> StateMachine for Tied<S> {
         first: Index,
         entries: &[EntryRef<'_>],
     ) -> Result<Vec<Bytes>, StateMachineError> {
+        // Here, because an on-disk state decodes its commands itself.
+        for (index, entry) in (first.0..).map(Index).zip(entries) {
+            if let Some(command) = entry.command.filter(|_| entry.is_strict) {
+                check_command::<S::Command>(command).inspect_err(|_| announce_entry(index))?;
+            }
+        }
         let answers = self.shared.gate.write(|| self.inner.apply_borrowed(first, entries))?;
         self.shared.feed.publish(first, entries, &answers);
         Ok(answers)

@@ -31,6 +31,9 @@ pub trait State: Debug + Default + Serialize + DeserializeOwned + Send + Sync + 
     ///
     /// Consistency checks only compare servers with the same version, so a rolling upgrade raises no alarm. A server
     /// stops if it encounters a snapshot with a newer version.
+    ///
+    /// At every version, a stored field that the type does not read prevents the start. To drop a field, keep it with
+    /// `#[serde(default, skip_serializing)]`.
     const VERSION: u32 = 0;
 
     /// Applies a committed command. This must be deterministic: the result may depend only on the state and the
@@ -76,7 +79,7 @@ impl<S: State> Replicated for S {
     const READ_EXCLUDES_APPLY: bool = true;
 
     fn open(
-        directory: Arc<dyn Directory>,
+        _: Arc<dyn Directory>,
     ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError> {
         let rules = Rules::<S> {
             version: <S as State>::VERSION,
@@ -84,7 +87,7 @@ impl<S: State> Replicated for S {
             frozen_view: S::frozen_view,
             restored: Box::new(|_| ()),
         };
-        Ok(rules.begin_with(S::default(), directory))
+        Ok(rules.begin_with(S::default()))
     }
 
     fn read(state: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError> {

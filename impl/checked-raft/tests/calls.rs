@@ -100,7 +100,7 @@ fn commands_under_way_count_once_when_their_leader_stops() {
 
 #[test]
 fn without_a_majority_calls_end_and_say_that_nothing_was_done() {
-    let site = Site::of(3);
+    let site = Site::initialized(3);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_millis(50));
     let server = Service::<Sum>::start(config).unwrap();
     assert_eq!(block_on(server.submit(1)), Err(CallError::Unavailable));
@@ -110,7 +110,7 @@ fn without_a_majority_calls_end_and_say_that_nothing_was_done() {
 
 #[tokio::test]
 async fn a_call_beyond_the_limit_is_refused_at_once() {
-    let site = Site::of(3);
+    let site = Site::initialized(3);
     let server = Service::<Sum>::start(site.config(1).tune(|it| it.bounds.unanswered = 1)).unwrap();
     tokio::select! {
         biased;
@@ -208,7 +208,6 @@ fn a_wrong_configuration_is_refused_with_what_to_do() {
         (Config::new("test", 2, &folder, founders.clone()), "`Config::address`"),
         (Config::new("", 1, &folder, founders), "1 to 56 bytes"),
         (Config::new("test", 1, &folder, [(1, "127.0.0.1")]), "`host:port`"),
-        (site.config(1).existing_data_only(), "there is no data"),
     ] {
         assert!(refusal(config).contains(words), "{words}");
     }
@@ -265,7 +264,7 @@ fn a_query_yields_and_ends_in_its_time_while_a_later_command_holds_the_state() {
 
 /// Returns the query's result, or `None` if a busy machine has used up the timeout before the query reached the state.
 fn query_behind_a_held_command() -> Option<Result<(), CallError>> {
-    let site = Site::of(1);
+    let site = Site::initialized(1);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Slow>::start(config).unwrap();
     block_on(server.join(PATIENCE)).unwrap();

@@ -99,7 +99,7 @@ impl State for Fragile {
 
 #[test]
 fn every_server_says_that_the_log_is_full_and_a_higher_limit_is_the_way_out() {
-    let site = Site::of(2);
+    let site = Site::initialized(2);
     let start = |limit| {
         let config = |id| site.config(id).tune(|it| it.bounds.log_bytes = limit);
         [1, 2].map(|id| Service::<Fragile>::start(config(id)).unwrap())

@@ -167,7 +167,7 @@ impl State for Padding {
 
 #[test]
 fn a_state_that_is_large_enough_to_prepare_its_snapshots_survives_a_restart() {
-    let (site, lengths) = (Site::of(1), vec![17 << 20, 1]);
+    let (site, lengths) = (Site::initialized(1), vec![17 << 20, 1]);
     let config = site.config(1).tune(|it| it.bounds.snapshot_rate = 1 << 30);
     let server = Service::<Padding>::start(config).unwrap();
     // The first snapshot shows that the state is large, so the second one is prepared.
@@ -184,7 +184,7 @@ fn a_state_that_is_large_enough_to_prepare_its_snapshots_survives_a_restart() {
 
 #[test]
 fn a_command_whose_answer_was_displaced_by_later_ones_is_still_not_applied_again() {
-    let site = Site::of(1);
+    let site = Site::initialized(1);
     let config = site.config(1).memory_budget(Bounds::LEAST_MEMORY_BUDGET);
     let server = Service::<Padding>::start(config).unwrap();
     let submit =

@@ -1,11 +1,13 @@
 //! The tests of checked-raft, as one program.
 
+mod bootstrap;
 mod calls;
 mod check_in_runtime;
 mod clusters;
 mod embedding;
 mod files;
 mod guide;
+mod keys;
 mod large_states;
 #[path = "../examples/locks.rs"]
 #[expect(dead_code, reason = "only its test is used here")]

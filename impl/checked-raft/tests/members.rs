@@ -42,7 +42,7 @@ fn a_server_that_removes_itself_sees_that_and_its_id_is_not_taken_again() {
 
 #[test]
 fn a_server_that_does_not_run_never_votes() {
-    let site = Site::of(1);
+    let site = Site::initialized(1);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Sum>::start(config).unwrap();
     block_on(server.join(PATIENCE)).unwrap();

@@ -40,6 +40,12 @@ pub async fn serve(id: u64, dir: &str, members: Vec<(u64, String)>) -> Result<Se
     Ok(service)
 }
 
+#[rustfmt::skip]
+// Call this once, while they run, from a command of its own such as `counter init`. Never call it at every start.
+pub async fn init(id: u64, dir: &str, members: Vec<(u64, String)>) -> Result<(), Box<dyn Error>> {
+    Ok(Service::<Counter>::bootstrap(Config::new("counter", id, dir, members)).await?)
+}
+
 #[expect(dead_code, reason = "it would store its run among the sources, so the test uses `Check`")]
 // #[test]
 fn survives_faults() {
@@ -56,7 +62,7 @@ async fn three_servers_that_start_one_by_one_and_submit_the_same_order_count_it_
         tokio::time::sleep(STAGGER * (id - 1)).await;
         serve(id.into(), &format!("{}/{id}", home.path().display()), members.to_vec()).await
     };
-    tokio::try_join!(server(1), server(2), server(3)).unwrap();
+    tokio::try_join!(server(1), server(2), server(3), init(1, "unused", members.to_vec())).unwrap();
 }
 
 #[test]

@@ -66,7 +66,7 @@ struct Reopened<S: AnyLedger> {
 impl<S: AnyLedger> Reopened<S> {
     fn of(release: &str, kind: &str) -> Reopened<S> {
         let site = unpack(release, kind);
-        let start = |id| Service::start(site.config(id).existing_data_only()).unwrap();
+        let start = |id| Service::start(site.config(id)).unwrap();
         Reopened { servers: (1..=3).map(start).collect(), site }
     }
 
@@ -83,7 +83,7 @@ impl<S: AnyLedger> Reopened<S> {
             let config = Config::discover("test", address, directory, seeds.clone())
                 .transport(&transports[address])
                 .tune(|it| it.bounds.request_timeout = PATIENCE);
-            Service::start(config.existing_data_only()).unwrap()
+            Service::start(config).unwrap()
         };
         let servers: Vec<Service<S>> = (1..).zip(&seeds).map(start).collect();
         let members: BTreeMap<u64, String> =
@@ -107,7 +107,7 @@ impl<S: AnyLedger> Reopened<S> {
         let config = config.tune(|it| it.bounds.request_timeout = PATIENCE);
         let backup = File::open(site.home.path().join("backup")).unwrap();
         block_on(Service::<S>::restore(config.clone(), backup)).unwrap();
-        let server = Service::start(config.existing_data_only()).unwrap();
+        let server = Service::start(config).unwrap();
         block_on(server.join(PATIENCE)).unwrap();
         Reopened { servers: vec![server], site }
     }
@@ -197,7 +197,7 @@ fn a_deleted_small_file_of_a_release_prevents_the_start() {
     for release in SINCE_0_4 {
         let site = unpack(release, "memory");
         fs::remove_file(site.home.path().join("1/raft/programs")).unwrap();
-        let refusal = Service::<InMemory>::start(site.config(1).existing_data_only()).err();
+        let refusal = Service::<InMemory>::start(site.config(1)).err();
         assert!(refusal.is_some_and(|it| it.to_string().contains("programs")), "{release}");
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use checked_raft::{Config, Replicated, Role, Service, State};
-use raft_testing::{Ports, wait_for};
+use checked_raft::node::{Options, RunningNode};
+use checked_raft::{Config, NodeId, Replicated, Role, Service, State};
+use raft_testing::{PATIENCE, Ports, wait_for};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -52,12 +53,36 @@ impl Site {
     pub(crate) fn config(&self, id: u64) -> Config {
         let founders = (1..=self.founders).map(|id| (id, self.address(id)));
         let config = Config::new("test", id, self.home.path().join(id.to_string()), founders);
-        config
-            .address(self.address(id))
-            .tune(|it| it.bounds.request_timeout = raft_testing::PATIENCE)
+        config.address(self.address(id)).tune(|it| it.bounds.request_timeout = PATIENCE)
     }
 
+    /// Returns a site whose initial members need no bootstrap, so a test can start them one by one.
+    pub(crate) fn initialized(founders: u64) -> Site {
+        let site = Site::of(founders);
+        (1..=founders).for_each(|id| site.initialize(id));
+        site
+    }
+
+    /// Creates the data of an initial member that has none, as `raftd init` does.
+    pub(crate) fn initialize(&self, id: u64) {
+        let data = self.home.path().join(id.to_string()).join("raft");
+        if id <= self.founders && !data.exists() {
+            let founders = (1..=self.founders).map(|id| (NodeId(id), self.address(id))).collect();
+            let listen = self.address(id).parse().unwrap();
+            RunningNode::create_data(&Options::new(
+                "service test",
+                NodeId(id),
+                founders,
+                listen,
+                data,
+            ))
+            .unwrap();
+        }
+    }
+
+    /// Starts one server, which needs no bootstrap.
     pub(crate) fn start<S: Replicated>(&self, id: u64) -> Service<S> {
+        self.initialize(id);
         Service::start(self.config(id)).unwrap()
     }
 

@@ -48,6 +48,7 @@ fn install(site: &Site, id: u64, texts: &[String; 3]) -> [PathBuf; 3] {
 
 fn start(site: &Site, id: u64, texts: &[String; 3]) -> Result<Service<Sum>, NodeError> {
     let [authority, certificate, key] = install(site, id, texts);
+    site.initialize(id);
     Service::start(site.config(id).tls_files(authority, certificate, key)?)
 }
 
@@ -161,7 +162,10 @@ fn with_discovery_a_certificate_has_to_name_the_host() {
     let [authority, certificate, key] = install(&site, 1, &issue(&ca, &valid("node-1", 99)));
     let config =
         Config::discover("test", site.address(1), site.home.path().join("1"), [site.address(1)]);
-    let server = Service::start(config.tls_files(authority, certificate, key).unwrap()).unwrap();
+    let config = config.tls_files(authority, certificate, key).unwrap();
+    // A bootstrap would fail at this certificate.
+    block_on(Service::<Sum>::import(config.clone(), Sum(0))).unwrap();
+    let server = Service::start(config).unwrap();
     await_alarms(&server, "name 127.0.0.1 in its subjectAltName");
     install(&site, 1, &issue(&ca, &valid("127.0.0.1", 99)));
     await_alarms(&server, "[]");
@@ -185,6 +189,7 @@ fn relative_files_are_reloaded_after_a_change_of_the_working_directory() {
         let authority = authority("authority", 365);
         install(site, 1, &issue(&authority, &valid("node-1", 365)));
         std::env::set_current_dir(&site.home).unwrap();
+        site.initialize(1);
         let config = site.config(1).tls_files("1.ca", "1.pem", "1.key").unwrap();
         let server = Service::start(config).unwrap();
         std::env::set_current_dir("1").unwrap();

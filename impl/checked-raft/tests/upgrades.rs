@@ -302,19 +302,28 @@ fn compact<S: Replicated>(server: &Service<S>) {
 }
 
 #[test]
-fn only_a_higher_version_may_drop_a_field_of_a_snapshot() {
+fn a_stored_field_is_dropped_only_by_a_program_that_says_so_whatever_its_version() {
     #[derive(Clone, Debug, Default, Serialize, Deserialize)]
     struct Booking {
         guest: u8,
+    }
+    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+    struct WithoutRoom {
+        guest: u8,
+        #[serde(default, skip_serializing, rename = "room")]
+        _room: u8,
     }
     let site = Site::of(1);
     let server = site.start::<Latest<serde_json::Value>>(1);
     block_on(server.submit(serde_json::json!({"guest": 1, "room": 7}))).unwrap();
     compact(&server);
     drop(server);
-    let refusal = Service::<Latest<Booking>>::start(site.config(1)).unwrap_err().to_string();
-    assert!(refusal.contains("in `room`") && refusal.contains("raise its `VERSION`"), "{refusal}");
-    assert_eq!(block_on(site.start::<Latest<Booking, 1>>(1).query(())).unwrap().guest, 1);
+    let same = Service::<Latest<Booking>>::start(site.config(1)).unwrap_err();
+    let higher = Service::<Latest<Booking, 1>>::start(site.config(1)).unwrap_err();
+    for refusal in [same, higher].map(|it| it.to_string()) {
+        assert!(refusal.contains("in `room`") && refusal.contains("skip_serializing"), "{refusal}");
+    }
+    assert_eq!(block_on(site.start::<Latest<WithoutRoom, 1>>(1).query(())).unwrap().guest, 1);
 }
 
 /// A number in a text, which is read without the sign of a zero.
@@ -359,10 +368,10 @@ impl State for Debts {
 }
 
 #[test]
-fn a_restored_server_differs_neither_by_a_normalised_value_nor_by_an_uncompared_field() {
+fn a_restored_server_does_not_differ_by_an_uncompared_field() {
     let site = Site::of(3);
     let [one, two, three] = [1, 2, 3].map(|id| site.start::<Debts>(id));
-    assert_eq!(block_on(one.submit(0)), Ok(Amount("0".into())));
+    assert_eq!(block_on(one.submit(1)), Ok(Amount("-1".into())));
     block_on(three.query(())).unwrap();
     compact(&three);
     drop(three);
@@ -372,10 +381,43 @@ fn a_restored_server_differs_neither_by_a_normalised_value_nor_by_an_uncompared_
 }
 
 #[test]
+fn a_state_that_a_restore_would_change_raises_an_alarm_and_keeps_its_log() {
+    let site = Site::of(1);
+    let server = site.start::<Debts>(1);
+    assert_eq!(block_on(server.submit(0)), Ok(Amount("0".into())));
+    let refusal = block_on(server.snapshot()).unwrap_err().to_string();
+    assert!(refusal.contains("in `amounts`") && refusal.contains("Normalise"), "{refusal}");
+    wait_for("the alarm", || {
+        block_on(server.alarms()).into_iter().find(|it| matches!(it.1, Alarm::SnapshotFailed(_)))
+    });
+}
+
+#[test]
+fn an_old_server_stops_at_a_command_that_it_would_take_for_another() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+    #[serde(from = "u8")]
+    struct Opcode<const KNOWN: u8>(u8);
+    impl<const KNOWN: u8> From<u8> for Opcode<KNOWN> {
+        fn from(code: u8) -> Self {
+            Opcode(if code <= KNOWN { code } else { 0 })
+        }
+    }
+    let site = Site::of(3);
+    let old = site.start::<Latest<Opcode<1>>>(1);
+    let new = [2, 3].map(|id| site.start::<Latest<Opcode<2>>>(id));
+    block_on(new[0].submit_as("known", Opcode(1))).unwrap();
+    // The old server may lead, and stop before it answers.
+    wait_for("the new command", || block_on(new[0].submit_as("new", Opcode(2))).ok());
+    let why = old.wait().unwrap_err().to_string();
+    assert!(why.contains("a value that it would change") && why.contains("upgrade"), "{why}");
+    assert_eq!(block_on(site.start::<Latest<Opcode<2>>>(1).query(())).unwrap().0, 2);
+}
+
+#[test]
 fn the_check_accepts_an_uncompared_field_and_reports_a_value_that_a_restore_changes() {
     let cause = |debts: std::ops::Range<u8>| {
         let check = Check::<Debts>::new(debts, Just(())).seed(1).regressions(None);
         check.runs_alone(20).longest_run(40).cluster_runs(1).run().err().map(|it| it.cause)
     };
-    assert_eq!([cause(1..3), cause(0..3)], [None, Some(Cause::Snapshot)]);
+    assert_eq!([cause(1..3), cause(0..3)], [None, Some(Cause::Fails)]);
 }

@@ -10,6 +10,7 @@ use std::net::IpAddr;
 
 use raft_core::Bytes;
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The maximum length of a key, in bytes. The minimum length is 1.
 pub const MAX_KEY: usize = 4 << 10;
@@ -17,12 +18,18 @@ pub const MAX_KEY: usize = 4 << 10;
 /// The maximum length of a value, in bytes.
 pub const MAX_VALUE: usize = 1 << 20;
 
-/// The version of the encoding that this crate writes, and the only one that it reads.
+/// The version of the encoding.
 const FORMAT: u8 = 1;
 
+/// The same encoding of a command. From the first such command on, sessions store a hash of their last one. Release 0.6.0
+/// would not, so it stops there.
+const HASHED_FORMAT: u8 = 2;
+
 /// An upper bound on the length of an encoded [`Answer`], in bytes: the format, the variant, and
-/// two numbers of at most ten bytes each.
+/// two numbers of at most ten bytes each. The 8 bytes of a hash fit behind it.
 pub(crate) const MAX_ANSWER: usize = 32;
+
+pub(crate) type CommandHash = [u8; 8];
 
 /// The id of a session: the index of the log entry that opened it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -180,6 +187,8 @@ pub enum Answer {
     TooLarge,
     /// Nothing was done: [`Command::decode`] refuses the bytes.
     BadCommand,
+    /// Nothing was done: the session has executed another request with this serial number.
+    ReusedSerial,
 }
 
 /// The reason why bytes cannot be decoded to a command or an answer, or why a command cannot be
@@ -190,7 +199,7 @@ pub enum CommandError {
     #[error("cannot decode an empty command or response")]
     Empty,
     /// The bytes have another format.
-    #[error("unknown encoding format {found}; this release supports format {FORMAT}")]
+    #[error("unknown encoding format {found}; this release supports formats up to {HASHED_FORMAT}")]
     OtherFormat {
         /// The format's version.
         found: u8,
@@ -232,13 +241,34 @@ impl Command {
         Ok(postcard::to_extend(self, vec![FORMAT])?)
     }
 
+    /// Like [`encode`](Command::encode), and makes the store tell a retry from a [reused serial](Answer::ReusedSerial) from
+    /// then on. Every member has to run a later release than 0.6.0.
+    ///
+    /// # Errors
+    ///
+    /// As for `encode`.
+    pub fn encode_hashed(&self) -> Result<Vec<u8>, CommandError> {
+        self.check()?;
+        Ok(postcard::to_extend(self, vec![HASHED_FORMAT])?)
+    }
+
+    /// Returns whether an encoded command asks for hashes.
+    pub(crate) fn is_hashed(bytes: &[u8]) -> bool {
+        bytes.first() == Some(&HASHED_FORMAT)
+    }
+
+    /// Returns the hash of an encoded command, which is the same in both formats.
+    pub(crate) fn hash(bytes: &[u8]) -> CommandHash {
+        xxh3_64(bytes.get(1..).unwrap_or_default()).to_le_bytes()
+    }
+
     /// Decodes the bytes that [`encode`](Command::encode) returns.
     ///
     /// # Errors
     ///
     /// The bytes are not the encoding of a command.
     pub fn decode(bytes: &[u8]) -> Result<Command, CommandError> {
-        let command: Command = decode(bytes)?;
+        let command: Command = decode(bytes, HASHED_FORMAT)?;
         command.check()?;
         Ok(command)
     }
@@ -281,17 +311,30 @@ impl Answer {
     ///
     /// The bytes are not the encoding of an answer.
     pub fn decode(bytes: &[u8]) -> Result<Answer, CommandError> {
-        decode(bytes)
+        decode(bytes, FORMAT)
+    }
+
+    /// Splits what a session stores into the encoded answer and the hash of its command, if it has one.
+    pub(crate) fn split_stored(stored: &[u8]) -> Option<(&[u8], Option<CommandHash>)> {
+        match Answer::decode(stored) {
+            Ok(_) => Some((stored, None)),
+            Err(CommandError::Trailing { count }) if count == size_of::<CommandHash>() => {
+                stored.split_last_chunk().map(|(answer, hash)| (answer, Some(*hash)))
+            }
+            Err(_) => None,
+        }
     }
 }
 
-fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, CommandError> {
+fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], latest: u8) -> Result<T, CommandError> {
     match bytes {
         [] => Err(CommandError::Empty),
-        [FORMAT, encoded @ ..] => match postcard::take_from_bytes(encoded)? {
-            (decoded, []) => Ok(decoded),
-            (_, rest) => Err(CommandError::Trailing { count: rest.len() }),
-        },
+        [format, encoded @ ..] if (FORMAT..=latest).contains(format) => {
+            match postcard::take_from_bytes(encoded)? {
+                (decoded, []) => Ok(decoded),
+                (_, rest) => Err(CommandError::Trailing { count: rest.len() }),
+            }
+        }
         [found, ..] => Err(CommandError::OtherFormat { found: *found }),
     }
 }

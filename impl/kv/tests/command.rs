@@ -124,7 +124,7 @@ fn serials_start_at_1() {
 #[test]
 fn other_formats_are_refused_by_name() {
     assert_eq!(Command::decode(&[]), Err(CommandError::Empty));
-    assert_eq!(Command::decode(&[2, 0, 4]), Err(CommandError::OtherFormat { found: 2 }));
+    assert_eq!(Command::decode(&[3, 0, 4]), Err(CommandError::OtherFormat { found: 3 }));
 }
 
 #[test]

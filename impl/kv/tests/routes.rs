@@ -119,6 +119,7 @@ async fn a_failed_write_is_not_done_only_if_the_node_or_the_store_says_so() {
         (Ok(Bytes::from(vec![0xff; 3])), (504, Outcome::Unknown)),
         (Ok(Answer::UnknownSession.encode()), (410, Outcome::Unknown)),
         (Ok(Answer::StaleSerial.encode()), (409, Outcome::Unknown)),
+        (Ok(Answer::ReusedSerial.encode()), (422, Outcome::NotDone)),
         (Ok(Answer::TooLarge.encode()), (413, Outcome::NotDone)),
         (Ok(Answer::BadCommand.encode()), (400, Outcome::NotDone)),
         (Err(ProposeError::Unknown), (504, Outcome::Unknown)),

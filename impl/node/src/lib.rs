@@ -192,7 +192,7 @@ pub use {
     offline::discovery,
     runtime::apply::{failed_entry::announce_entry, sessions::Sessions},
     runtime::initial_state_check::InitialStateCheck,
-    storage::{digest::digest, spill_file::spill_file},
+    storage::digest::digest,
     threads::{large_stack, lock::Locked},
     types::{EntryRef, Order, Preparation, Reopen, Scratch},
 };

@@ -7,10 +7,12 @@ use std::io;
 use std::time::Duration;
 
 use checked_raft::{Peer, Transport};
+use subtle::ConstantTimeEq;
 use tokio::io::{AsyncWriteExt, DuplexStream, WriteHalf};
 use tokio_stream::StreamExt;
 use tokio_util::io::ReaderStream;
-use tonic::codegen::BoxStream;
+use tonic::codegen::{BoxStream, StdError};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -29,22 +31,44 @@ mod proto {
     tonic::include_proto!("raft.Tunnel");
 }
 
-/// Returns the transport for `Config::transport`, and the service to add to your tonic server.
-pub fn over_grpc() -> (Transport, TunnelServer<Acceptor>) {
-    let transport = Transport::new(|to| async { dial(to).await.map_err(io::Error::other) });
-    (transport.clone(), TunnelServer::new(Acceptor(transport)))
+/// The metadata key of the secret.
+const SECRET: &str = "raft-secret";
+
+/// Returns the transport for `Config::transport`, and the service to add to your tonic server. A caller counts as a server
+/// only if it knows the secret.
+///
+/// # Errors
+///
+/// The secret is short enough to be guessed, or is not printable ASCII.
+pub fn over_grpc(secret: &str) -> Result<(Transport, TunnelServer<Acceptor>), StdError> {
+    if secret.len() < 16 {
+        return Err("the secret of the Raft tunnel must have at least 16 characters".into());
+    }
+    let mut secret: AsciiMetadataValue = secret.parse()?;
+    secret.set_sensitive(true);
+    let own = secret.clone();
+    let transport = Transport::new(move |to| {
+        let dialling = dial(to, own.clone());
+        async { dialling.await.map_err(io::Error::other) }
+    });
+    Ok((transport.clone(), TunnelServer::new(Acceptor { transport, secret })))
 }
 
-async fn dial(address: String) -> Result<DuplexStream, tonic::codegen::StdError> {
+async fn dial(address: String, secret: AsciiMetadataValue) -> Result<DuplexStream, StdError> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
     let channel = endpoint.http2_keep_alive_interval(Duration::from_secs(10)).connect().await?;
     let (stream, outgoing, writer) = pipe();
-    let incoming = TunnelClient::new(channel).open(outgoing).await?;
+    let mut call = Request::new(outgoing);
+    call.metadata_mut().insert(SECRET, secret);
+    let incoming = TunnelClient::new(channel).open(call).await?;
     tokio::spawn(receive(incoming.into_inner(), writer));
     Ok(stream)
 }
 
-pub struct Acceptor(Transport);
+pub struct Acceptor {
+    transport: Transport,
+    secret: AsciiMetadataValue,
+}
 
 #[tonic::async_trait]
 impl Tunnel for Acceptor {
@@ -54,9 +78,13 @@ impl Tunnel for Acceptor {
         &self,
         call: Request<Streaming<Chunk>>,
     ) -> Result<Response<Self::OpenStream>, Status> {
+        let given = call.metadata().get(SECRET);
+        if !given.is_some_and(|it| it.as_bytes().ct_eq(self.secret.as_bytes()).into()) {
+            return Err(Status::unauthenticated("the secret of the Raft tunnel is missing or wrong"));
+        }
         let (stream, outgoing, writer) = pipe();
         tokio::spawn(receive(call.into_inner(), writer));
-        self.0.accept(stream, Peer::Trusted); // Authenticate the caller first.
+        self.transport.accept(stream, Peer::Trusted);
         Ok(Response::new(Box::pin(outgoing.map(Ok))))
     }
 }

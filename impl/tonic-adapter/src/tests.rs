@@ -12,7 +12,7 @@ use tonic::transport::{Error, Server, server::TcpIncoming};
 
 use crate::{Chunk, over_grpc};
 
-type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const PATIENCE: Duration = Duration::from_mins(1);
 
@@ -56,17 +56,22 @@ impl Port {
         let incoming = TcpIncoming::bind("127.0.0.1:0".parse()?)?.with_nodelay(Some(true));
         let address = incoming.local_addr()?.to_string();
         let (stop_grpc, stopped) = oneshot::channel();
-        let (transport, tunnel) = over_grpc();
+        let secret = "known only to the servers".to_owned();
+        let (transport, tunnel) = over_grpc(&secret)?;
         let router = Server::builder().add_service(tunnel);
         let stopped = async { stopped.await.unwrap_or_default() };
         let grpc = tokio::spawn(router.serve_with_incoming_shutdown(incoming, stopped));
         Ok(Port { address, transport, stop_grpc, grpc })
     }
 
-    async fn serve(&self, id: u64, home: &Path, first: &Port) -> Result<Service<Uploads>> {
+    fn config(&self, id: u64, home: &Path, first: &Port) -> Config {
         let config = Config::new("uploads", id, home.join(id.to_string()), [(1, &first.address)]);
         let config = config.tune(|it| it.bounds.request_timeout = PATIENCE);
-        Ok(Service::open(config.address(&self.address).transport(&self.transport)).await?)
+        config.address(&self.address).transport(&self.transport)
+    }
+
+    async fn serve(&self, id: u64, home: &Path, first: &Port) -> Result<Service<Uploads>> {
+        Ok(Service::open(self.config(id, home, first)).await?)
     }
 
     async fn close(self, service: Service<Uploads>) -> Result {
@@ -85,11 +90,20 @@ async fn the_adapter_meets_the_requirements_of_a_transport() -> Result {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_caller_without_the_secret_gets_no_stream() -> Result {
+    let (port, wrong) = (Port::open()?, "a guess that is long enough".parse()?);
+    let refusal = crate::dial(port.address, wrong).await.unwrap_err();
+    assert!(refusal.to_string().contains("missing or wrong"), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_large_message_reaches_a_voter_and_a_learner_and_each_server_shuts_down() -> Result {
     let (home, ports) = (tempfile::tempdir()?, [Port::open()?, Port::open()?, Port::open()?]);
     let leader = ports[0].serve(1, home.path(), &ports[0]).await?;
     let service = ports[1].serve(2, home.path(), &ports[0]).await?;
     let learner = ports[2].serve(4, home.path(), &ports[0]).await?;
+    Service::<Uploads>::bootstrap(ports[0].config(1, home.path(), &ports[0])).await?;
     leader.join(PATIENCE).await?;
 
     let peer = ports[2].address.clone();

@@ -21,7 +21,7 @@ use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::client::Access;
-use crate::environment::certificates::Authority;
+use crate::environment::certificates::{Authority, CLIENT_PEM};
 use crate::environment::disk::Register;
 use crate::environment::network::Network;
 use crate::environment::process::Process;
@@ -49,6 +49,8 @@ pub(crate) struct Cluster<'r> {
     pub(crate) founders: BTreeMap<u64, Host>,
     pub(crate) routing: Routing,
     pub(crate) authorities: Vec<Authority>,
+    /// The CA of the clients' certificate, which every server trusts throughout.
+    pub(crate) client_authority: String,
     /// The poison commands up to this index do no harm to the deployed program.
     pub(crate) poison_fixed_through: u64,
     /// The backup from which this cluster was restored.
@@ -106,6 +108,7 @@ impl<'r> Cluster<'r> {
             founders: BTreeMap::new(),
             routing: Routing::Direct,
             authorities: Vec::new(),
+            client_authority: String::new(),
             poison_fixed_through: 0,
             restored_from: None,
             expected_alarms: BTreeSet::new(),
@@ -122,6 +125,12 @@ impl<'r> Cluster<'r> {
         };
         if plan.target.is_service() {
             cluster.shared.journal.note(format_args!("{:?}", cluster.limits));
+        }
+        if cluster.has(Feature::Tls) {
+            let authority = Authority::generate()?;
+            let (certificate, key) = authority.sign(vec!["client".to_owned()])?;
+            fs::write(directory.join(CLIENT_PEM), certificate + &key)?;
+            cluster.client_authority = authority.pem();
         }
         cluster.add_authority()?;
         Ok(cluster)
@@ -155,7 +164,6 @@ impl<'r> Cluster<'r> {
             seeds: Vec::new(),
             is_upgraded: self.has(Feature::TwoVersions) && self.random.random(),
             poison_fixed_through: self.poison_fixed_through,
-            has_data: false,
             healing_timeout: None,
             election_timeout: ELECTION_TIMEOUT,
             log_limit: None,
@@ -170,9 +178,9 @@ impl<'r> Cluster<'r> {
 
     /// Issues a certificate for a server's id and host.
     pub(crate) fn certify(&self, server: &Server) -> io::Result<()> {
-        self.authorities
-            .last()
-            .map_or(Ok(()), |it| it.issue(&server.directory(), &server.settings, &it.pem()))
+        self.authorities.last().map_or(Ok(()), |it| {
+            it.issue(&server.directory(), &server.settings, &(it.pem() + &self.client_authority))
+        })
     }
 
     /// Returns the number of initial members that are still members.

@@ -11,6 +11,9 @@ use rcgen::{
 
 use crate::protocol::{PEM_FILES, Settings};
 
+/// The file with the certificate and the key of all clients, beside that of the CAs that they trust.
+pub(crate) const CLIENT_PEM: &str = "client.pem";
+
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -40,13 +43,18 @@ impl Authority {
             target if target.is_service() => vec![id],
             _ => vec![id, host],
         };
-        let key = generate_key().map_err(io::Error::other)?;
-        let certificate = CertificateParams::new(names).and_then(|it| it.signed_by(&key, &self.0));
-        let texts = [trusted, &certificate.map_err(io::Error::other)?.pem(), &key.serialize_pem()];
+        let (certificate, key) = self.sign(names)?;
         PEM_FILES
             .iter()
-            .zip(texts)
+            .zip([trusted, &certificate, &key])
             .try_for_each(|(name, text)| fs::write(directory.join(name), text))
+    }
+
+    /// Returns a new certificate for these names, and its key.
+    pub(crate) fn sign(&self, names: Vec<String>) -> io::Result<(String, String)> {
+        let key = generate_key().map_err(io::Error::other)?;
+        let certificate = CertificateParams::new(names).and_then(|it| it.signed_by(&key, &self.0));
+        Ok((certificate.map_err(io::Error::other)?.pem(), key.serialize_pem()))
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn bootstrap(cluster: &mut Cluster) -> Checked {
     }
     cluster.enable_all();
     cluster.calm()?;
-    if cluster.has(Feature::ManualBootstrap) {
+    if cluster.target.is_service() {
         must(&cluster.servers[0], &Task::Init)?;
     }
     cluster.schedule_faults()?;
@@ -39,12 +39,7 @@ pub(crate) fn bootstrap(cluster: &mut Cluster) -> Checked {
     cluster.start_clients(first_index);
     grow(cluster, Vec::new())?;
     cluster.settle()?;
-    let at_startup = [
-        Feature::ManualBootstrap,
-        Feature::StrictDurability,
-        Feature::RelativePaths,
-        Feature::OwnDatabase,
-    ];
+    let at_startup = [Feature::StrictDurability, Feature::RelativePaths, Feature::OwnDatabase];
     at_startup.into_iter().filter(|it| cluster.has(*it)).for_each(|it| cluster.count(it));
     Ok(())
 }

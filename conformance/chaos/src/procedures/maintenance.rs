@@ -109,7 +109,8 @@ pub(super) fn rotate_certificates(cluster: &mut Cluster) -> Checked<bool> {
     cluster.add_authority()?;
     let (old, new) = (cluster.authorities.len() - 2, cluster.authorities.len() - 1);
     for (issuer, first_trusted) in [(old, old), (new, old), (new, new)] {
-        let trusted = cluster.authorities[first_trusted..].iter().map(Authority::pem).join("");
+        let trusted = cluster.authorities[first_trusted..].iter().map(Authority::pem).join("")
+            + &cluster.client_authority;
         for server in &cluster.servers {
             cluster.authorities[issuer].issue(&server.directory(), &server.settings, &trusted)?;
         }

@@ -10,7 +10,7 @@ use rand::RngExt as _;
 
 use super::operator_errors::reinitialize;
 use crate::cluster::{Cluster, must};
-use crate::feature::{Feature, Target};
+use crate::feature::Target;
 use crate::protocol::{CANARY_KEY, Host, Reply, Request, Routing, Status, Task};
 use crate::server::Role;
 use crate::violation::{Checked, require};
@@ -42,13 +42,13 @@ pub(super) fn reuse_addresses(cluster: &mut Cluster) -> Checked {
         "an empty server of the twin has joined the cluster"
     );
 
-    // A bootstrap with discovery needs all seeds.
+    // The bootstrap of a `Service` needs all seeds.
     repair(cluster, &outward);
     if may_be_fenced {
         reinitialize(&mut cluster.outsiders[first])?;
     }
     cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
-    if cluster.has(Feature::ManualBootstrap) {
+    if cluster.target.is_service() {
         cluster.wait_until("the twin to start", |it| {
             it.outsiders.iter().all(|it| it.process.is_some())
         })?;

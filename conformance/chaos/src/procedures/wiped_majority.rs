@@ -21,6 +21,9 @@ use crate::violation::{Checked, require};
 /// The time that running servers get to hear the survivor. They usually need less than a second.
 const INQUIRY_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// The time in which a majority that created a cluster by itself would have listened, asked the others and elected a leader.
+const UNREQUESTED_WAIT: Duration = Duration::from_secs(3);
+
 /// Wipes the majority once for each routing, and then recovers the survivor.
 pub(super) fn wipe_majority(cluster: &mut Cluster) -> Checked<bool> {
     if cluster.remaining_founders() < VOTERS {
@@ -67,11 +70,12 @@ fn set_routing(cluster: &mut Cluster, routing: Routing) -> Checked {
 /// Starts the majority with empty disks, while the survivor runs. Then stops the survivor, and restarts the majority.
 fn start_wiped(cluster: &mut Cluster) -> Checked {
     cluster.outsiders.iter_mut().try_for_each(reinitialize)?;
+    // raftd does not start without data, and `raftd init` has just requested a cluster.
+    if cluster.target.is_service() {
+        start_without_survivor(cluster)?;
+    }
     cluster.start(0)?;
-    cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
-    cluster.wait_until("the wiped servers to start", |it| {
-        it.outsiders.iter_mut().all(|it| it.status().is_some())
-    })?;
+    start_outsiders(cluster)?;
     // Servers that merely wait are not harmless: the operator's next step sets them free.
     let end = Instant::now() + INQUIRY_TIMEOUT;
     cluster.wait_for("the wiped servers to hear the survivor", |it| {
@@ -80,6 +84,24 @@ fn start_wiped(cluster: &mut Cluster) -> Checked {
     cluster.servers[0].disable();
     cluster.outsiders.iter_mut().for_each(|it| _ = it.kill());
     await_fences(cluster, "wiped, and the survivor has been stopped for its recovery")
+}
+
+fn start_outsiders(cluster: &mut Cluster) -> Checked {
+    cluster.outsiders.iter_mut().for_each(|it| it.is_enabled = true);
+    cluster.wait_until("the wiped servers to start", |it| {
+        it.outsiders.iter_mut().all(|it| it.status().is_some())
+    })
+}
+
+/// Nobody can tell the majority that it has run before. It has to wait all the same, because nobody has asked for a cluster.
+fn start_without_survivor(cluster: &mut Cluster) -> Checked {
+    cluster.servers[0].disable();
+    start_outsiders(cluster)?;
+    let end = Instant::now() + UNREQUESTED_WAIT;
+    cluster.wait_for("the end of the wait without the survivor", |it| {
+        are_fenced(it, "wiped, and the survivor is down")?;
+        Ok((Instant::now() > end).then_some(()))
+    })
 }
 
 /// Restores a backup on the former majority, while the cluster has a quorum without it.

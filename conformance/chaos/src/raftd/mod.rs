@@ -17,6 +17,7 @@ use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::environment::certificates::CLIENT_PEM;
 use crate::environment::disk::Disk;
 use crate::environment::process::output_within;
 use crate::environment::programs::Programs;
@@ -118,7 +119,11 @@ impl Connection {
         programs: Arc<Programs>,
         authorities: Option<PathBuf>,
     ) -> io::Result<Connection> {
-        let tls = authorities.as_ref().map(|it| Tls::read(it, None)).transpose();
+        let read = |authorities: &PathBuf| {
+            let own = authorities.with_file_name(CLIENT_PEM);
+            Tls::read(authorities, Some((&own, &own)))
+        };
+        let tls = authorities.as_ref().map(read).transpose();
         let tls = tls.map_err(io::Error::other)?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         let url: Address =
@@ -204,7 +209,9 @@ impl Connection {
         command.args(["--servers", &self.local.target().to_string()]);
         command.arg(format!("--timeout={}ms", REQUEST_TIMEOUT.as_millis()));
         if let Some(authorities) = &self.authorities {
+            let own = authorities.with_file_name(CLIENT_PEM);
             command.arg("--ca").arg(authorities);
+            command.arg("--client-cert").arg(&own).arg("--client-key").arg(&own);
         }
         command
     }

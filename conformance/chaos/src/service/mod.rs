@@ -146,14 +146,8 @@ fn config(settings: &Settings) -> Result<Config, Box<dyn Error>> {
         let [authority, certificate, key] = PEM_FILES.map(|it| home.join(it));
         config = config.tls_files(authority, certificate, key)?;
     }
-    if settings.has_data {
-        config = config.existing_data_only();
-    }
     if settings.has(Feature::StrictDurability) {
         config = config.strict_durability();
-    }
-    if settings.has(Feature::ManualBootstrap) {
-        config = config.manual_bootstrap();
     }
     if let Some(timeout) = settings.healing_timeout {
         config = config.self_healing().discovery_timeout(timeout);

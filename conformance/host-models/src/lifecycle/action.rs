@@ -24,11 +24,13 @@ pub enum Action {
     Heal,
     LoseDisk(usize),
     LoseSeeds,
+    /// With fixed ids, a volume is missing, and the server starts on the empty mount point.
+    Unmount(usize),
     Damage(usize),
     LoseLog(usize),
     // The procedures of the manual.
     Start(usize),
-    Bootstrap,
+    Bootstrap(usize),
     DuplicatedBootstrap,
     Add(usize),
     AddServer(usize),
@@ -44,6 +46,7 @@ pub enum Action {
     Import(usize),
     RecoverWithout(usize),
     // Operator errors.
+    BootstrapAgain(usize),
     RecoverOnly(usize),
     RestoreOnly(usize),
     SalvageOnly(usize),
@@ -73,9 +76,10 @@ pub enum Kind {
     Misdirect,
     LoseDisk,
     LoseSeeds,
+    Unmount,
     Damage,
     LoseLog,
-    Bootstrap,
+    BootstrapAgain,
     DuplicatedBootstrap,
     Resize,
     Move,
@@ -104,7 +108,8 @@ impl Kind {
             Kind::Misdirect => "reused IP address",
             Kind::LoseDisk => "lost disk",
             Kind::LoseSeeds => "loss of all seeds",
-            Kind::Bootstrap => "bootstrap request",
+            Kind::Unmount => "missing volume",
+            Kind::BootstrapAgain => "careless bootstrap",
             Kind::DuplicatedBootstrap => "bootstrap request with a late duplicate",
             Kind::Damage => "damaged log",
             Kind::LoseLog => "lost log",
@@ -133,14 +138,14 @@ impl Action {
     pub fn all(pods: usize) -> impl Iterator<Item = Action> {
         use Action as A;
         let global = [
-            A::Deliver, A::StopAll, A::Heal, A::LoseSeeds, A::Bootstrap, A::DuplicatedBootstrap, A::RemoveDead, A::MoveAll,
+            A::Deliver, A::StopAll, A::Heal, A::LoseSeeds, A::DuplicatedBootstrap, A::RemoveDead, A::MoveAll,
             A::Stage, A::Timeout, A::Settle,
         ];
         let at_one = [
             A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
             A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
             A::OwnSeed, A::Respell, A::Damage, A::Salvage, A::Import, A::RecoverWithout, A::LoseLog, A::SalvageOnly,
-            A::ReuseId, A::AddServer,
+            A::ReuseId, A::AddServer, A::Bootstrap, A::BootstrapAgain, A::Unmount,
         ];
         let at_two = |(one, other)| {
             let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
@@ -162,7 +167,8 @@ impl Action {
             Action::Misdirect(..) => Kind::Misdirect,
             Action::LoseDisk(_) => Kind::LoseDisk,
             Action::LoseSeeds => Kind::LoseSeeds,
-            Action::Bootstrap => Kind::Bootstrap,
+            Action::Unmount(_) => Kind::Unmount,
+            Action::BootstrapAgain(_) => Kind::BootstrapAgain,
             Action::DuplicatedBootstrap => Kind::DuplicatedBootstrap,
             Action::Add(_) | Action::Remove(_) => Kind::Resize,
             Action::Move(..) | Action::Swap(..) => Kind::Move,
@@ -217,7 +223,9 @@ impl fmt::Display for Action {
             Action::LoseLog(pod) => write!(f, "Stop pod {pod}, and delete its log. A snapshot remains."),
             Action::Salvage(pod) => write!(f, "Stop all pods, salvage pod {pod}, and wipe the others."),
             Action::Start(pod) => write!(f, "Start pod {pod}."),
-            Action::Bootstrap => write!(f, "Request a bootstrap."),
+            Action::Unmount(pod) => write!(f, "Stop pod {pod}, and take its volume away."),
+            Action::Bootstrap(pod) => write!(f, "Request a bootstrap at pod {pod}."),
+            Action::BootstrapAgain(pod) => write!(f, "Request another bootstrap at pod {pod}."),
             Action::DuplicatedBootstrap => write!(f, "Request a bootstrap. A duplicate is delayed."),
             Action::Add(pod) => write!(f, "Create pod {pod} with an empty disk."),
             Action::AddServer(pod) => write!(f, "Call add_server for pod {pod} at a member."),
@@ -234,7 +242,7 @@ impl fmt::Display for Action {
             Action::RecoverOnly(pod) => write!(f, "Stop and recover pod {pod}. Leave the others as they are."),
             Action::RestoreOnly(pod) => write!(f, "Stop and wipe pod {pod}, and restore a backup there."),
             Action::SalvageOnly(pod) => write!(f, "Stop and salvage pod {pod}. Leave the others as they are."),
-            Action::ReuseId(pod) => write!(f, "Give pod {pod} an empty disk, and keep its id."),
+            Action::ReuseId(pod) => write!(f, "Give pod {pod} an empty disk, and initialize it with its old id."),
             Action::Copy(from, to) => write!(f, "Copy the disk of pod {from} to a new pod {to}."),
             Action::Stage => write!(f, "Copy all disks to new pods with their own seeds, for staging."),
             Action::RecoverStaging(pod) => write!(f, "Stop and recover the staging pod {pod}."),

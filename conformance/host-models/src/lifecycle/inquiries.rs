@@ -93,7 +93,7 @@ impl World {
                 self.input(place, &Input::Receive(&address, answer));
                 self.continue_round(place, Earshot::Asked(None));
             }
-            Delayed::Bootstrap(founders) => self.input(0, &Input::BootstrapRequest(founders)),
+            Delayed::Bootstrap(disks) => self.request_bootstrap(0, &disks),
             Delayed::Change(cluster, change) => {
                 let leader =
                     self.leaders.iter().copied().find(|it| self.log(*it).cluster == cluster);
@@ -109,6 +109,21 @@ impl World {
             Answer::clone(&self.resolve(from, at).map_or_else(silence, |to| self.answer(from, to)))
         };
         addresses.into_iter().map(|at| (at.clone(), answer(&at))).collect()
+    }
+
+    /// Returns the request that the operator at a pod would send, unless that is refused.
+    pub(super) fn bootstrap_request(&self, from: usize) -> Option<BTreeSet<u64>> {
+        let founders = self.assigned(from).map(|it| it.founders.clone()).unwrap_or_default();
+        offline::bootstrap(self.settings(from), &founders, |it| self.ask(from, it)).ok()
+    }
+
+    pub(super) fn request_bootstrap(&mut self, from: usize, disks: &BTreeSet<u64>) {
+        let founders = self.assigned(from).map(|it| it.founders.values().cloned().collect());
+        for address in founders.unwrap_or_else(|| self.settings(from).seeds.clone()) {
+            if let Some(to) = self.resolve(from, &address).filter(|to| self.reaches(from, *to)) {
+                self.input(to, &Input::BootstrapRequest(disks.clone()));
+            }
+        }
     }
 
     /// A belief in a leader that is gone can only get a restore or recovery refused. The operator then tries again.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_node::lifecycle::{Guard, Mode, Settings};
+use raft_node::lifecycle::{Guard, Mode, Seat, Settings};
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -179,7 +179,7 @@ impl Explorable for Configuration {
             ),
             exemption(
                 &["no-false-alarm", "cluster-completes"],
-                "an operator has erred, or a majority of the disks is lost",
+                "an operator has erred, a volume is missing, or a majority of the disks is lost",
                 |_, it| it.needs_operator(),
             ),
             exemption(
@@ -231,6 +231,13 @@ fn applies(world: &World, action: Action) -> bool {
             matches!(&world.pods[pod].disk, Disk::Damaged(it, _) if it.is_voter())
         }
         Action::ReuseId(pod) => pod < SEEDS && !world.knows(Fact::ReusedId(pod)),
+        Action::Unmount(pod) => {
+            let is_founder = |it: &Seat| it.founders.contains_key(&it.id);
+            world.assigned(pod).is_some_and(is_founder) && !world.knows(Fact::ReusedId(pod))
+        }
+        // A new request after a cluster has existed is `BootstrapAgain`.
+        Action::DuplicatedBootstrap => world.history.writes == 0,
+        Action::BootstrapAgain(pod) => matches!(world.pods[pod].process, Process::Newcomer(_)),
         Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
         Action::LoseDisk(pod)
         | Action::Restore(pod)

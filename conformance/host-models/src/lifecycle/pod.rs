@@ -123,7 +123,7 @@ pub(super) enum Input<'i> {
     /// An inquiry of a member, which would give this answer, to an address.
     ContactedBy(Shared<Answer>, &'i str),
     Confirm(&'i str),
-    BootstrapRequest(BTreeSet<NodeId>),
+    BootstrapRequest(BTreeSet<u64>),
     Replicated(Shared<Log>),
 }
 
@@ -309,6 +309,9 @@ impl Pod {
                     it.contacted_by(&node, sender);
                 }
             }
+            (Process::Member(it), Input::BootstrapRequest(disks)) => {
+                it.request_bootstrap(&node, disks);
+            }
             (Process::Member(it), Input::Replicated(_)) => it.remember_members(&node),
             (Process::Member(it), Input::StopWaiting) => it.stop_waiting(&node),
             (Process::Member(it), Input::EndRound) => it.end_round(&node),
@@ -326,10 +329,16 @@ impl Pod {
         self.settings = Arc::new(Settings::with_fixed_ids(&address, founders, without));
     }
 
-    pub(super) fn start(&mut self) {
+    /// Creates the data of a server with a fixed id: as `raftd init` does, or as a `Service` does that finds none.
+    pub(super) fn create_data(&mut self, is_requested: bool) {
         if let (Disk::Blank, Some(seat)) = (&self.disk, self.assigned.clone()) {
-            self.disk = Disk::Data(Data::new(Seat::clone(&seat), self.draw()));
+            let record = (!is_requested).then(|| Record::of_empty_directory(&seat));
+            self.disk = Disk::Data(Data { record, ..Data::new(Seat::clone(&seat), self.draw()) });
         }
+    }
+
+    pub(super) fn start(&mut self) {
+        self.create_data(false);
         self.process = match (self.open(), &self.disk) {
             (Some(member), _) => Process::Member(Box::new(member)),
             // Self-healing needs a new id.
@@ -337,12 +346,8 @@ impl Pod {
             (None, Disk::Damaged(..)) => Process::Healing,
             (None, _) => {
                 let id = self.id().unwrap_or_else(|| self.draw_id());
-                let mode = self.settings.mode.after_healings(self.healings);
                 self.disk = Disk::Id(id);
-                Process::Newcomer(Newcomer::new(
-                    Arc::new(Settings { mode, ..Settings::clone(&self.settings) }),
-                    id,
-                ))
+                Process::Newcomer(Newcomer::new(self.settings.clone(), id))
             }
         };
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::lifecycle::{Mode, Participation, Seat, Settings, offline};
+use raft_node::lifecycle::{Participation, Seat, Settings, offline};
 use raft_node::protocol::inquiry::Addresses;
 
 use super::action::Action;
@@ -23,6 +23,8 @@ pub enum Operation {
     Start(usize),
     Stop(usize),
     Wipe(usize),
+    /// With fixed ids: creates data that needs no bootstrap request, as `raftd init` does.
+    Init(usize),
     Damage(usize, Loss),
     SwapDisks(usize, usize),
     CopyDisk(usize, usize),
@@ -84,10 +86,14 @@ impl World {
             Action::Misdirect(pod, to) => vec![Operation::Misdirect(pod, to)],
             Action::Heal => vec![Operation::RepairNetwork],
             Action::LoseDisk(pod) => [Stop(pod)].into_iter().chain(replace(pod)).collect(),
-            Action::ReuseId(pod) => reinstall(pod, self.settings(pod).clone()),
+            Action::Unmount(pod) => wipe(pod).into(),
+            Action::ReuseId(pod) => {
+                [reinstall(pod, self.settings(pod).clone()), vec![Operation::Init(pod)]].concat()
+            }
             Action::LoseSeeds => seeds().flat_map(wipe).collect(),
             Action::Start(pod) => vec![Operation::Start(pod)],
-            Action::Bootstrap | Action::DuplicatedBootstrap => vec![Operation::Bootstrap(0)],
+            Action::Bootstrap(pod) | Action::BootstrapAgain(pod) => vec![Operation::Bootstrap(pod)],
+            Action::DuplicatedBootstrap => vec![Operation::Bootstrap(0)],
             Action::Add(pod) => vec![deploy(pod)],
             Action::Remove(pod) => {
                 vec![
@@ -154,10 +160,13 @@ impl World {
         let address = format!("other-name-{pod}");
         let assign = self.assigned(pod).map(|Seat { id, founders, .. }| {
             let founders = founders.clone().into_iter().chain([(*id, address.clone())]);
-            Operation::Assign(pod, *id, founders.collect())
+            [Operation::Assign(pod, *id, founders.collect()), Operation::Init(pod)]
         });
         let deploy = Operation::Deploy(pod, Settings { address, ..self.settings(pod).clone() });
-        [Operation::Stop(pod), Operation::Wipe(pod), deploy].into_iter().chain(assign).collect()
+        [Operation::Stop(pod), Operation::Wipe(pod), deploy]
+            .into_iter()
+            .chain(assign.into_iter().flatten())
+            .collect()
     }
 
     /// Returns the operations that give a pod an unused fixed id. The server at pod `founder` becomes the only initial member.
@@ -183,6 +192,7 @@ impl World {
                 self.history.facts.remove(&Fact::Warned(pod));
                 self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0));
             }
+            Operation::Init(pod) => self.edit(pod, |it| it.create_data(true)),
             Operation::Assign(pod, id, ref founders) => {
                 self.edit(pod, |it| it.assign(id, founders));
             }
@@ -217,11 +227,7 @@ impl World {
                 let own = self.leaders.iter().copied().find(|it| it.place == pod);
                 self.write(own.or(self.leader_of(pod)).filter(|it| self.has_begun(*it))?);
             }
-            Operation::Bootstrap(pod) => {
-                let founders =
-                    offline::bootstrap(self.settings(pod), |it| self.ask(pod, it)).ok()?;
-                self.input(pod, &Input::BootstrapRequest(founders));
-            }
+            Operation::Bootstrap(pod) => self.request_bootstrap(pod, &self.bootstrap_request(pod)?),
             Operation::RemoveServer(at, pod) => {
                 let server = self.pods[pod].id()?;
                 self.change_members(self.leader_of(at)?, &MemberChange::Remove { server })?;
@@ -335,11 +341,7 @@ impl World {
             | Action::Misdirect(..) => {
                 vec![Fact::NetworkFault]
             }
-            // The manual says that automatic bootstrap needs one seed to keep its disk.
-            Action::LoseSeeds if self.settings(0).mode == Mode::Automatic => {
-                vec![Fact::OperatorError]
-            }
-            Action::Bootstrap if has_data => vec![Fact::OperatorError],
+            Action::Unmount(pod) => vec![Fact::MissingVolume, Fact::ReusedId(pod)],
             Action::Respell(pod) if self.has_fixed_ids() => {
                 vec![Fact::OperatorError, Fact::ReusedId(pod)]
             }
@@ -350,7 +352,8 @@ impl World {
             Action::Stage => {
                 (count / 2..count).map(Fact::Staging).chain([Fact::OperatorError]).collect()
             }
-            Action::RecoverOnly(_)
+            Action::BootstrapAgain(_)
+            | Action::RecoverOnly(_)
             | Action::RestoreOnly(_)
             | Action::SalvageOnly(_)
             | Action::OwnSeed(_) => {
@@ -370,6 +373,7 @@ impl World {
             Action::RecoverOnly(pod) | Action::SalvageOnly(pod) => {
                 self.history.acknowledged &= self.pods[pod].data().map_or(0, |it| it.log.writes);
             }
+            Action::BootstrapAgain(_) => self.history.acknowledged &= on_some_disk,
             Action::Import(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
                 self.history.acknowledged = IMPORTED;
@@ -388,11 +392,8 @@ impl World {
         if !voter.is_some_and(has_quorum) {
             let has_remains =
                 self.pods.iter().any(|it| it.healings > 0 || matches!(it.disk, Disk::Damaged(..)));
-            self.history.facts.extend((has_data || has_remains).then_some(Fact::QuorumLost));
-            // With manual bootstrap or beside damaged data, not even the loss of all disks lets an empty cluster serve.
-            if self.settings(0).mode == Mode::Automatic && !has_remains {
-                self.history.acknowledged &= on_some_disk;
-            }
+            let had_cluster = has_data || has_remains || self.history.writes > 0;
+            self.history.facts.extend(had_cluster.then_some(Fact::QuorumLost));
         }
     }
 

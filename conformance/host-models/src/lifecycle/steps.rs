@@ -1,7 +1,5 @@
 //! The transition function, and the fair schedule by which the liveness properties are checked.
 
-use raft_node::lifecycle::offline;
-
 use super::action::Action;
 use super::pod::{Disk, SEEDS};
 use super::world::{Delayed, Fact, World};
@@ -25,9 +23,8 @@ impl World {
                 next.delayed = Some(Delayed::Change(self.log(leader).cluster, change));
             }
             Action::DuplicatedBootstrap => {
-                let founders = offline::bootstrap(self.settings(0), |it| self.ask(0, it)).ok()?;
-                next = self.after(Action::Bootstrap).filter(|it| it.delayed.is_none())?;
-                next.delayed = Some(Delayed::Bootstrap(founders));
+                next = self.after(Action::Bootstrap(0)).filter(|it| it.delayed.is_none())?;
+                next.delayed = Some(Delayed::Bootstrap(self.bootstrap_request(0)?));
             }
             Action::Deliver => next.deliver()?,
             Action::Replicate(pod) => {
@@ -71,7 +68,11 @@ impl World {
             .into_iter();
         let remove = (self.has_fixed_ids() && self.own_leaders().next().is_some())
             .then_some(Action::RemoveDead);
-        heal.chain(confirm.map(Action::ConfirmMove)).chain(stopped.map(Action::Start)).chain(remove)
+        let is_new = self.history.writes == 0 && self.disks().all(|it| it.log.cluster == 0);
+        heal.chain(confirm.map(Action::ConfirmMove))
+            .chain(stopped.map(Action::Start))
+            .chain(is_new.then_some(Action::Bootstrap(0)))
+            .chain(remove)
     }
 
     /// Returns the actions of the fair run from this state, and the state in which it ends.
@@ -83,8 +84,6 @@ impl World {
 
     /// Returns the next step of one fair run without further faults, or none if the run has come to rest.
     pub(super) fn fair_step(&self) -> Option<(Action, World)> {
-        let bootstrap =
-            (self.latest().is_none() && !self.has_fixed_ids()).then_some(Action::Bootstrap);
         // If a disk is lost while another moves, addresses no longer tell who replaces whom.
         let is_replaced = |it: &usize| {
             self.pods[*it].id().is_some_and(|id| self.knows(Fact::RemovedAutomatically(id)))
@@ -103,7 +102,6 @@ impl World {
         let add = self.deployed().filter(|it| self.has_fixed_ids() && !has_other_seed(*it));
         self.repairs()
             .chain(self.own_steps())
-            .chain(bootstrap)
             .chain(tidy)
             .chain(replace)
             .chain(add.map(Action::AddServer))

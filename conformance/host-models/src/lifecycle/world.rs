@@ -42,7 +42,7 @@ pub(super) enum Delayed {
     /// A request to the leader of a cluster.
     Change(u64, MemberChange),
     /// A request to the first seed.
-    Bootstrap(BTreeSet<NodeId>),
+    Bootstrap(BTreeSet<u64>),
 }
 
 /// A server that could win an election.
@@ -91,6 +91,8 @@ pub(super) enum Fact {
     },
     /// A majority of the disks is lost, and nothing was recovered since.
     QuorumLost,
+    /// A server with a fixed id has started without its volume.
+    MissingVolume,
     Moved,
     /// All servers have moved, and the operator has yet to confirm it.
     UnconfirmedMove,

@@ -19,6 +19,8 @@ pub(super) enum Request {
     Command,
     /// A command with the idempotency key `(client, sequence)`.
     Keyed(char, u64),
+    /// A command with a string as its key.
+    Named(char),
     Read,
     Snapshot,
     /// Add the newcomer as a learner.
@@ -30,7 +32,11 @@ pub(super) enum Request {
 
 impl Request {
     pub(super) fn is_command(self) -> bool {
-        matches!(self, Request::Command | Request::Keyed(..))
+        self == Request::Command || self.has_key()
+    }
+
+    pub(super) fn has_key(self) -> bool {
+        matches!(self, Request::Keyed(..) | Request::Named(_))
     }
 
     /// A command is the number of its call, so a state shows which of several calls with one key took effect.
@@ -41,6 +47,7 @@ impl Request {
             Request::Keyed(client, sequence) => {
                 Call::IndexedCommand(Some((client, sequence).into()), command)
             }
+            Request::Named(key) => Call::IndexedCommand(Some(key.to_string().into()), command),
             Request::Read => Call::Read,
             Request::Snapshot => Call::Snapshot,
             Request::Add | Request::Join => {
@@ -85,6 +92,9 @@ pub(super) enum Step {
     Overload,
     Restart(Kept),
     Fail,
+    /// Half of a key's lifetime passes.
+    Age,
+    LearnOfUpgrade,
 }
 
 /// How a follower catches up.
@@ -105,6 +115,8 @@ pub(super) struct Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     At(NodeId, Step),
+    /// The step [`Age`](Step::Age), at all servers.
+    Age,
     Follow(NodeId, Via),
     /// The new leader has this many of its predecessor's uncommitted entries.
     Elect(NodeId, usize),
@@ -130,6 +142,8 @@ pub(super) enum Kind {
     Elect,
     Duplicate,
     Delay,
+    Age,
+    Upgrade,
 }
 
 impl Kind {
@@ -147,6 +161,8 @@ impl Kind {
             Kind::Elect => "leader change",
             Kind::Duplicate => "duplicated message",
             Kind::Delay => "lost or late message",
+            Kind::Age => "half a lifetime of keys",
+            Kind::Upgrade => "end of a rolling upgrade",
         }
     }
 }
@@ -169,6 +185,8 @@ impl fmt::Display for Step {
                 "shuts down, and restarts with its durable state"
             }
             Step::Fail => "fails permanently",
+            Step::Age => "sees half a lifetime of keys pass",
+            Step::LearnOfUpgrade => "learns that all members read format 2",
         })
     }
 }
@@ -183,6 +201,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::At(id, step) => write!(f, "{id} {step}"),
+            Action::Age => write!(f, "half a lifetime of keys passes"),
             Action::Follow(id, Via::Entries) => write!(f, "{id} catches up with the leader"),
             Action::Follow(id, Via::UnappliedEntries) => {
                 write!(f, "{id} catches up, but applies nothing yet")

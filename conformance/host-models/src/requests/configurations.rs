@@ -1,6 +1,6 @@
 //! The bounds of the searches, and what each has to reach.
 
-use raft_node::{CallError, MemberChangeError, Reply};
+use raft_node::{CallError, MemberChangeError};
 
 use super::action::{Kind, NEWCOMER, Request};
 use super::model::{Configuration, State, Witness};
@@ -22,8 +22,8 @@ pub fn searches(larger: bool) -> Vec<Search> {
 
 #[rustfmt::skip]
 fn configurations() -> Vec<Configuration> {
-    use Kind::{Compact, Delay, Duplicate, Elect, Fail, GiveUp, Install, Lag, Overload, Restart, Tick, Timeout};
-    use Request::{Add, Command, Join, Keyed, Promote, Read, Snapshot};
+    use Kind::{Age, Compact, Delay, Duplicate, Elect, Fail, GiveUp, Install, Lag, Overload, Restart, Tick, Timeout, Upgrade};
+    use Request::{Add, Command, Join, Keyed, Named, Promote, Read, Snapshot};
     const FAULTS: &[Kind] = &[Tick, Timeout, GiveUp, Overload, Restart, Install, Elect, Duplicate, Delay];
     const NETWORK: &[Kind] = &[Tick, Duplicate, Delay];
     const A1: Request = Keyed('a', 1);
@@ -41,7 +41,10 @@ fn configurations() -> Vec<Configuration> {
         new("same-key", 1, &[(2, A1), (1, A1)], &[(1, FAULTS), (1, NETWORK)], &[SHARED_ANSWER, ANSWER_LOST]),
         new("sequence", 1, &[(2, A1), (1, A2)], &[(2, &[Tick, Timeout, GiveUp, Elect, Delay])], &[OVERTAKEN, UNKNOWN]),
         new("sequence-duplicated", 1, &[(2, A1), (2, A2)], &[(2, NETWORK)], &[OVERTAKEN_COPY]),
-        new("evicted-key", 1, &[(2, A1), (1, B1), (2, A1)], &[(1, &[Tick, Elect, Duplicate, Delay])], &[BEYOND_LIMIT, UNKNOWN]),
+        new("evicted-key", 1, &[(2, A1), (1, B1), (1, A1)], &[(3, &[Age]), (1, &[Restart, Elect, Duplicate])], &[BEYOND_LIFETIME, SHARED_ANSWER]),
+        new("full-of-keys", 1, &[(1, Named('x')), (1, Named('y')), (2, Named('z')), (1, Named('x'))], &[(3, &[Age]), (1, &[Duplicate])], &[NO_ROOM]),
+        new("pair-beside-strings", 1, &[(1, A1), (1, Named('x')), (1, Named('y')), (1, A1)], &[(3, &[Age]), (0, &[Restart])], &[SHARED_ANSWER]),
+        new("upgrade", 1, &[(2, A1), (1, A1), (2, A1)], &[(1, &[Upgrade]), (1, &[Restart, Compact, Install, Duplicate])], &[SHARED_ANSWER]),
         new("evicted-server", 1, &[(2, Command), (1, Command), (2, Command)], &[(1, &[Tick, Elect, Duplicate, Delay])], &[COPY, UNKNOWN]),
         new("kept-key", 1, &[(2, A1), (1, Command), (2, A1)], &[(1, NETWORK)], &[SHARED_ANSWER]),
         new("snapshots", 1, &[(1, A1), (1, Snapshot), (2, A1)], &[(1, &[Restart, Compact, Install, Elect])], &[SHARED_ANSWER, COVERS]),
@@ -84,14 +87,16 @@ const NOT_MEMBER: Witness = ("a promotion is refused", |_, it| {
     has_error(it, CallError::Members(MemberChangeError::NotMember(NEWCOMER)), false)
 });
 
-const BEYOND_LIMIT: Witness = ("an evicted key is applied again", |_, State { world, .. }| {
+const NO_ROOM: Witness =
+    ("a new key finds no room", |_, it| has_error(it, CallError::Overloaded, false));
+
+const BEYOND_LIFETIME: Witness = ("an expired key is applied again", |_, State { world, .. }| {
     world.records().any(|(call, _)| world.applications(call).count() > 1)
 });
 
 const SHARED_ANSWER: Witness = ("a call gets the answer of another", |_, State { world, .. }| {
-    world.records().any(|(call, it)| {
-        matches!(it.result, Some(Ok(Reply::IndexedAnswer(..)))) && !world.took_effect(call)
-    })
+    let is_shared = |it| matches!(it, &Some(Err(CallError::KeyReused { answer: Some(_), .. })));
+    world.calls.iter().any(|it| is_shared(&it.result))
 });
 
 const COVERS: Witness = ("a reply has to cover an earlier command", |_, State { world, .. }| {

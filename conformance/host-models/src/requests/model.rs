@@ -4,6 +4,7 @@ use std::fmt;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
+use raft_node::CallError;
 use stateright::{Model, Property};
 
 use super::action::{Action, Kept, Kind, Request, Step, VOTERS};
@@ -21,7 +22,7 @@ pub(super) struct Configuration {
     pub(super) name: &'static str,
     /// The calls and their servers. They begin in this order, each at any moment.
     pub(super) calls: &'static [(u64, Request)],
-    /// The number of commands with a key, and of those without, that the session table has room for.
+    /// The room for commands without a key, and the number of keys of each kind that stay at any age.
     pub(super) capacity: usize,
     /// A run has at most this many actions of these kinds together.
     pub(super) bounds: Vec<(u8, &'static [Kind])>,
@@ -49,7 +50,8 @@ impl Model for Configuration {
 
     fn init_states(&self) -> Vec<State> {
         let servers = self.calls.iter().map(|it| it.0).fold(VOTERS[1].0, u64::max);
-        let (_, world) = World::new(servers, self.capacity).fair_run();
+        let has_upgrade = self.bounds.iter().any(|(_, kinds)| kinds.contains(&Kind::Upgrade));
+        let (_, world) = World::new(servers, self.capacity, !has_upgrade).fair_run();
         let budget = self.bounds.iter().map(|(count, _)| *count).collect();
         vec![State { world, budget, is_disturbed: false, has_crashed: false }]
     }
@@ -97,8 +99,10 @@ impl Model for Configuration {
             always("slow-is-not-lost", |_, it| it.is_disturbed || !it.world.has_committed_a_copy()),
             always(LIVENESS, |_, it| it.world.completes_its_calls()),
             sometimes("every bound is reached", |_, it| it.budget.iter().all(|left| *left == 0)),
-            sometimes("every call succeeds", |model, it| {
-                let successes = it.world.calls.iter().filter(|it| matches!(it.result, Some(Ok(_))));
+            sometimes("every call gets an answer", |model, it| {
+                let results = it.world.calls.iter().flat_map(|it| &it.result);
+                let successes =
+                    results.filter(|it| matches!(it, Ok(_) | Err(CallError::KeyReused { .. })));
                 successes.count() == model.calls.len()
             }),
         ];

@@ -1,12 +1,12 @@
 //! What has to hold. `specs/host-models.md` states each property in words.
 
 use itertools::Itertools as _;
-use raft_core::{Index, Payload};
+use raft_core::Payload;
 use raft_node::{CallError, MemberChangeError, Reply};
 
 use super::action::{Action, NEWCOMER, Request, Step, call_of};
 use super::machine::{INTACT, follows_from};
-use super::raft::{Replica, TIMEOUT, applied, membership_after};
+use super::raft::{KEY_LIFETIME, MAX_KEYS, Replica, TIMEOUT, applied, membership_after};
 use super::server::Server;
 use super::world::{Record, World};
 use crate::shared::cached;
@@ -36,30 +36,29 @@ impl World {
 
     /// Returns the applications of a call's command, by any call with the same key.
     pub(super) fn applications(&self, call: u8) -> impl Iterator<Item = (u8, u8)> {
-        let key = Some(self.request(call)).filter(|it| matches!(it, Request::Keyed(..)));
+        let key = Some(self.request(call)).filter(|it| it.has_key());
         self.journal()
             .iter()
             .copied()
             .filter(move |(_, by)| *by == call || Some(self.request(*by)) == key)
     }
 
-    /// Returns whether so many other clients have followed a call's client before an index that its key may be evicted.
-    fn may_be_evicted(&self, call: u8, before: u8) -> bool {
-        let client = |call| match self.request(call) {
-            Request::Keyed(client, _) => Some(client),
+    /// Returns the number of other keys of the same kind as a call's that were applied between two indexes.
+    fn other_keys(&self, call: u8, after: u8, before: u8) -> usize {
+        let between = self.journal().iter().filter(|it| after < it.0 && it.0 < before);
+        let other = |(_, by): &(u8, u8)| match (self.request(call), self.request(*by)) {
+            (Request::Keyed(own, _), Request::Keyed(other, _))
+            | (Request::Named(own), Request::Named(other)) => (other != own).then_some(other),
             _ => None,
         };
-        let Some(own) = client(call) else { return false };
-        let clients = self
-            .journal()
-            .iter()
-            .filter(|it| it.0 < before)
-            .filter_map(|it| client(it.1))
-            .collect_vec();
-        clients
-            .split(|it| *it == own)
-            .skip(1)
-            .any(|others| others.iter().unique().count() >= self.leader().capacity)
+        between.filter_map(other).unique().count()
+    }
+
+    /// Returns whether a key that was applied at one index may be forgotten at another: a whole lifetime has passed, and it is
+    /// not among the latest.
+    fn may_be_forgotten(&self, call: u8, at: u8, by: u8) -> bool {
+        let halves = self.ages.iter().filter(|it| (at.into()..by.into()).contains(&it.0));
+        halves.count() >= 2 && self.other_keys(call, at, by) >= self.leader().capacity
     }
 
     pub(super) fn took_effect(&self, call: u8) -> bool {
@@ -74,7 +73,7 @@ impl World {
     pub(super) fn applies_at_most_once(&self) -> bool {
         self.journal().iter().all(|&(index, call)| {
             let mut earlier = self.applications(call).filter(|(at, _)| *at < index);
-            earlier.all(|(_, by)| by != call && self.may_be_evicted(call, index))
+            earlier.all(|(at, by)| by != call && self.may_be_forgotten(call, at, index))
         })
     }
 
@@ -83,14 +82,23 @@ impl World {
             (Request::Command, Some(Ok(Reply::Answer(answer)))) => {
                 self.applications(call).any(|(at, by)| answer.as_slice() == [at, by])
             }
-            (Request::Keyed(..), Some(Ok(Reply::IndexedAnswer(index, answer)))) => self
-                .applications(call)
-                .any(|(at, by)| answer.as_slice() == [at, by] && *index == Index(at.into())),
-            (_, Some(Err(CallError::AnswerLost))) => self.applications(call).next().is_some(),
+            // Each call has another command, so only its own counts.
+            (request, Some(Ok(Reply::IndexedAnswer(index, answer)))) if request.has_key() => {
+                self.applications(call).any(|(at, by)| {
+                    by == call && answer.as_slice() == [at, by] && index.0 == u64::from(at)
+                })
+            }
+            (_, Some(Err(CallError::KeyReused { index, answer }))) => {
+                self.applications(call).any(|(at, by)| {
+                    let is_its_answer = answer.as_ref().is_none_or(|it| it.as_slice() == [at, by]);
+                    by != call && index.0 == u64::from(at) && is_its_answer
+                })
+            }
             (Request::Promote, Some(Ok(Reply::Done))) => {
                 self.took_effect(call) && record.saw_promotion
             }
-            (Request::Add | Request::Join, Some(Ok(Reply::Done))) => self.took_effect(call),
+            (_, Some(Err(CallError::AnswerLost)))
+            | (Request::Add | Request::Join, Some(Ok(Reply::Done))) => self.took_effect(call),
             (Request::Read | Request::Snapshot, Some(Ok(Reply::Index(_))))
             | (_, None | Some(Err(_))) => true,
             _ => false,
@@ -135,9 +143,10 @@ impl World {
     /// Without this, a router that always reports an unknown outcome would satisfy the other properties.
     pub(super) fn errors_have_a_cause(&self, has_crashed: bool) -> bool {
         let may_evict = self.journal().len() > self.leader().capacity;
-        self.calls.iter().filter(|it| !it.was_cut_short).all(|it| match it.result {
-            None | Some(Ok(_)) => true,
-            Some(Err(CallError::AnswerLost)) => has_crashed,
+        self.records().filter(|(_, it)| !it.was_cut_short).all(|(call, it)| match it.result {
+            None | Some(Ok(_) | Err(CallError::KeyReused { answer: Some(_), .. })) => true,
+            Some(Err(CallError::AnswerLost | CallError::KeyReused { .. })) => has_crashed,
+            Some(Err(CallError::Overloaded)) => self.other_keys(call, 0, u8::MAX) >= MAX_KEYS,
             Some(Err(CallError::Overtaken)) => self.is_overtaken(it.request),
             Some(Err(CallError::Unknown)) if it.request.is_command() => {
                 may_evict || self.is_overtaken(it.request)
@@ -168,7 +177,8 @@ impl World {
     fn fair_step(&self) -> Option<(Action, World)> {
         let ticks = |id: &_| self.server(*id).now.as_secs() % TIMEOUT.as_secs();
         let timer = self.running(Server::has_timer).min_by_key(ticks).and_then(|id| {
-            let timeouts = self.server(id).now.as_secs() / TIMEOUT.as_secs();
+            let since_aged = self.server(id).now.as_secs() % (KEY_LIFETIME / 2).as_secs();
+            let timeouts = since_aged / TIMEOUT.as_secs();
             if ticks(&id) < FAIR_TICKS * (timeouts + 1) {
                 return Some(Action::At(id, Step::Tick));
             }

@@ -25,6 +25,12 @@ pub(super) const TICK: Duration = Duration::from_secs(1);
 /// The request timeout. The ticks of a run never add up to it.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(100);
 
+/// The lifetime of a key. The timeouts of a run add up to a negligible part of it.
+pub(super) const KEY_LIFETIME: Duration = Duration::from_hours(100);
+
+/// The room for keys of each kind.
+pub(super) const MAX_KEYS: usize = 2;
+
 /// What a server knows of the replicated log.
 #[derive(Clone, Default, Hash)]
 pub(super) struct Knowledge {
@@ -82,11 +88,12 @@ pub(super) struct Replica {
     snapshot: Shared<Machine>,
     pub(super) wants_snapshot: bool,
     pub(super) is_overloaded: bool,
+    pub(super) members_read_format_2: bool,
     waiting: BTreeMap<u64, Waiting>,
 }
 
 impl Replica {
-    pub(super) fn new(id: NodeId, capacity: usize) -> Replica {
+    pub(super) fn new(id: NodeId, capacity: usize, members_read_format_2: bool) -> Replica {
         let machine = Shared::new(machine::empty(capacity).expect(INTACT));
         Replica {
             id,
@@ -96,6 +103,7 @@ impl Replica {
             machine,
             wants_snapshot: false,
             is_overloaded: false,
+            members_read_format_2,
             waiting: BTreeMap::new(),
         }
     }
@@ -248,8 +256,12 @@ impl Consensus for Replica {
     }
 
     fn bounds(&self) -> &Bounds {
-        static BOUNDS: LazyLock<Bounds> =
-            LazyLock::new(|| Bounds { request_timeout: TIMEOUT, ..Bounds::default() });
+        static BOUNDS: LazyLock<Bounds> = LazyLock::new(|| Bounds {
+            request_timeout: TIMEOUT,
+            key_lifetime: KEY_LIFETIME,
+            max_keys: MAX_KEYS,
+            ..Bounds::default()
+        });
         &BOUNDS
     }
 
@@ -264,6 +276,10 @@ impl Consensus for Replica {
 
     fn differs(&self) -> bool {
         false
+    }
+
+    fn members_read_format_2(&self) -> bool {
+        self.members_read_format_2
     }
 
     fn log_is_full_at(&self, _: Duration, _: NodeId) -> bool {

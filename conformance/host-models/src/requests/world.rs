@@ -40,6 +40,8 @@ pub(super) struct World {
     /// The messages that can arrive at any time, or never.
     pub(super) late: Vec<Message>,
     pub(super) calls: Shared<Vec<Record>>,
+    /// The commit index each time that half a lifetime of keys has passed.
+    pub(super) ages: Vec<Index>,
 }
 
 fn place(id: NodeId) -> usize {
@@ -48,9 +50,10 @@ fn place(id: NodeId) -> usize {
 
 impl World {
     /// Returns a cluster that has no leader yet.
-    pub(super) fn new(servers: u64, capacity: usize) -> World {
-        let servers =
-            (1..=servers).map(|id| Shared::new(Server::new(NodeId(id), capacity))).collect_vec();
+    pub(super) fn new(servers: u64, capacity: usize, is_upgraded: bool) -> World {
+        let servers = (1..=servers)
+            .map(|id| Shared::new(Server::new(NodeId(id), capacity, is_upgraded)))
+            .collect_vec();
         World {
             committed: servers[0].replica.machine.clone(),
             servers,
@@ -58,6 +61,7 @@ impl World {
             links: Vec::new(),
             late: Vec::new(),
             calls: Shared::new(Vec::new()),
+            ages: Vec::new(),
         }
     }
 
@@ -135,6 +139,11 @@ impl World {
                 .cartesian_product(0..=self.uncommitted())
                 .map(|(id, kept)| Action::Elect(id, kept))
                 .collect(),
+            // An open call would time out.
+            Kind::Age => Vec::from_iter(
+                self.calls.iter().all(|it| it.result.is_some()).then_some(Action::Age),
+            ),
+            Kind::Upgrade => at(Step::LearnOfUpgrade, |_| true),
             Kind::Duplicate => self.next_messages().map(Action::Duplicate).collect(),
             Kind::Delay => self.next_messages().map(Action::Delay).collect(),
         }
@@ -145,6 +154,10 @@ impl World {
         let mut next = self.clone();
         match action {
             Action::At(id, step) => next.step(*id, *step),
+            Action::Age => {
+                next.ages.push(self.committed.applied());
+                self.running(|_| true).for_each(|id| next.step(id, Step::Age));
+            }
             Action::Follow(id, via) => {
                 next.input(*id, Input::Leader(&self.leader().log, &self.committed, *via));
             }
@@ -179,7 +192,7 @@ impl World {
         for number in message.body.commands().filter_map(call_of) {
             self.calls = self.calls.with(|calls| {
                 let call = &mut calls[usize::from(number)];
-                call.was_duplicated = matches!(call.request, Request::Keyed(..));
+                call.was_duplicated = call.request.has_key();
             });
         }
     }

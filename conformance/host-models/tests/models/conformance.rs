@@ -69,10 +69,7 @@ impl Replay {
         for pod in 0..servers {
             self.real.perform(&Operation::Start(pod)).await;
         }
-        if self.worlds[0].assigned(0).is_none() {
-            // An automatic bootstrap may come first.
-            self.real.perform(&Operation::Bootstrap(0)).await;
-        }
+        self.real.perform(&Operation::Bootstrap(0)).await;
         let (began, mut looks) = (Instant::now(), tokio::time::interval(BETWEEN_LOOKS));
         while self.real.perform(&Operation::Write(0)).await.is_none() && began.elapsed() < PATIENCE
         {

@@ -7,8 +7,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use checked_raft::node::lifecycle::{Mode, Settings};
+use checked_raft::node::lifecycle::Settings;
 use checked_raft::node::protocol::inquiry::Addresses;
+use checked_raft::node::{Options, RunningNode};
 use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
 use raft_host_models::lifecycle::{Action, Fault, Loss, Observation, Operation, World, place_of};
 use raft_testing::{PATIENCE, copy_directory, raise_open_file_limit};
@@ -172,7 +173,7 @@ impl Deployment {
     }
 
     fn config(&self, pod: usize) -> Config {
-        let Settings { address, seeds, mode, .. } = &self.settings[pod];
+        let Settings { address, seeds, .. } = &self.settings[pod];
         let transport = self.transports.lock().unwrap()[pod].clone();
         if let Some((id, founders)) = self.assigned[pod].clone() {
             let founders = founders.into_iter().map(|(id, at)| (id.0, at));
@@ -180,11 +181,10 @@ impl Deployment {
                 .address(address)
                 .transport(&transport);
         }
-        let config = Config::discover("test", address, self.disk(pod), seeds)
+        Config::discover("test", address, self.disk(pod), seeds)
             .transport(&transport)
             .self_healing()
-            .discovery_timeout(Duration::MAX);
-        if *mode == Mode::OnRequest { config.manual_bootstrap() } else { config }
+            .discovery_timeout(Duration::MAX)
     }
 
     fn server(&self, pod: usize) -> Option<&Server> {
@@ -234,6 +234,13 @@ impl Deployment {
             Operation::Start(pod) => self.start(pod),
             Operation::Stop(pod) => self.stop(pod).await,
             Operation::Wipe(pod) => std::fs::remove_dir_all(self.disk(pod)).unwrap(),
+            Operation::Init(pod) => {
+                let ((id, founders), data) =
+                    (self.assigned[pod].clone()?, self.disk(pod).join("raft"));
+                let unused = ([127, 0, 0, 1], 0).into();
+                RunningNode::create_data(&Options::new("service test", id, founders, unused, data))
+                    .ok()?;
+            }
             Operation::SwapDisks(one, other) => {
                 for (from, to) in [(one, 9), (other, one), (9, other)] {
                     std::fs::rename(self.disk(from), self.disk(to)).unwrap();

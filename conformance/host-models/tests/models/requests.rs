@@ -17,6 +17,11 @@ fn a_retry_that_is_refused_as_overloaded_leaves_the_outcome_unknown() {
 }
 
 #[test]
-fn an_evicted_key_is_applied_again_only_by_a_new_call() {
+fn a_key_is_applied_again_only_after_its_lifetime() {
     assert_holds("evicted-key");
+}
+
+#[test]
+fn strings_do_not_push_out_a_pair() {
+    assert_holds("pair-beside-strings");
 }

@@ -1,7 +1,7 @@
 //! A queue of jobs on redb, in three processes: `cargo run -p checked-raft --example queue`.
 //!
-//! It starts itself three times, and passes each line that you type to one of them: `1 push a job`, `2 pop`, `3 length`.
-//! `kill 2` kills a server and starts it again. The data is in `queue-data`.
+//! It starts itself three times. Type `init` once, to create the cluster. Other lines go to a server: `1 push a job`, `2 pop`,
+//! `3 length`. `kill 2` kills a server and starts it again. The data is in `queue-data`.
 
 mod state;
 
@@ -19,11 +19,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
+fn config(id: u64) -> Config {
+    let founders = [1, 2, 3].map(|id| (id, format!("127.0.0.1:{}", 7310 + id)));
+    Config::new("queue", id, format!("queue-data/{id}"), founders)
+}
+
 /// Runs one server, until its input ends.
 fn serve(id: u64) -> Result<(), Box<dyn Error>> {
-    let founders = [1, 2, 3].map(|id| (id, format!("127.0.0.1:{}", 7310 + id)));
-    let config = Config::new("queue", id, format!("queue-data/{id}"), founders);
-    let queue = Service::<Queue>::start(config).map_err(|error| error.to_string())?;
+    let queue = Service::<Queue>::start(config(id)).map_err(|error| error.to_string())?;
     for line in stdin().lines() {
         let line = line?;
         let reply = match line.split_once(' ').unwrap_or((&line, "")) {
@@ -50,14 +53,17 @@ fn pass_lines_on() -> Result<(), Box<dyn Error>> {
     for line in stdin().lines() {
         let line = line?;
         let (first, rest) = line.split_once(' ').unwrap_or_default();
-        if let ("kill", Some(place)) = (first, place(rest)) {
+        if line == "init" {
+            let created = block_on(Service::<Queue>::bootstrap(config(1)));
+            println!("{}", created.map_or_else(|error| error.to_string(), |()| "created".into()));
+        } else if let ("kill", Some(place)) = (first, place(rest)) {
             servers[place].kill()?;
             servers[place].wait()?;
             servers[place] = start(place + 1)?;
         } else if let Some(input) = place(first).and_then(|place| servers[place].stdin.as_mut()) {
             writeln!(input, "{rest}")?;
         } else {
-            println!("usage: ID push JOB, ID pop, ID length, or kill ID; the ids are 1, 2 and 3");
+            println!("usage: init, ID push JOB, ID pop, ID length, or kill ID; the ids are 1 to 3");
         }
     }
     for server in &mut servers {

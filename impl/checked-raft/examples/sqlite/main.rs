@@ -1,6 +1,7 @@
 //! A replicated SQLite behind axum, with Raft on the HTTP port. `EMBEDDING.md` shows how to run it.
 //!
-//! Only `/raft` asks for the secret, and nothing is encrypted: add your program's authentication and TLS.
+//! Only `/raft` asks for the secret, and nothing is encrypted. So it listens on loopback alone, until you add your program's
+//! authentication and TLS.
 
 pub(crate) mod state;
 pub(crate) mod transport;
@@ -18,8 +19,7 @@ use checked_raft::{Config, Event, Index, Service};
 use serde_json::{Value, json};
 use state::{Command, Notes, Query};
 
-const USAGE: &str =
-    "usage: SECRET=.. sqlite ADDRESS DIRECTORY SEED,.. [import FILE | restore FILE | recover]";
+const USAGE: &str = "usage: SECRET=.. sqlite ADDRESS DIRECTORY SEED,.. [init | import FILE | restore FILE | recover]";
 
 /// Is empty until the server has joined. The port has to serve Raft before that.
 type App = Arc<OnceLock<Service<Notes>>>;
@@ -35,11 +35,13 @@ fn main() {
 #[tokio::main]
 pub(crate) async fn run(arguments: &[String]) -> Result<(), BoxError> {
     let [address, directory, seeds, action @ ..] = arguments else { return Err(USAGE.into()) };
-    let (transport, raft) = transport::over_http(std::env::var("SECRET").or(Err(USAGE))?);
+    let secret = std::env::var("SECRET").ok().filter(|it| !it.is_empty());
+    let (transport, raft) = transport::over_http(secret.ok_or(USAGE)?);
     let config =
         Config::discover("notes", address, directory, seeds.split(',')).transport(&transport);
     let kept = match action {
         [] => return serve(config, raft, address, directory).await,
+        [it] if it == "init" => return Ok(Service::<Notes>::bootstrap(config).await?),
         [it, file] if it == "import" => {
             Service::<Notes>::import(config, state::existing(file.as_ref())?).await?;
             println!("Imported {file}. Start this server, then the others with empty directories.");
@@ -70,8 +72,10 @@ async fn serve(
         .route("/changes/{after}", get(next_change))
         .route("/backup", get(backup))
         .with_state(app.clone());
+    let mut resolved = tokio::net::lookup_host(address).await?;
+    let local = resolved.find(|it| it.ip().is_loopback()).ok_or("ADDRESS must be on loopback")?;
     let listener =
-        tokio::net::TcpListener::bind(address).await?.tap_io(|it| drop(it.set_nodelay(true)));
+        tokio::net::TcpListener::bind(local).await?.tap_io(|it| drop(it.set_nodelay(true)));
     tokio::spawn(axum::serve(listener, routes.merge(raft)).into_future());
 
     let database = format!("{directory}/notes.sqlite");

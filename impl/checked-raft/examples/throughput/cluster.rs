@@ -4,7 +4,7 @@ use std::error::Error;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use checked_raft::{Config, Replicated, Role, Service};
+use checked_raft::{Config, Replicated, Role, Service, block_on};
 
 pub(crate) type Outcome<T> = Result<T, Box<dyn Error>>;
 
@@ -23,7 +23,10 @@ pub(crate) fn config(folder: &Path, id: u16, founders: u16) -> Config {
 }
 
 pub(crate) fn start<S: Replicated>(folder: &Path, servers: u16) -> Outcome<Vec<Service<S>>> {
-    (1..=servers).map(|id| Ok(Service::start(config(folder, id, servers))?)).collect()
+    let start = |id| Service::start(config(folder, id, servers));
+    let started = (1..=servers).map(start).collect::<Result<_, _>>()?;
+    block_on(Service::<S>::bootstrap(config(folder, 1, servers)))?;
+    Ok(started)
 }
 
 /// Returns a server in a role, when all have caught up.

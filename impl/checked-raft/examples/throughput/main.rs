@@ -18,10 +18,11 @@ use large_state::{Plain, Sharded};
 use serde_json::json;
 
 const USAGE: &str = "usage: throughput DIR floor SECONDS
-       throughput DIR commands|reads leader|follower SECONDS BYTESxCLIENTS..
+       throughput DIR commands|pairs|strings|reads leader|follower SECONDS BYTESxCLIENTS..
        throughput DIR plain|frozen ENTRIES SERVERS
        throughput DIR join MEGABYTES
        throughput DIR slow SCENARIO_JSON
+With RATE, the clients together make that many calls in a second.
 With PROXY in the environment, the servers reach each other through `peers proxy`.
 With STRICT, they use strict durability.";
 
@@ -42,13 +43,11 @@ async fn main() -> Outcome<()> {
         }
         [
             _,
-            calls @ ("commands" | "reads"),
+            calls @ ("commands" | "pairs" | "strings" | "reads"),
             at @ ("leader" | "follower"),
             seconds,
             ref cases @ ..,
-        ] => {
-            rates::measure(folder, calls == "commands", at == "leader", time(seconds)?, cases).await
-        }
+        ] => rates::measure(folder, calls, at == "leader", time(seconds)?, cases).await,
         [_, "plain", entries, servers] => {
             large_state::measure::<Plain>(folder, entries.parse()?, servers.parse()?).await
         }

@@ -29,28 +29,54 @@ impl State for Count {
     }
 }
 
+/// Commands without a key or with one of each kind, or queries.
+#[derive(Clone, Copy)]
+enum Calls {
+    Commands,
+    Pairs,
+    Strings,
+    Reads,
+}
+
 pub(crate) async fn measure(
     folder: &Path,
-    writes: bool,
+    calls: &str,
     at_leader: bool,
     time: Duration,
     cases: &[&str],
 ) -> Outcome<()> {
     let servers = cluster::start::<Count>(folder, 3)?;
-    for case in cases {
+    let rate = std::env::var("RATE").ok().map(|it| it.parse()).transpose()?;
+    let kind = match calls {
+        "commands" => Calls::Commands,
+        "pairs" => Calls::Pairs,
+        "strings" => Calls::Strings,
+        _ => Calls::Reads,
+    };
+    for (round, case) in cases.iter().enumerate() {
         let (bytes, clients) =
             case.split_once('x').ok_or("expected a case of the form BYTESxCLIENTS")?;
         let (bytes, clients) = (bytes.parse()?, clients.parse()?);
         let server =
             cluster::find(&servers, if at_leader { Role::Leader } else { Role::Follower }).await?;
-        let load = Load::start(clients, None, move |_| {
-            let server = server.clone();
+        let load = Load::start(clients, rate, move |number| {
+            let (server, command) = (server.clone(), move || "x".repeat(bytes));
             async move {
-                if writes { server.submit("x".repeat(bytes)).await } else { server.query(()).await }
-                    .is_ok()
+                let client = || format!("{round}-{}", number % clients);
+                match kind {
+                    Calls::Commands => server.submit(command()).await,
+                    Calls::Pairs => server.submit_as((client(), number.into()), command()).await,
+                    Calls::Strings => {
+                        server.submit_as(format!("{round}-{number}"), command()).await
+                    }
+                    Calls::Reads => server.query(()).await,
+                }
+                .is_ok()
             }
         });
-        println!("{}", json!(load.end_after(time).await));
+        let mut seen = json!(load.end_after(time).await);
+        seen["peak_memory"] = json!(cluster::memory("VmHWM"));
+        println!("{seen}");
     }
     Ok(())
 }

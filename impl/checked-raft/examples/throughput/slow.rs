@@ -59,6 +59,7 @@ impl StateWithContext for Sleeper {
 
 struct Server {
     service: Service<InMemory<Sleeper>>,
+    config: Config,
     disk: PathBuf,
     apply_ms: Arc<AtomicU64>,
 }
@@ -75,7 +76,8 @@ impl Server {
             it.bounds.compaction_patience = 1 << 20;
             it.bounds.log_bytes = 4 << 20;
         });
-        Ok(Server { service: Service::open_with(config, apply_ms.clone()).await?, disk, apply_ms })
+        let service = Service::open_with(config.clone(), apply_ms.clone()).await?;
+        Ok(Server { service, config, disk, apply_ms })
     }
 
     fn set_delays(&self, fsync_ms: u64, apply_ms: u64) -> std::io::Result<()> {
@@ -126,6 +128,7 @@ async fn client(servers: Arc<[Server]>, bytes: usize, delay: Duration, answers: 
 pub(crate) async fn measure(folder: &Path, scenario: Scenario) -> Outcome<()> {
     let start = |id| Server::start(folder, scenario.ports, id);
     let servers: Arc<[Server]> = Arc::new([start(1).await?, start(2).await?, start(3).await?]);
+    Service::<InMemory<Sleeper>>::bootstrap(servers[0].config.clone()).await?;
     let (term, first) = next_leader(&servers, 0).await;
     let [answers, changes]: [Arc<AtomicU64>; 2] = Default::default();
     tokio::spawn(count_leader_changes(servers.clone(), term, changes.clone()));

@@ -30,6 +30,8 @@ pub(super) enum Scope {
     Schema,
     /// Values that the type may not read back.
     Values,
+    /// The same, and texts that differ only in case, spaces or punctuation.
+    Exact,
 }
 
 /// An entry of a map, or an item of an array, whose key is empty.
@@ -139,9 +141,10 @@ impl<'b> Difference<'b> {
         match (old, new) {
             (Token::Map(_), _) if descends => self.compare_maps(before, after, site)?,
             (Token::Array(_), _) if descends => self.compare_arrays(before, after, site)?,
-            (Token::Text(old), Token::Text(new)) if is_respelled(old, new) => {}
+            (Token::Text(old), Token::Text(new))
+                if self.scope != Scope::Exact && is_respelled(old, new) => {}
             (_, Token::F32(new)) if is_rounded(old, new) => self.note(Change::Certain, after, site),
-            _ if self.scope == Scope::Values => self.note(Change::Value(before), after, site),
+            _ if self.scope != Scope::Schema => self.note(Change::Value(before), after, site),
             // A time or a decimal number is not the name of a catch-all variant.
             (_, Token::Text([b'0'..=b'9' | b'+' | b'-', ..])) => {}
             (Token::Text([_, ..]), _) if !after.is_empty() => {
@@ -159,7 +162,7 @@ impl<'b> Difference<'b> {
         // A set may have merged an item with any other.
         let any = parts(after).next().unwrap_or_default();
         for (place, Part { value, .. }) in gone.iter().enumerate() {
-            if self.scope == Scope::Values && gone.len() != new.len() {
+            if self.scope != Scope::Schema && gone.len() != new.len() {
                 self.note(Change::Value(value), &[], site);
             } else {
                 self.compare(value, new.get(place).unwrap_or(&any).value, site)?;
@@ -198,11 +201,11 @@ impl<'b> Difference<'b> {
                 let route = xxh3_64_with_seed(tag.unwrap_or_default(), site.route);
                 self.note(Change::Key(*entry), successor.key, Site { route, ..site });
             }
-            if self.scope == Scope::Values && gone.len() != new.len() {
+            if self.scope != Scope::Schema && gone.len() != new.len() {
                 self.note(Change::Value(entry.value), &[], site);
             } else {
                 let site = Site { is_guess: true, ..site };
-                if self.scope == Scope::Values || !is_text(entry.key) {
+                if self.scope != Scope::Schema || !is_text(entry.key) {
                     self.compare(entry.key, successor.key, site)?;
                 }
                 self.compare(entry.value, successor.value, site)?;

@@ -56,8 +56,9 @@ pub(super) enum Problem {
     )]
     Changed,
     #[error(
-        "the type's `Deserialize` changes a value, so a restored server has the changed one. If \
-         that can affect a result, normalise the value in `apply`"
+        "the type's `Deserialize` changes a value, so a restored server would differ from the \
+         others. Normalise the value in `apply`, or, if no result depends on it, mark the field \
+         `#[serde(with = \"checked_raft::uncompared\")]`"
     )]
     Normalised,
     #[error(
@@ -130,23 +131,13 @@ impl Error {
         EncodingError::Write { type_name: type_name::<T>(), reason: self.to_string() }
     }
 
-    /// Is for a snapshot with the program's own `VERSION`.
-    pub(super) fn restoring<T>(self) -> EncodingError {
-        let reason = format!(
-            "{self}. If a later version of the program wrote the snapshot, upgrade this server. \
-             If this program is the later one, and is meant to discard that data, raise its \
-             `VERSION`"
-        );
-        EncodingError::Read { type_name: type_name::<T>(), reason }
-    }
-
     /// Is for stored bytes only: those of a trial cannot come from another version.
     pub(super) fn reading<T>(self) -> EncodingError {
         let advice = match self.problem() {
             Problem::Dropped => {
                 ". If a later version of the program wrote the data, upgrade this server. If you \
-                 have removed a field on purpose, keep it with `#[serde(default, \
-                 skip_serializing)]`"
+                 have renamed a field, add `#[serde(alias = \"..\")]`. To drop one, keep it \
+                 with `#[serde(default, skip_serializing)]`"
             }
             Problem::Unknown(..) => {
                 ". If a later version of the program wrote the data, upgrade this server"

@@ -4,6 +4,7 @@
 //! does not come back is *probed*: the value is read again with something else in that place. If the result is the same,
 //! the type ignores the part, and the part is lost. An alias, an omitted default and a normalised value all react.
 
+use std::cmp::Ordering;
 use std::iter;
 
 use serde::Serialize;
@@ -42,9 +43,24 @@ pub(super) fn check_schema<T: Serialize + DeserializeOwned>(
     value: &T,
     doubt: Doubt,
 ) -> Result<()> {
-    if doubt == Doubt::None {
-        return Ok(());
-    }
+    if doubt == Doubt::None { Ok(()) } else { check(bytes, value, doubt, Scope::Schema) }
+}
+
+/// Checks that a value also has every number and text of the bytes from which it was read.
+pub(super) fn check_exact<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    value: &T,
+    doubt: Doubt,
+) -> Result<()> {
+    check(bytes, value, doubt, Scope::Exact)
+}
+
+fn check<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    value: &T,
+    doubt: Doubt,
+    scope: Scope,
+) -> Result<()> {
     // A type may read a variant that it no longer writes.
     let Ok(again) = write(value, ANY, Budget::of_thread()) else { return Ok(()) };
     if again.bytes[..] == *bytes {
@@ -57,7 +73,13 @@ pub(super) fn check_schema<T: Serialize + DeserializeOwned>(
     if fingerprint(bytes)? == probe.expected {
         return Ok(());
     }
-    with_enough_stack(|| probe.check(Scope::Schema, Problem::Dropped).map(drop))
+    with_enough_stack(|| {
+        probe.check(Scope::Schema, Problem::Dropped)?;
+        if scope == Scope::Exact {
+            probe.check(Scope::Exact, Problem::Dropped)?;
+        }
+        Ok(())
+    })
 }
 
 /// Checks that a round trip has only normalised a value: nothing was ignored, and another round trip changes nothing.
@@ -99,8 +121,12 @@ impl<'b> Probe<'b> {
 
     fn check(&self, scope: Scope, problem: Problem) -> Result<Difference<'b>> {
         let difference = Difference::between(self.before, self.after, scope)?;
-        let is_excused = |it| scope == Scope::Schema && self.is_skipped_on_purpose(it);
-        match difference.suspects.iter().find(|it| self.is_lost(it) && !is_excused(it)) {
+        let is_fault = |it: &&Suspect<'_>| match scope {
+            Scope::Values => self.is_lost(it),
+            Scope::Schema => self.is_lost(it) && !self.is_skipped_on_purpose(it),
+            Scope::Exact => self.is_misread(it) && !self.is_skipped_on_purpose(it),
+        };
+        match difference.suspects.iter().find(is_fault) {
             Some(lost) => Err(lost.error(problem)),
             None => Ok(difference),
         }
@@ -135,6 +161,29 @@ impl<'b> Probe<'b> {
                 (self.ignores(value, UNREADABLE) || self.is_discarded(value)) && is_gone(value)
             }
         }
+    }
+
+    /// Returns whether a value has become another of its kind, or nothing. A later program may give it another form instead,
+    /// rename or retire its field, or add parts.
+    fn is_misread(&self, suspect: &Suspect<'_>) -> bool {
+        let Suspect { change: Change::Value(value), successor, is_guess, path, .. } = suspect
+        else {
+            return false;
+        };
+        let is_changed = match (Tokens(value).token(), Tokens(successor).token()) {
+            (None | Some(Token::Nil), _) | (Some(Token::Array(_) | Token::Map(_)), None) => false,
+            // An alias and a local time are read, and written otherwise. Neither takes just any text.
+            (Some(Token::Text(_)), None | Some(Token::Nil | Token::Text(_))) => {
+                self.is_same(value, UNKNOWN_NAME).is_some()
+            }
+            (_, None | Some(Token::Nil))
+            | (Some(Token::Bool(_)), Some(Token::Bool(_)))
+            | (Some(Token::Binary(_)), Some(Token::Binary(_))) => true,
+            (Some(old), Some(new)) => differ_as_numbers(old, new),
+        };
+        is_changed
+            && path.iter().all(|&(_, is_kept)| is_kept)
+            && (!is_guess || count(self.after, value) < count(self.before, value))
     }
 
     /// Returns whether a suspect is within a `skip_deserializing` field. The type knows that field, because it writes it.
@@ -204,6 +253,23 @@ impl<'b> Probe<'b> {
 
     fn offset(&self, part: &[u8]) -> usize {
         part.as_ptr().addr() - self.before.as_ptr().addr()
+    }
+}
+
+/// Returns whether two tokens are numbers, and not the same number in two forms.
+#[expect(clippy::cast_precision_loss, reason = "it repeats serde's cast")]
+fn differ_as_numbers(old: Token<&[u8]>, new: Token<&[u8]>) -> bool {
+    let number = |token| match token {
+        Token::Unsigned(it) => Some((Some(i128::from(it)), it as f64)),
+        Token::Signed(it) => Some((Some(i128::from(it)), it as f64)),
+        Token::F32(it) => Some((None, it.into())),
+        Token::F64(it) => Some((None, it)),
+        _ => None,
+    };
+    match (number(old), number(new)) {
+        (Some((Some(old), _)), Some((Some(new), _))) => old != new,
+        (Some((_, old)), Some((_, new))) => old.partial_cmp(&new).is_some_and(Ordering::is_ne),
+        _ => false,
     }
 }
 

@@ -33,12 +33,10 @@ use serde::de::DeserializeOwned;
 
 pub use error::EncodingError;
 use error::{Error, Problem, Result};
-use loss::check_schema;
+use loss::{check_exact, check_schema};
 use reader::read;
-use stack::Budget;
-pub(crate) use state::{
-    EncodedState, ORDERED, Origin, StateDigest, Summary, decode_state, decode_stored,
-};
+use stack::{Budget, with_enough_stack};
+pub(crate) use state::{EncodedState, ORDERED, StateDigest, Summary, decode_state, decode_stored};
 use trial::trial;
 pub(crate) use workspace::{Turn, Workspace};
 use writer::{ANY, Settings, write};
@@ -93,10 +91,26 @@ pub(crate) fn encode_command<T: Serialize + DeserializeOwned>(
     })
 }
 
+/// Returns the normal form of a value, which its own type reads exactly as it is written.
 fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -> Result<Bytes> {
-    let written = write(value, settings, Budget::of_thread())?;
-    trial(&written, mem::discriminant(value))?;
+    let mut written = write(value, settings, Budget::of_thread())?;
+    if trial(&written, mem::discriminant(value))?.is_some() {
+        written = with_enough_stack(|| {
+            let copy = read::<T>(&written.bytes, Budget::of_thread())?.value;
+            write(&copy, settings, Budget::of_thread())
+        })?;
+    }
     Ok(written.bytes[..].into())
+}
+
+/// Checks that this program reads a command in its normal form as the program did that wrote it.
+///
+/// The version gate sees only the names that serde shows. This also catches a conversion that takes a new value for an old one.
+pub(crate) fn check_command<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+) -> Result<(), EncodingError> {
+    let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
+    check_exact(bytes, &read.value, read.doubt).map_err(Error::reading::<T>)
 }
 
 /// Deserializes bytes produced by [`encode`].

@@ -3,8 +3,7 @@
 //! Each is first tried on a stream. If that fails, the bytes in memory have the last word: only they can lend a `&str`, have
 //! a header corrected, and name the place of an error.
 
-use std::fs::File;
-use std::io::{self, Seek as _, Write};
+use std::io::{self, Write};
 use std::mem::{self, Discriminant};
 use std::sync::Mutex;
 
@@ -29,49 +28,40 @@ const COMPARED: Settings = Settings { omits_uncompared: true, ..ANY };
 /// The length up to which a consistency check covers the order of lists. That takes the memory of three more states.
 pub(crate) const ORDERED: usize = 16 << 20;
 
-/// The length up to which a consistency check compares normal forms. That takes the memory of a copy.
-const NORMALISED: usize = 128 << 20;
-
 /// The number of bytes that are streamed at a time. They fit into a processor's cache.
 const CHUNK: usize = 64 << 10;
 
-/// The program that has written a snapshot.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// It had a lower `VERSION`, so a field that this program lacks was removed on purpose.
-    Earlier,
-    /// It had the same `VERSION`, and may be a later program whose author forgot to raise that.
-    SameVersion,
-}
-
+/// Refuses a snapshot of which the type would drop a part, whichever `VERSION` has written it.
 pub(crate) fn decode_state<T: Serialize + DeserializeOwned + Send>(
     bytes: &[u8],
-    origin: Origin,
 ) -> Result<T, EncodingError> {
     let read =
         with_enough_stack(|| read(bytes, Budget::of_thread())).map_err(Error::reading::<T>)?;
-    if origin == Origin::SameVersion {
-        check_schema(bytes, &read.value, read.doubt).map_err(Error::restoring::<T>)?;
-    }
+    check_state(bytes, &read.value, read.doubt)?;
     Ok(read.value)
 }
 
 pub(crate) fn decode_stored<T: Serialize + DeserializeOwned + Send + Sync>(
     open: Reopen<'_>,
-    origin: Origin,
 ) -> Result<T, StateMachineError> {
     let mut source = Hashing::new(open()?);
     let Ok(read) = read_from(Stream::new(&mut source), Budget::of_thread()) else {
-        return Ok(decode_state(&read_all(open)?, origin)?);
+        return Ok(decode_state(&read_all(open)?)?);
     };
-    if origin == Origin::SameVersion && read.doubt != Doubt::None {
-        let stored = source.hasher.finish().map_err(Error::reading::<T>)?;
-        if !Summary::of(&read.value, ANY).is_ok_and(|it| it.fingerprint == stored) {
-            check_schema(&read_all(open)?, &read.value, read.doubt)
-                .map_err(Error::restoring::<T>)?;
-        }
+    let stored = source.hasher.finish().map_err(Error::reading::<T>)?;
+    if !Summary::of(&read.value, ANY).is_ok_and(|it| it.fingerprint == stored) {
+        check_state(&read_all(open)?, &read.value, read.doubt)?;
     }
     Ok(read.value)
+}
+
+/// A conversion can drop a part without a sign to the reader, so there is always some doubt.
+fn check_state<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    state: &T,
+    doubt: Doubt,
+) -> Result<(), EncodingError> {
+    check_schema(bytes, state, doubt.max(Doubt::MayLackParts)).map_err(Error::reading::<T>)
 }
 
 /// glibc merges the freed blocks of a copy at the next large allocation. That can take seconds, and should be on this thread.
@@ -84,15 +74,14 @@ fn read_all(open: Reopen<'_>) -> io::Result<Vec<u8>> {
     open()?.read_to_end(&mut bytes).map(|_| bytes)
 }
 
-/// Hashes the bytes of a state whenever there are more than `buffered`, and shows them to `tee`. Returns those that are left.
+/// Hashes the bytes of a state whenever there are more than `buffered`. Returns those that are left.
 fn stream_into_hasher<T: Serialize>(
     state: &T,
     settings: Settings,
     buffered: usize,
-    tee: &mut dyn FnMut(&[u8]),
 ) -> Result<(Hasher, Written)> {
     let (mut hasher, stack) = (Hasher::default(), Budget::of_thread());
-    let sink = &mut |chunk: &[u8]| hasher.update(chunk).map(|()| tee(chunk));
+    let sink = &mut |chunk: &[u8]| hasher.update(chunk);
     match stream(state, settings, stack, buffered, sink) {
         Err(error) if *error.problem() == Problem::WrongLength => {
             Ok((Hasher::default(), write(state, settings, stack)?))
@@ -128,21 +117,27 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     }
 
     fn new(state: &T, written: Written) -> Result<EncodedState<T>> {
-        let summary = written.has_uncompared.then(|| Summary::of(state, COMPARED)).transpose()?;
-        let compared = summary.map(|it| it.fingerprint);
+        let compared = compared_fingerprint(state, &written)?;
         Ok(EncodedState { written, compared, variant: mem::discriminant(state) })
     }
 
-    /// Returns the bytes, if they restore the state or its normal form.
+    /// Returns the bytes, if they restore the very state. Only an uncompared field may come back normalised.
     pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
-        if let Some(warning) = trial(&self.written, self.variant).map_err(Error::writing::<T>)? {
-            tracing::warn!(
-                %warning,
-                "`Deserialize` normalises a value, so restoring this snapshot will change the \
-                 state"
-            );
-        }
-        Ok(&self.written.bytes)
+        let bytes = &self.written.bytes;
+        let compared_of_copy = || {
+            let copy = read::<T>(bytes, Budget::of_thread())?.value;
+            Ok(Some(Summary::of(&copy, COMPARED)?.fingerprint))
+        };
+        let verify = || match trial(&self.written, self.variant)? {
+            Some(change)
+                if self.compared.is_none()
+                    || with_enough_stack(compared_of_copy)? != self.compared =>
+            {
+                Err(change)
+            }
+            _ => Ok(&bytes[..]),
+        };
+        verify().map_err(Error::writing::<T>)
     }
 
     pub(crate) fn write_unverified(
@@ -150,26 +145,14 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
         out: &mut dyn Write,
     ) -> Result<Summary<T>, StateMachineError> {
         out.write_all(&self.written.bytes)?;
-        Ok(Summary::new(Hasher::default(), &self.written, self.variant)
-            .map_err(Error::writing::<T>)?)
+        let summary = Summary::new(Hasher::default(), &self.written, self.variant);
+        Ok(Summary { compared: self.compared, ..summary.map_err(Error::writing::<T>)? })
     }
 
     pub(crate) fn fingerprint(&self) -> Result<u128, EncodingError> {
         self.compared
             .map_or_else(|| fingerprint(&self.written.bytes), Ok)
             .map_err(Error::writing::<T>)
-    }
-
-    /// Returns the fingerprint that the state would have after a restore, which another server may have been through.
-    pub(crate) fn normal_fingerprint(&self) -> Result<u128, EncodingError> {
-        let (exact, bytes) = (self.fingerprint()?, &self.written.bytes);
-        let copy = with_enough_stack(|| {
-            Summary::of(&read::<T>(bytes, Budget::of_thread())?.value, COMPARED)
-        });
-        merge_freed_blocks();
-        // A state that fails its trial is never restored, and what its copy lacks has to be compared.
-        let is_normal_form = |it: &u128| *it == exact || trial(&self.written, self.variant).is_ok();
-        Ok(copy.ok().map(|it| it.fingerprint).filter(is_normal_form).unwrap_or(exact))
     }
 
     pub(crate) fn order(&self) -> Order {
@@ -184,96 +167,50 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     }
 }
 
+/// Returns the fingerprint without the uncompared fields, if there are any.
+fn compared_fingerprint<T: Serialize + DeserializeOwned + Sync>(
+    state: &T,
+    written: &Written,
+) -> Result<Option<u128>> {
+    written.has_uncompared.then(|| Ok(Summary::of(state, COMPARED)?.fingerprint)).transpose()
+}
+
 /// What a consistency check keeps of a state.
 pub(crate) enum StateDigest<T> {
     Encoded(EncodedState<T>),
-    /// A state of a length between [`ORDERED`] and [`NORMALISED`], if the disk has room for it.
-    Spilled(SpilledState<T>),
-    /// The fingerprint of a longer one.
+    /// The fingerprint of a state that is longer than [`ORDERED`].
     Hashed(u128),
 }
 
 impl<T: Serialize + DeserializeOwned + Sync> StateDigest<T> {
     pub(crate) fn of(state: &T, workspace: &Workspace) -> Result<StateDigest<T>, EncodingError> {
-        with_enough_stack(|| StateDigest::within(state, workspace, ORDERED, NORMALISED))
+        with_enough_stack(|| StateDigest::within(state, workspace, ORDERED))
             .map_err(Error::writing::<T>)
     }
 
     /// The length of a state is known only after it was written. So this keeps what the expected length calls for, and writes
     /// the state again if that was too little.
-    pub(super) fn within(
-        state: &T,
-        workspace: &Workspace,
-        ordered: usize,
-        normalised: usize,
-    ) -> Result<StateDigest<T>> {
-        let expected = workspace.expected_length();
-        let (mut file, mut length) = (None, 0);
-        let mut spill = |chunk: &[u8]| {
-            if length == 0 && expected <= normalised {
-                file = workspace.spill_file(normalised);
-            }
-            length += chunk.len();
-            file.take_if(|file| length > normalised || file.write_all(chunk).is_err());
-        };
-        let buffered = if expected <= ordered { ordered } else { CHUNK };
-        let (hasher, rest) = stream_into_hasher(state, WITH_ARRAYS, buffered, &mut spill)?;
-        workspace.note_length(rest.streamed + rest.bytes.len());
-        if rest.streamed == 0 && rest.bytes.len() <= normalised {
-            return EncodedState::new(state, rest).map(StateDigest::Encoded);
+    pub(super) fn within(state: &T, workspace: &Workspace, ordered: usize) -> Result<Self> {
+        let buffered = if workspace.expected_length() <= ordered { ordered } else { CHUNK };
+        let (hasher, mut rest) = stream_into_hasher(state, WITH_ARRAYS, buffered)?;
+        let length = rest.streamed + rest.bytes.len();
+        workspace.note_length(length);
+        if length > ordered {
+            let whole = Summary::new(hasher, &rest, mem::discriminant(state))?.fingerprint;
+            return Ok(StateDigest::Hashed(compared_fingerprint(state, &rest)?.unwrap_or(whole)));
         }
-        spill(&rest.bytes);
-        let summary = Summary::new(hasher, &rest, mem::discriminant(state))?;
-        let compared = if rest.has_uncompared {
-            Summary::of(state, COMPARED)?.fingerprint
-        } else {
-            summary.fingerprint
-        };
-        Ok(match file {
-            _ if summary.length > normalised => StateDigest::Hashed(compared),
-            Some(file) if summary.length > ordered => {
-                StateDigest::Spilled(SpilledState { file, summary, compared })
-            }
-            _ => StateDigest::Encoded(EncodedState::new(
-                state,
-                write(state, WITH_ARRAYS, Budget::of_thread())?,
-            )?),
-        })
-    }
-}
-
-/// The bytes of a state in a temporary file, so that they need not be in memory beside the copy that they become.
-pub(crate) struct SpilledState<T> {
-    file: File,
-    summary: Summary<T>,
-    /// The fingerprint without the uncompared fields.
-    compared: u128,
-}
-
-impl<T: Serialize + DeserializeOwned + Sync> SpilledState<T> {
-    /// Returns what [`EncodedState::normal_fingerprint`] would.
-    pub(crate) fn normal_fingerprint(&self) -> Result<u128, StateMachineError> {
-        let file = &self.file;
-        let open: Reopen<'_> = &|| {
-            let mut file = file.try_clone()?;
-            file.rewind()?;
-            Ok(Box::new(file))
-        };
-        let of_copy = read_from::<T>(Stream::new(&mut open()?), Budget::of_thread())
-            .and_then(|copy| Summary::of(&copy.value, COMPARED));
-        merge_freed_blocks();
-        if of_copy.is_ok_and(|it| it.fingerprint == self.compared) {
-            return Ok(self.compared);
+        if rest.streamed > 0 {
+            rest = write(state, WITH_ARRAYS, Budget::of_thread())?;
         }
-        let loaded =
-            self.summary.load(open)?.ok_or("a temporary file is corrupt; check the disk")?;
-        Ok(EncodedState { compared: Some(self.compared), ..loaded }.normal_fingerprint()?)
+        EncodedState::new(state, rest).map(StateDigest::Encoded)
     }
 }
 
 /// What a trial needs to know of a state whose bytes are not in memory.
 pub(crate) struct Summary<T> {
     pub(crate) fingerprint: u128,
+    /// As in [`EncodedState`]. Only the summary of a snapshot has it.
+    compared: Option<u128>,
     pub(crate) length: usize,
     depth: usize,
     types: u64,
@@ -286,32 +223,33 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
         hasher.update(&rest.bytes)?;
         let (fingerprint, length) = (hasher.finish()?, rest.streamed + rest.bytes.len());
         let Written { depth, types, kinds, .. } = *rest;
-        Ok(Summary { fingerprint, length, depth, types, kinds, variant })
+        Ok(Summary { fingerprint, compared: None, length, depth, types, kinds, variant })
     }
 
     fn of(state: &T, settings: Settings) -> Result<Summary<T>> {
-        let (hasher, rest) = stream_into_hasher(state, settings, CHUNK, &mut |_| ())?;
+        let (hasher, rest) = stream_into_hasher(state, settings, CHUNK)?;
         Summary::new(hasher, &rest, mem::discriminant(state))
     }
 
     /// Writes a state without holding its bytes.
     pub(crate) fn write(state: &T, out: &mut dyn Write) -> Result<Summary<T>, StateMachineError> {
         // What `out` has cannot be taken back, so a first pass shows whether the state can be streamed.
-        let Ok((hasher, mut rest)) = stream_into_hasher(state, ANY, CHUNK, &mut |_| ()) else {
+        let Ok((hasher, mut rest)) = stream_into_hasher(state, ANY, CHUNK) else {
             return EncodedState::of(state)?.write_unverified(out);
         };
         let summary =
             Summary::new(hasher, &rest, mem::discriminant(state)).map_err(Error::writing::<T>)?;
+        let compared = compared_fingerprint(state, &rest).map_err(Error::writing::<T>)?;
         if rest.streamed > 0 {
             let sink = &mut |chunk: &[u8]| out.write_all(chunk).map_err(message);
             rest = stream(state, ANY, Budget::of_thread(), CHUNK, sink)
                 .map_err(Error::writing::<T>)?;
         }
         out.write_all(&rest.bytes)?;
-        Ok(summary)
+        Ok(Summary { compared, ..summary })
     }
 
-    /// Checks that stored bytes restore the state or its normal form.
+    /// Checks that stored bytes restore the state.
     pub(crate) fn verify(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
         let is_restored = self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false);
         merge_freed_blocks();
@@ -324,11 +262,11 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
 
     /// Reads stored bytes into memory. Returns none if they are not those of this state.
     fn load(&self, open: Reopen<'_>) -> io::Result<Option<EncodedState<T>>> {
-        let Summary { depth, types, kinds, variant, .. } = *self;
+        let Summary { compared, depth, types, kinds, variant, .. } = *self;
         let written =
             Written { bytes: read_all(open)?.into(), depth, types, kinds, ..Written::default() };
-        let stored = EncodedState { written, compared: None, variant };
-        Ok((stored.fingerprint().ok() == Some(self.fingerprint)).then_some(stored))
+        let is_same = fingerprint(&written.bytes).ok() == Some(self.fingerprint);
+        Ok(is_same.then_some(EncodedState { written, compared, variant }))
     }
 
     fn is_restored_by(&self, stored: Stream<'_>) -> Result<bool> {

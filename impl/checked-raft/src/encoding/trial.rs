@@ -16,7 +16,7 @@ use super::writer::{ANY, Written, write};
 pub(super) const SHALLOW: usize = 32;
 
 /// Checks that bytes are read back as the value that they were written for, as far as serde shows it, or as
-/// its normal form. In that case, it returns a warning.
+/// its normal form. In that case, it returns what has changed.
 ///
 /// Serde does not show the variant of an untagged enum. That of the whole value is known from its discriminant.
 pub(super) fn trial<T: Serialize + DeserializeOwned>(
@@ -37,10 +37,10 @@ pub(super) fn trial<T: Serialize + DeserializeOwned>(
         if !is_equal {
             check_normalised::<T>(written, &again, copy.doubt)?;
         }
-        let warning = (!is_equal).then(|| locate(Problem::Normalised.into(), before, after));
+        let change = (!is_equal).then(|| locate(Problem::Normalised.into(), before, after));
         drop(again);
         copy.short_tuples.values().try_for_each(|place| check_short_tuple::<T>(before, *place))?;
-        Ok(warning)
+        Ok(change)
     };
     if written.depth > SHALLOW { on_large_stack(compare) } else { with_enough_stack(compare) }
 }

@@ -1,22 +1,19 @@
-//! The memory and the disk space that the snapshots and consistency checks of one state share.
+//! The memory that the snapshots of one state share.
 //!
-//! Both decode a copy of the state, and a snapshot first holds its bytes. They take turns, so that at most one of these is in
+//! A snapshot first holds the state's bytes, and then decodes a copy. Snapshots take turns, so that at most one of these is in
 //! memory beside the state.
 
-use std::fs::File;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_node::storage::directory::Directory;
-use raft_node::{Locked as _, spill_file};
+use raft_node::Locked as _;
 
 /// The limit on the wait for a turn. Its holder may hang at the disk, or be a snapshot that a stopping server never takes.
 const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Workspace {
-    directory: Option<Arc<dyn Directory>>,
     /// The length of the state's latest encoding. It only predicts the next one: no result depends on it.
     length: AtomicUsize,
     is_taken: Mutex<bool>,
@@ -34,10 +31,6 @@ impl Drop for Turn {
 }
 
 impl Workspace {
-    pub(crate) fn in_directory(directory: Arc<dyn Directory>) -> Workspace {
-        Workspace { directory: Some(directory), ..Workspace::default() }
-    }
-
     /// Returns none after [`MAX_WAIT`]. The work then goes on, and takes more memory.
     pub(crate) fn await_turn(self: &Arc<Self>) -> Option<Turn> {
         let waited = self.released.wait_timeout_while(self.is_taken.locked(), MAX_WAIT, |it| *it);
@@ -61,9 +54,5 @@ impl Workspace {
         let mut buffer = std::hint::black_box(vec![1; length + length / 16]);
         buffer.clear();
         buffer
-    }
-
-    pub(super) fn spill_file(&self, bytes: usize) -> Option<File> {
-        spill_file(&self.directory.as_ref()?.path(""), bytes as u64).ok()
     }
 }

@@ -25,7 +25,8 @@ use crate::shared_reader::SharedReader;
 use crate::version_gate::{Inspection, VersionGate};
 
 impl<S: Replicated> Service<S> {
-    /// Starts a server: opens its data directory, initializes it if it has no data, and spawns the server's threads.
+    /// Starts a server: opens its data directory, and spawns the server's threads. A server without data joins an
+    /// existing cluster, or waits for [`bootstrap`](Service::bootstrap).
     ///
     /// This waits for peers only if it must [discover](Config::discover) them. It blocks, so use
     /// [`open`](Service::open) in async code.
@@ -65,19 +66,19 @@ impl<S: Replicated> Service<S> {
         in_background(move |is_cancelled| Service::launch(&config, is_cancelled, true, open)).await
     }
 
-    /// Creates the cluster of servers that use [`Config::manual_bootstrap`]. Call it once in the life of a cluster, while
-    /// all seeds wait in [`open`](Service::open), and never as part of a server's startup.
+    /// Creates a new, empty cluster. Call it once in the life of a cluster, while all initial members or seeds run, and
+    /// never as part of a server's startup: servers that have lost their volumes look exactly like new ones.
     ///
     /// The request travels over the network, so any process with any server's configuration can make it. It does not touch
     /// that server's directory or port.
     ///
     /// # Errors
     ///
-    /// Returns [`ServiceError::Refused`] if a server already has data, and [`ServiceError::NoCluster`] if the seeds have
-    /// not bootstrapped within the [timeout](Config::discovery_timeout). You can retry.
+    /// Returns [`ServiceError::Refused`] if a server already has data, and [`ServiceError::NoCluster`] if the cluster has
+    /// not formed within the [timeout](Config::discovery_timeout). You can retry.
     pub async fn bootstrap(config: Config) -> Result<(), ServiceError> {
         in_background(move |is_cancelled| {
-            let (config, began) = (config.manual_bootstrap(), Instant::now());
+            let began = Instant::now();
             let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
             operations::bootstrap(&config.options()?, &config.network(), &gives_up)
                 .map_err(ServiceError::of_lifecycle)
@@ -131,8 +132,7 @@ impl<S: Replicated> Service<S> {
         };
         let mut is_state_empty = || Ok(opened.insert(open_state()?).0.applied() == Index::ZERO);
         let damage = healing::heal(config, is_cancelled, &mut is_state_empty)?;
-        let Identity { options, network } =
-            Identity::for_start(&healing::afterwards(config), is_cancelled)?;
+        let Identity { options, network } = Identity::for_start(config, is_cancelled)?;
         let (uses_discovery, uses_tcp) = (network.seat.is_some(), network.transport.is_none());
         let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
         let initial = (!config.tolerates_divergence)
@@ -156,7 +156,7 @@ impl<S: Replicated> Service<S> {
         let validating = handle.validating(|bytes| {
             let command =
                 decode::<S::Command>(bytes).map_err(|it| CallError::State(it.to_string()))?;
-            encode_command(command).map(drop)
+            encode_command(command)
         });
         let options = AssertUnwindSafe(options);
         Ok(Service(Arc::new(Shared {

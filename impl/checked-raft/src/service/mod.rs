@@ -98,7 +98,8 @@ impl<S: Replicated> Service<S> {
     /// Like [`submit`](Service::submit), with an idempotency key. If a command with this [`Name`] was already applied,
     /// returns the original answer instead. You can therefore retry on any server after any error.
     ///
-    /// The service remembers the latest 100,000 keys. A retry that arrives after its key was evicted is applied again.
+    /// A retry that begins within a minute is recognized at any load, and a later one if its key is among the latest 100,000.
+    /// Another command with the same key gets [`CallError::KeyReused`], whose answer you can [`decode`](crate::decode).
     ///
     /// # Errors
     ///

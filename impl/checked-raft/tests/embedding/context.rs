@@ -49,7 +49,8 @@ impl StateWithContext for Registry {
 
 #[tokio::test]
 async fn the_context_follows_commands_and_snapshots() -> Result<(), Box<dyn std::error::Error>> {
-    let (site, restored, gauge) = (Site::of(1), Site::of(1), Arc::new(AtomicUsize::new(0)));
+    let (site, restored, gauge) =
+        (Site::initialized(1), Site::of(1), Arc::new(AtomicUsize::new(0)));
     let config = site.config(1);
     let settings = Settings { capacity: 1000, gauge: gauge.clone() };
     let service = Service::<InMemory<Registry>>::open_with(config, settings).await?;

@@ -49,7 +49,7 @@ async fn the_only_initial_member_joins_the_later_ones_after_it_has_lost_its_disk
     first.shutdown().await.unwrap();
     std::fs::remove_dir_all(folder(1)).unwrap();
     // On a busy machine, the members may need more than that second to reach the seed.
-    let first = joined(config(1, 1).manual_bootstrap()).await;
+    let first = joined(config(1, 1)).await;
     assert_eq!((first.query_stale(()), first.members().len()), (Ok(7), 3));
 }
 
@@ -129,7 +129,7 @@ async fn a_start_that_is_cancelled_ends_its_search_and_frees_the_folder() {
     let pipes = Pipes::new();
     let opening = Service::<Sum>::open(pipes.config("a", &ABC).discovery_timeout(Duration::MAX));
     assert!(tokio::time::timeout(Duration::from_millis(300), opening).await.is_err());
-    soon(async { while Service::<Sum>::open(pipes.config("a", &["a"])).await.is_err() {} }).await;
+    await_obstacle(pipes.config("a", &["a"]), "all seeds are empty").await;
 }
 
 #[tokio::test]

@@ -85,7 +85,7 @@ async fn a_server_heals_three_times_and_keeps_its_damaged_data() {
     let pipes = Pipes::new();
     let [mut a, b, _c] = pipes.start_all().await;
     b.submit(7).await.unwrap();
-    let config = pipes.config("a", &ABC).self_healing().existing_data_only();
+    let config = pipes.config("a", &ABC).self_healing();
     for (number, file) in (1..).zip(["log-a", "seat", "peers"]) {
         a.shutdown().await.unwrap();
         flip(&pipes.folder("a/raft").join(file), 20);
@@ -295,6 +295,7 @@ async fn each_salvage_keeps_its_own_copy_of_the_log_and_the_snapshot() {
 
 /// Opens a server whose database is outside its `Directory`.
 async fn with_database(site: &Site, name: &str) -> Result<Service<sqlite::Notes>, ServiceError> {
+    site.initialize(1);
     Service::open_with(site.config(1), site.home.path().join(name)).await
 }
 

@@ -33,6 +33,7 @@ fn diverged(
 ) -> ([Service<Sum>; 2], Service<Doubling>) {
     let right = [1, 2].map(|id| site.start::<Sum>(id));
     block_on(right[0].submit(1)).unwrap();
+    site.initialize(3);
     let wrong = Service::<Doubling>::start(configure(site.config(3))).unwrap();
     block_on(wrong.query(())).unwrap();
     let compare = || right.iter().for_each(|it| it.node().compare_states());

@@ -43,6 +43,7 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     transport.check(&address).await?;
 
     let config = Config::discover("sums", address, &directory, seeds).transport(&transport);
+    let _request = tokio::spawn(bootstrap(config.clone()));
     let service = Service::<Sum>::open(config.clone()).await?;
     service.join(Duration::from_mins(5)).await?;
 
@@ -65,15 +66,7 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     Ok(())
 }
 
-#[tokio::test]
-async fn the_manual_bootstrap_of_the_page_creates_a_cluster()
--> Result<(), Box<dyn std::error::Error>> {
-    let site = Site::of(1);
-    let (address, seeds, directory) =
-        (site.address(1), [site.address(1)], site.home.path().join("data"));
-    let config = Config::discover("sums", address, &directory, seeds).manual_bootstrap();
-    let server = tokio::spawn(super::pipes::joined(config.clone()));
+async fn bootstrap(config: Config) -> Result<(), checked_raft::ServiceError> {
     Service::<Sum>::bootstrap(config).await?;
-    assert_eq!(server.await?.submit(7).await?, 7);
     Ok(())
 }

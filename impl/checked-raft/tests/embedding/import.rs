@@ -59,6 +59,7 @@ fn database(site: &Site, id: u64) -> PathBuf {
 }
 
 async fn notes(site: &Site, id: u64) -> Service<Notes> {
+    site.initialize(id);
     Service::open_with(site.config(id), database(site, id)).await.unwrap()
 }
 
@@ -87,7 +88,7 @@ async fn an_imported_state_reaches_every_server_and_a_second_import_is_refused()
     let pipes = Pipes::new();
     let config = pipes.config("b", &ABC);
     Service::<Sum>::import(config, Sum(1000)).await?;
-    let again = |own| Service::<Sum>::import(pipes.config(own, &ABC).manual_bootstrap(), Sum(1));
+    let again = |own| Service::<Sum>::import(pipes.config(own, &ABC), Sum(1));
     assert!(matches!(again("b").await, Err(ServiceError::Node(NodeError::DataExists { .. }))));
     let servers = pipes.start_all().await;
     for server in &servers {
@@ -190,6 +191,7 @@ async fn a_filled_server_admits_no_empty_one_even_after_a_restart_until_it_has_a
 async fn a_context_must_give_the_same_initial_state_at_a_join_and_at_a_restart() -> Outcome {
     let site = Site::of(1);
     let _first = <Server>::open_with(site.config(1), 7).await?;
+    <Server>::bootstrap(site.config(1)).await?;
     refusal::<InMemory<Seeded<0>>>(site.config(2), 8).await;
     <Server>::open_with(site.config(2), 7).await?.join(PATIENCE).await?;
     let restart = <Server>::open_with(site.config(2), 8).await;

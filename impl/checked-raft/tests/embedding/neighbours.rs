@@ -26,9 +26,10 @@ fn founders(pipes: &Pipes, names: [&str; 3]) -> [Config; 3] {
 
 async fn open<const N: usize>(configs: [Config; N]) -> Vec<Service<Sum>> {
     let mut servers = Vec::new();
-    for config in configs {
+    for config in configs.clone() {
         servers.push(Service::open(config).await.unwrap());
     }
+    tokio::spawn(Service::<Sum>::bootstrap(configs[0].clone()));
     servers
 }
 
@@ -102,7 +103,7 @@ async fn a_new_member_does_not_join_the_twin_to_which_one_of_its_names_leads() {
 }
 
 #[tokio::test]
-async fn servers_that_know_each_other_only_by_gateways_bootstrap_by_majority_and_grow() {
+async fn servers_that_know_each_other_only_by_gateways_bootstrap_and_grow() {
     let pipes = Pipes::new();
     let behind_gateways = |id, own: &str| {
         let names =
@@ -110,11 +111,10 @@ async fn servers_that_know_each_other_only_by_gateways_bootstrap_by_majority_and
         names.iter().zip(ABC).for_each(|(name, to)| pipes.lead(name, &pipes.transport(to)));
         fixed(&pipes, id, own, names.each_ref().map(String::as_str))
     };
-    let mut servers = open([behind_gateways(1, "a"), behind_gateways(2, "b")]).await;
+    let founders = [(1, "a"), (2, "b"), (3, "c")].map(|(id, own)| behind_gateways(id, own));
+    let mut servers = open(founders).await;
     servers[0].join(PATIENCE).await.unwrap();
-    for (id, own) in [(3, "c"), (4, "d")] {
-        servers.push(joined(behind_gateways(id, own)).await);
-    }
+    servers.push(joined(behind_gateways(4, "d")).await);
     assert_own_cluster(&servers, 1).await;
 }
 
@@ -132,11 +132,7 @@ async fn two_sites_that_know_each_other_only_by_gateways_form_one_cluster() {
         Config::new("test", id, pipes.folder(own), (1..).zip(addresses))
             .transport(&pipes.transport(own))
     };
-    let mut servers = open([1, 2, 4].map(config)).await;
-    let_them_try(&servers[0]).await;
-    servers.extend(open([5].map(config)).await);
-    servers[0].join(PATIENCE).await.unwrap();
-    servers.push(joined(config(3)).await);
+    let servers = open([1, 2, 3, 4, 5].map(config)).await;
     for server in &servers {
         server.join(PATIENCE).await.unwrap();
     }

@@ -89,10 +89,21 @@ fn pipe(target: &Transport, stall: Arc<Notify>) -> DuplexStream {
     near
 }
 
+/// Starts a server and joins. Meanwhile it requests a bootstrap, as a careless operator would, so that the first servers of a test
+/// get their cluster. That must be harmless for all later ones.
 pub(super) async fn joined(config: Config) -> Service<Sum> {
-    let service = Service::open(config).await.unwrap();
-    service.join(PATIENCE).await.unwrap();
-    service
+    let join = async {
+        let service = Service::open(config.clone()).await.unwrap();
+        service.join(PATIENCE).await.map(|()| service).unwrap()
+    };
+    let request = async {
+        let _ = Service::<Sum>::bootstrap(config.clone()).await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        service = join => service,
+        never = request => never,
+    }
 }
 
 /// Returns why a server that looks for its cluster for a while finds none.

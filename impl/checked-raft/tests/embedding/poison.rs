@@ -98,7 +98,7 @@ fn named_index(error: impl Display) -> Index {
 /// Returns a stopped server whose log has a poison command, its retry and a second poison command among others that add up
 /// to 111. Also returns the indexes of the two.
 async fn poisoned_log() -> (Site, [Index; 2]) {
-    let (site, mut indexes) = (Site::of(1), Vec::new());
+    let (site, mut indexes) = (Site::initialized(1), Vec::new());
     let server = Service::<Batched>::open_with(site.config(1), true).await.unwrap();
     for (key, amount) in
         [("a", 1), ("b", POISON), ("c", 10), ("b", POISON), ("d", POISON), ("e", 100)]

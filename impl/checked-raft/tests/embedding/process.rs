@@ -61,6 +61,7 @@ fn a_relative_directory_survives_a_change_of_the_working_directory() {
         std::env::set_current_dir(&site.home).unwrap();
         let server = Service::<Sum>::start(config.clone()).unwrap();
         std::env::set_current_dir("data").unwrap();
+        block_on(Service::<Sum>::bootstrap(config.clone())).unwrap();
         block_on(server.submit(7)).unwrap();
         block_on(server.backup(Vec::new())).unwrap();
         server.stop().unwrap();
@@ -72,6 +73,7 @@ fn a_relative_directory_survives_a_change_of_the_working_directory() {
 #[test]
 fn a_snapshot_without_a_free_descriptor_is_taken_later() {
     alone(|site| {
+        site.initialize(1);
         let open = Service::<Notes>::open_with(site.config(1), site.home.path().join("notes"));
         let server = block_on(open).unwrap();
         block_on(server.node().follower_read_barrier()).unwrap();

@@ -110,6 +110,8 @@ async fn a_second_cluster_that_formed_unseen_raises_alarms_on_both_sides_and_sto
     for id in [1, 5, 6] {
         cluster.stop(id).await;
     }
+    cluster.site.initialize(2);
+    cluster.site.initialize(3);
     let [a, b] = [2, 3].map(|id| joined(cluster.site.config(id)));
     let (second, _third) = tokio::join!(a, b);
     let [a, b, c] = [1, 5, 6].map(|id| joined(cluster.site.config(id)));
@@ -208,10 +210,12 @@ async fn an_initial_member_that_is_salvaged_without_its_log_fences_the_members_t
 }
 
 #[tokio::test]
-async fn a_majority_starts_a_new_cluster_beside_a_stranger_at_the_third_address() {
+async fn an_initialized_majority_starts_beside_a_stranger_at_the_third_address() {
     let site = Site::of(3);
     let alone = Config::new("test", 3, site.home.path().join("3"), [(3, site.address(3))]);
     let _stranger = joined(alone).await;
+    site.initialize(1);
+    site.initialize(2);
     let [a, b] = [1, 2].map(|id| joined(site.config(id)));
     let (first, _second) = tokio::join!(a, b);
     assert_eq!(first.submit(1).await, Ok(1));

@@ -42,7 +42,7 @@ impl State for SlowToEncode {
 
 #[test]
 fn a_leader_that_expects_a_long_snapshot_pause_transfers_its_leadership_first() {
-    let site = Site::of(3);
+    let site = Site::initialized(3);
     let config =
         |id| site.config(id).tune(|it| it.bounds.disk_timeout = Duration::from_millis(500));
     let servers: BTreeMap<_, _> =
@@ -79,7 +79,7 @@ impl State for Held {
 
 #[test]
 fn join_does_not_wait_for_commands_that_are_committed_after_it_has_begun() {
-    let (site, timeout) = (Site::of(3), Duration::from_millis(500));
+    let (site, timeout) = (Site::initialized(3), Duration::from_millis(500));
     let fast: BTreeMap<_, _> = [1, 2].map(|id| (id, site.start::<Sum>(id))).into();
     block_on(fast[&1].submit(1)).unwrap();
     let slow =

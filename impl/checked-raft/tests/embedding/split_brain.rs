@@ -23,7 +23,7 @@ async fn stop(servers: &[Service<Sum>]) {
 #[tokio::test]
 async fn a_manual_bootstrap_happens_once_and_not_again_after_the_seeds_are_wiped() {
     let pipes = Pipes::new();
-    let config = pipes.config("a", &["a"]).manual_bootstrap();
+    let config = pipes.config("a", &["a"]);
     let (server, requested) =
         tokio::join!(joined(config.clone()), Service::<Sum>::bootstrap(config.clone()));
     requested.unwrap();

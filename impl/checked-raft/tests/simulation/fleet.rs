@@ -41,7 +41,7 @@ pub(super) fn named(number: u64) -> Call {
 
 fn settings(place: u64, size: u64) -> Arc<Settings> {
     let (address, seeds) = (place.to_string(), (0..size).map(|it| it.to_string()).collect());
-    Arc::new(Settings { address, seeds, mode: Mode::OnRequest, without: [].into() })
+    Arc::new(Settings { address, seeds, mode: Mode::Discovery, without: [].into() })
 }
 
 impl Fleet {

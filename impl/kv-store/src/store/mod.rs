@@ -164,10 +164,10 @@ impl KvStore {
         let (layout, applied) =
             unless_damaged(&path, || state::read_meta(&database.begin_read()?))?;
         match layout {
-            state::THIS_LAYOUT => {}
+            state::THIS_LAYOUT | state::HASHED_LAYOUT => {}
             state::FORMER_LAYOUT => state::update(&database).map_err(storage(&path))?,
             found => {
-                let expected = state::THIS_LAYOUT;
+                let expected = state::HASHED_LAYOUT;
                 return Err(StoreError::OtherLayout { path, found, expected });
             }
         }
@@ -306,6 +306,11 @@ impl KvStore {
         state::begin(&database)
             .and_then(|transaction| state::initialize(transaction, index))
             .map_err(storage(&path))?;
+        if reader.format == snapshot::HASHED_FORMAT {
+            state::begin(&database)
+                .and_then(|it| state::begin_hashing(&it).and_then(|()| state::commit(it, index)))
+                .map_err(storage(&path))?;
+        }
         if let Some(server) = &self.server {
             state::begin(&database)
                 .and_then(|transaction| state::claim(transaction, server))

@@ -9,7 +9,7 @@ use redb::Database;
 
 use super::error::SnapshotError;
 use super::sessions::{MAX_SESSIONS, Session, Sessions};
-use super::snapshot::{END, FORMAT, FORMER_FORMAT, KEY, MAGIC, SESSION};
+use super::snapshot::{END, FORMAT, FORMER_FORMAT, HASHED_FORMAT, KEY, MAGIC, SESSION};
 use super::state::{DATA, VERSION_LENGTH, begin, footprint};
 use crate::command::{Answer, MAX_ANSWER, MAX_KEY, MAX_VALUE, Owner};
 
@@ -44,7 +44,7 @@ impl Record {
 pub(super) struct SnapshotReader<'r> {
     input: BufReader<&'r mut dyn Read>,
     offset: u64,
-    format: u32,
+    pub(super) format: u32,
     index: Index,
     last_key: Vec<u8>,
     last_client: u64,
@@ -77,8 +77,11 @@ impl<'r> SnapshotReader<'r> {
             return Err(SnapshotError::NotASnapshot);
         }
         reader.format = reader.u32()?;
-        if ![FORMAT, FORMER_FORMAT].contains(&reader.format) {
-            return Err(SnapshotError::OtherFormat { found: reader.format, expected: FORMAT });
+        if ![HASHED_FORMAT, FORMAT, FORMER_FORMAT].contains(&reader.format) {
+            return Err(SnapshotError::OtherFormat {
+                found: reader.format,
+                expected: HASHED_FORMAT,
+            });
         }
         let found = Index(reader.u64()?);
         if found != index {
@@ -146,7 +149,9 @@ impl<'r> SnapshotReader<'r> {
             return self.damaged("a session's last use is outside the snapshot's index range");
         }
         let is_new = last_serial == 0;
-        if is_new != last_answer.is_empty() || !is_new && Answer::decode(&last_answer).is_err() {
+        if is_new != last_answer.is_empty()
+            || !is_new && Answer::split_stored(&last_answer).is_none()
+        {
             return self.damaged("a session's cached response is invalid");
         }
         self.sessions += 1;

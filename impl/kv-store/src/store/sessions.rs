@@ -1,6 +1,7 @@
 //! The sessions of clients. They ensure that a retried request takes effect only once.
 //!
-//! A session stores the serial number of its last request and the answer to it. The number of
+//! A session stores the serial number of its last request and the answer to it, followed by a hash of that
+//! request, which tells a retry from a reused serial number. The number of
 //! sessions is bounded. Only the log determines which session is removed, never a clock. A client
 //! that opens too many sessions loses its own sessions.
 
@@ -8,7 +9,7 @@ use raft_core::{Bytes, Index};
 use redb::{ReadableTable, ReadableTableMetadata, Table, TableDefinition, WriteTransaction};
 
 use super::error::damaged;
-use crate::command::{Answer, ClientId, Owner, RequestId};
+use crate::command::{Answer, ClientId, CommandHash, Owner, RequestId};
 
 /// The maximum number of sessions. When one more is opened, the owner with the most sessions loses
 /// its least recently used session. A retry counts as a use. If several owners have the most
@@ -152,6 +153,7 @@ impl<'t> Sessions<'t> {
         &mut self,
         index: Index,
         request: RequestId,
+        hash: CommandHash,
     ) -> Result<Admission, redb::Error> {
         let client = request.client.0;
         let Some(session) = self.by_name.get(client)? else {
@@ -167,9 +169,17 @@ impl<'t> Sessions<'t> {
         }
         let remembered = (owner, index.0, last_serial, last_answer.as_slice());
         self.by_name.insert(client, remembered)?;
-        let repeated = request.serial == last_serial;
-        let answer = if repeated { last_answer } else { Answer::StaleSerial.encode() };
-        Ok(Admission::Answered(answer))
+        if request.serial < last_serial {
+            return Ok(Admission::Answered(Answer::StaleSerial.encode()));
+        }
+        let (answer, last_hash) = Answer::split_stored(last_answer.as_slice())
+            .ok_or_else(|| damaged("a cached response in `sessions` is invalid"))?;
+        let is_retry = last_hash.is_none_or(|it| it == hash);
+        Ok(Admission::Answered(if is_retry {
+            answer.into()
+        } else {
+            Answer::ReusedSerial.encode()
+        }))
     }
 
     pub(super) fn remember(

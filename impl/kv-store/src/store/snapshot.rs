@@ -10,6 +10,7 @@
 //! | end | `u8` = 0, number of keys `u64`, number of sessions `u64` |
 //!
 //! In format 1, sessions have no owner. This crate reads format 1 too, and sets the owner to 0.
+//! Format 3 is that of a store whose sessions have begun to append a hash of 8 bytes to their answers.
 //!
 //! The bytes depend only on the state, not on its history or its layout on disk, so equal states
 //! are written as equal bytes. The format has no checksum, because the code that stores or sends a
@@ -27,12 +28,14 @@ use redb::{Database, ReadTransaction, ReadableDatabase};
 
 use super::error::{StoreError, damaged};
 use super::sessions::SESSIONS;
-use super::state::{DATA, read_meta, split_version};
+use super::state::{DATA, HASHED_LAYOUT, read_meta, split_version};
 
 pub(super) const MAGIC: [u8; 8] = *b"RAFT-KV\0";
 
 /// The version of the format that this crate writes.
 pub(super) const FORMAT: u32 = 2;
+
+pub(super) const HASHED_FORMAT: u32 = 3;
 
 /// The former format, in which sessions have no owner. This crate reads it too.
 pub(super) const FORMER_FORMAT: u32 = 1;
@@ -44,6 +47,7 @@ pub(super) const END: u8 = 0;
 /// The state at one log index.
 pub(super) struct FrozenState {
     index: Index,
+    format: u32,
     path: PathBuf,
     transaction: ReadTransaction,
     // This field must be dropped last, because a database closes its file even while it is being
@@ -54,14 +58,15 @@ pub(super) struct FrozenState {
 impl FrozenState {
     pub(super) fn new(database: Arc<Database>, path: PathBuf) -> Result<FrozenState, redb::Error> {
         let transaction = database.begin_read()?;
-        let (_, index) = read_meta(&transaction)?;
-        Ok(FrozenState { index, path, transaction, _database: database })
+        let (layout, index) = read_meta(&transaction)?;
+        let format = if layout == HASHED_LAYOUT { HASHED_FORMAT } else { FORMAT };
+        Ok(FrozenState { index, format, path, transaction, _database: database })
     }
 
     fn stream(&self, out: &mut dyn Write) -> Result<(), Box<dyn Error + Send + Sync>> {
         let mut out = BufWriter::with_capacity(1 << 16, out);
         out.write_all(&MAGIC)?;
-        out.write_all(&FORMAT.to_le_bytes())?;
+        out.write_all(&self.format.to_le_bytes())?;
         out.write_all(&self.index.0.to_le_bytes())?;
         let keys = self.stream_keys(&mut out)?;
         let sessions = self.stream_sessions(&mut out)?;

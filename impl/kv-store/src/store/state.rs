@@ -23,6 +23,10 @@ const SERVER: TableDefinition<(), &str> = TableDefinition::new("server");
 /// The version of the tables' layout that this crate writes.
 pub(super) const THIS_LAYOUT: u64 = 2;
 
+/// The same tables after the first [hashed](Command::encode_hashed) command. Release 0.6.0 refuses them, as it could not read
+/// their sessions.
+pub(super) const HASHED_LAYOUT: u64 = 3;
+
 /// The former layout, in which sessions have no owner. [`update`] converts it.
 pub(super) const FORMER_LAYOUT: u64 = 1;
 
@@ -35,6 +39,12 @@ pub(super) fn initialize(transaction: WriteTransaction, applied: Index) -> Resul
     State::open(&transaction, MAX_SESSIONS)?.sessions()?;
     transaction.open_table(META)?.insert(LAYOUT, THIS_LAYOUT)?;
     commit(transaction, applied)
+}
+
+/// Makes sessions store the hashes of their commands from now on.
+pub(super) fn begin_hashing(transaction: &WriteTransaction) -> Result<(), redb::Error> {
+    transaction.open_table(META)?.insert(LAYOUT, HASHED_LAYOUT)?;
+    Ok(())
 }
 
 /// Commits a transaction after which the state reflects the log up to `applied`.
@@ -117,6 +127,8 @@ pub(super) struct State<'t> {
     data: Table<'t, &'static [u8], &'static [u8]>,
     /// Opened when a command needs them: their four tables take time to open, and a client waits.
     sessions: Option<Sessions<'t>>,
+    /// Whether the layout is [`HASHED_LAYOUT`], once that is known.
+    is_hashing: Option<bool>,
     transaction: &'t WriteTransaction,
     max_sessions: u64,
     changes: Vec<Change>,
@@ -131,6 +143,7 @@ impl<'t> State<'t> {
         Ok(State {
             data: transaction.open_table(DATA)?,
             sessions: None,
+            is_hashing: None,
             transaction,
             max_sessions,
             changes: Vec::new(),
@@ -148,6 +161,21 @@ impl<'t> State<'t> {
             Some(sessions) => sessions,
             closed => closed.insert(Sessions::open(self.transaction, self.max_sessions)?),
         })
+    }
+
+    /// Returns whether the session of a command stores its hash.
+    fn stores_hash(&mut self, command: &[u8]) -> Result<bool, redb::Error> {
+        let was_hashing = if let Some(known) = self.is_hashing {
+            known
+        } else {
+            let meta = self.transaction.open_table(META)?;
+            meta.get(LAYOUT)?.is_some_and(|it| it.value() == HASHED_LAYOUT)
+        };
+        let begins = !was_hashing && Command::is_hashed(command);
+        if begins {
+            begin_hashing(self.transaction)?;
+        }
+        Ok(*self.is_hashing.insert(was_hashing || begins))
     }
 
     /// Applies consecutive entries from `first` on. The answer to an entry that is no command is empty.
@@ -173,11 +201,13 @@ impl<'t> State<'t> {
         let Some(request) = request else {
             return Ok(self.perform(index, &operation)?.encode());
         };
-        match self.sessions()?.admit(index, request)? {
+        let (hash, stores_hash) = (Command::hash(command), self.stores_hash(command)?);
+        match self.sessions()?.admit(index, request, hash)? {
             Admission::Answered(answer) => Ok(answer),
             Admission::New { owner } => {
                 let answer = self.perform(index, &operation)?.encode();
-                self.sessions()?.remember(index, owner, request, answer.as_slice())?;
+                let stored = [answer.as_slice(), if stores_hash { &hash } else { &[] }].concat();
+                self.sessions()?.remember(index, owner, request, &stored)?;
                 Ok(answer)
             }
         }

@@ -91,6 +91,29 @@ pub enum AlarmKind {
     DiskDamaged,
 }
 
+impl AlarmKind {
+    /// Returns whether data is lost, differs, is damaged or cannot be stored. A kind of a later release may mean that too.
+    pub fn concerns_data(self) -> bool {
+        match self {
+            Self::WentBack
+            | Self::Differs
+            | Self::SplitBrain
+            | Self::Fenced
+            | Self::DiskDamaged
+            | Self::SnapshotDamaged
+            | Self::SnapshotFailed
+            | Self::LogFull
+            | Self::Other => true,
+            Self::NotReached
+            | Self::Refused
+            | Self::Stranger
+            | Self::Moved
+            | Self::LowSpace
+            | Self::Slow => false,
+        }
+    }
+}
+
 // `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
 impl<'de> Deserialize<'de> for AlarmKind {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<AlarmKind, D::Error> {

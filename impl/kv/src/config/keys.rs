@@ -91,9 +91,8 @@ pub const TABLES: &[Table] = &[
         name: "tls",
         header: "[tls]",
         sentence: "Certificates, as PEM files; paths are relative to the configuration. They are read again when \
-                   they change, and on SIGHUP. Without this \
-                   table nothing is encrypted, and anybody who reaches the peer port can \
-                   impersonate a server.",
+                   they change, and on SIGHUP. Without this table, the server listens only on \
+                   loopback, unless `insecure_plaintext` allows more.",
     },
 ];
 
@@ -117,6 +116,7 @@ pub const KEYS: &[Key] = &[
     key("", "listen_peers", "host:port", Means("own peer"), "Listen address for peers."),
     key("", "listen_clients", "host:port", Means("own client"), "Listen address for clients."),
     key("", "listen_health", "host:port", Means("none"), "Extra plain-HTTP address for /livez, /readyz and /metrics, unaffected by client connection limits."),
+    key("", "insecure_plaintext", "list of text", Value("[]"), "Listeners that may go without TLS beyond loopback: peers, clients, health. Anyone who reaches one of the first two can read and change all data."),
     key("", "names", "list of text", Value("[]"), "Additional names or IP addresses, without ports, accepted in the Host header."),
     key("", "allowed_origins", "list of text", Value("[]"), "Browser origins allowed to send requests, such as https://app.example."),
     key("", "threads", "number", Value("2"), "How many threads serve clients; at least 1."),
@@ -143,7 +143,7 @@ pub const KEYS: &[Key] = &[
     key("tls", "authority", "path", Refused, "CA certificate for servers and clients (key usage keyCertSign); several during CA rotation."),
     key("tls", "certificate", "path", Refused, "This server's certificate; it names node-ID, with this server's id, and the host that clients use. Key usage: digitalSignature. Extended key usages: both serverAuth and clientAuth, or no such extension."),
     key("tls", "key", "path", Refused, "The private key of the certificate."),
-    key("tls", "clients_need_certificates", "true or false", Value("false"), "Whether clients must present a certificate from the CA (extended key usage clientAuth)."),
+    key("tls", "clients_need_certificates", "true or false", Value("true"), "Whether clients must present a certificate from the CA (extended key usage clientAuth). Without one, anyone who reaches the port can read and change all data."),
 ];
 
 /// Returns the keys of a table.
@@ -159,6 +159,11 @@ data = "data/node-1"            # relative to this file
 id = 1
 peer = "10.0.0.1:7201"          # where the other servers reach it
 client = "10.0.0.1:7101"        # where clients reach it
+
+[tls]                           # `raftctl cert` makes these files
+authority = "pki/ca.pem"
+certificate = "pki/node-1.pem"
+key = "pki/node-1.key"
 
 [timing]
 heartbeat = "20ms"

@@ -7,8 +7,8 @@
 //!
 //! [[members]]                     # who forms the cluster: the same ids on every server, forever
 //! id = 1
-//! peer = "10.0.0.1:7201"          # where the other servers reach it
-//! client = "10.0.0.1:7101"        # where clients reach it
+//! peer = "127.0.0.1:7201"         # where the other servers reach it
+//! client = "127.0.0.1:7101"       # where clients reach it
 //! # .. and the others
 //! ```
 //!
@@ -19,6 +19,7 @@ mod addresses;
 mod error;
 mod host;
 mod keys;
+mod listeners;
 mod serving;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,7 @@ pub use error::{ConfigError, KeyError};
 pub use host::Host;
 use host::is_origin;
 pub use keys::{IfAbsent, KEYS, Key, TABLES, Table, help, of_table, page};
+pub use listeners::Listener;
 pub use serving::ServingConfig;
 
 /// What a file says.
@@ -78,6 +80,9 @@ pub struct Config {
     /// default.
     #[serde(default)]
     pub allowed_origins: Vec<String>,
+    /// The listeners that may go without TLS although they are not on loopback. None by default.
+    #[serde(default)]
+    pub insecure_plaintext: Vec<Listener>,
     /// How many threads serve clients; 2 by default.
     #[serde(default = "number::<2>")]
     pub threads: usize,
@@ -109,7 +114,7 @@ pub struct Config {
     pub join: Option<JoinConfig>,
     /// The servers that form the cluster.
     pub members: Vec<Member>,
-    /// Certificates; none is for machines and networks that are trusted.
+    /// Certificates. A server that listens beyond loopback needs them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsConfig>,
 }
@@ -206,8 +211,8 @@ pub struct TlsConfig {
     pub certificate: PathBuf,
     /// Its private key.
     pub key: PathBuf,
-    /// Whether clients need a certificate too.
-    #[serde(default)]
+    /// Whether clients need a certificate too. They do by default.
+    #[serde(default = "yes")]
     pub clients_need_certificates: bool,
 }
 
@@ -265,6 +270,10 @@ impl TimingConfig {
 /// Serde takes a default only from a function.
 fn number<const N: usize>() -> usize {
     N
+}
+
+fn yes() -> bool {
+    true
 }
 
 fn request_timeout() -> Duration {
@@ -498,6 +507,7 @@ impl Config {
         let data = self.data.clone();
         let mut options = Options::new(&self.cluster, NodeId(self.id), founders, listen, data);
         options.address = self.own()?.0.peer;
+        options.insecure_plaintext = self.insecure_plaintext.contains(&Listener::Peers);
         let TimingConfig { election_min, election_max, heartbeat } = self.timing;
         options.timing = Timing { election_min, election_max, heartbeat };
         let StabilityConfig { pre_vote, check_quorum } = self.stability;

@@ -34,9 +34,8 @@ pub use run::{Phase, Server};
 pub fn check(config: &Config) -> Result<(), KeyError> {
     config.timing.check_units()?;
     config.check_strictly()?;
-    config.client_address()?;
-    config.health_address()?;
-    config.peer_address()?;
+    let (clients, health) = (config.client_address()?, config.health_address()?);
+    config.check_listeners(config.peer_address()?, clients, health)?;
     config.resolve_members()?;
     config.warn_of_addresses();
     config.tls.as_ref().map_or(Ok(()), |files| tls::check(files, NodeId(config.id)))

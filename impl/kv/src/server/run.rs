@@ -130,6 +130,7 @@ impl Server {
             let (mut stop, volume) = (pin!(stop), Volume::new(&config.data));
             let starting = async {
                 let Resolved { mut options, clients, health } = self.resolve().await?;
+                config.check_listeners(options.listen, clients, health)?;
                 options.trace_log.clone_from(&self.trace_log);
                 let ports = self.listen(clients, health, &volume, metrics)?;
                 options.security = ports.certificates.as_ref().map(Certificates::for_peers);

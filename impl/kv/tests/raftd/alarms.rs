@@ -47,13 +47,13 @@ fn a_server_with_an_older_copy_of_its_data_catches_up_and_is_named() {
     std::fs::remove_dir_all(&data).unwrap();
     std::fs::rename(copy, data).unwrap();
     cluster.start(2);
-    says(&cluster, &["status"], 0, "replace n2");
+    says(&cluster, &["status"], 1, "replace n2");
     write_everywhere(&cluster, "later");
     // A follower may not have heard how far server 2 was.
     await_stored_finding(&cluster, &[1, 3], "went-back 2 ");
     (1..=3).for_each(|id| cluster.kill(id));
     (1..=3).for_each(|id| cluster.start(id));
-    says(&cluster, &["status"], 0, "replace n2");
+    says(&cluster, &["status"], 1, "replace n2");
 }
 
 #[test]

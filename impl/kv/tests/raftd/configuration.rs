@@ -51,6 +51,25 @@ fn a_configuration_that_is_sound_is_checked_with_one_line_and_no_data() {
 }
 
 #[test]
+fn a_listener_beyond_loopback_needs_tls_or_its_name_in_insecure_plaintext() {
+    let cluster = Cluster::new("");
+    let config = cluster.config(1);
+    for listener in ["peers", "clients", "health"] {
+        let text = cluster.config_text(1, "test");
+        let others = text.lines().filter(|it| !it.starts_with("listen_health"));
+        let others = others.collect::<Vec<_>>().join("\n");
+        let open =
+            format!("listen_{listener} = \"0.0.0.0:{}\"\n{others}", cluster.spare_ports()[0]);
+        let remedy = format!("insecure_plaintext = [\"{listener}\"]");
+        std::fs::write(&config, &open).unwrap();
+        refused(&check(&config), &["insecure_plaintext", listener]);
+        refused(&run(&["run", config.to_str().unwrap()]), &["insecure_plaintext", listener]);
+        std::fs::write(&config, format!("{remedy}\n{open}")).unwrap();
+        assert_exit(&check(&config), 0);
+    }
+}
+
+#[test]
 fn every_command_takes_the_configuration_with_and_without_the_option() {
     let cluster = Cluster::new("");
     let config = cluster.config(2);

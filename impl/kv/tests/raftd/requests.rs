@@ -36,6 +36,26 @@ fn round_robin(cluster: &Cluster) -> String {
 }
 
 #[test]
+fn a_serial_number_that_is_reused_for_another_write_is_refused() {
+    let cluster = Cluster::started(CALM);
+    let port = cluster.client_ports[usize::try_from(cluster.leader()).unwrap() - 1];
+    let (_, opened) = ask(port, "POST /v1/sessions HTTP/1.1", "Host: localhost\r\n");
+    let client = opened.rsplit_once(':').unwrap().1.trim_end().trim_end_matches('}');
+    let write = |serial: u64, value| {
+        let headers =
+            format!("Raft-Client: {client}\r\nRaft-Serial: {serial}\r\nContent-Length: 1");
+        put(port, &headers, value)
+    };
+    // The leader first has to hear that no member runs 0.6.0.
+    let mut serials = 1..;
+    let serial = wait_for("a refusal", || {
+        serials.next().filter(|it| [write(*it, "a"), write(*it, "b")] == [200, 422])
+    });
+    assert_eq!(write(serial, "a"), 200);
+    assert_eq!(stdout(&cluster.raftctl(&["get", "k"])), "a");
+}
+
+#[test]
 fn a_follower_forwards_a_streamed_write_and_redirects_any_other() {
     let cluster = Cluster::started(CALM);
     let leader = usize::try_from(cluster.leader()).unwrap();

@@ -120,10 +120,10 @@ fn a_file_of_another_layout_is_refused_by_name() {
     let database = Database::open(dir.path().join("state.redb")).expect("a database");
     let transaction = database.begin_write().expect("a transaction");
     let meta = TableDefinition::<&str, u64>::new("meta");
-    transaction.open_table(meta).expect("a table").insert("layout", 3).expect("written");
+    transaction.open_table(meta).expect("a table").insert("layout", 4).expect("written");
     transaction.commit().expect("committed");
     drop(database);
-    assert!(matches!(refused(dir.path()), StoreError::OtherLayout { found: 3, expected: 2, .. }));
+    assert!(matches!(refused(dir.path()), StoreError::OtherLayout { found: 4, expected: 3, .. }));
 }
 
 #[test]

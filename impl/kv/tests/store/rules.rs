@@ -88,7 +88,7 @@ fn a_key_that_came_back_has_another_version() {
 fn nonsense_is_applied_as_nothing() {
     let dir = directory();
     let mut store = open(dir.path());
-    let nonsense: [&[u8]; 4] = [b"", b"\x01", b"\x02\0\x04", b"\x01\0\x04 and more"];
+    let nonsense: [&[u8]; 4] = [b"", b"\x01", b"\x03\0\x04", b"\x01\0\x04 and more"];
     let answers = store.apply(Index(1), &nonsense.map(entry)).expect("applied");
     assert_eq!(answers, [(); 4].map(|()| Answer::BadCommand.encode()));
     assert_eq!(store.applied(), Index(4));

@@ -40,7 +40,7 @@ fn a_file_bears_the_name_of_its_server_also_after_a_snapshot_has_replaced_it() {
 #[test]
 fn a_command_of_another_release_is_not_skipped_not_even_by_the_next_start() {
     // Another format, another operation, one more field, and a key that this release does not allow.
-    for unknown in [&b"\x02\0\x04"[..], b"\x01\0\x09", b"\x01\0\x04\0", b"\x01\0\x01\0"] {
+    for unknown in [&b"\x03\0\x04"[..], b"\x01\0\x09", b"\x01\0\x04\0", b"\x01\0\x01\0"] {
         let dir = directory();
         let mut store = open(dir.path());
         store.stop_at_unknown_commands();

@@ -1,11 +1,11 @@
 //! Sessions: a request takes effect once.
 
 use raft_core::Index;
-use raft_kv::command::{Answer, ClientId, Operation, Owner};
+use raft_kv::command::{Answer, ClientId, Command, Operation, Owner, RequestId};
 use raft_kv::store::{KvStore, MAX_SESSIONS};
 use raft_node::StateMachine;
 
-use super::{append, ask, command, compare_and_set, directory, get, open, put, snapshot};
+use super::{append, ask, command, compare_and_set, directory, entry, get, open, put, snapshot};
 
 fn open_session(store: &mut KvStore) -> ClientId {
     match ask(store, None, Operation::OpenSession) {
@@ -31,10 +31,33 @@ fn a_retry_gets_the_first_answer_and_changes_nothing() {
     let first = ask(&mut store, Some((client, 1)), append("k", "a"));
     assert_eq!(first, Answer::Written { version: 2, length: 1 });
     assert_eq!(ask(&mut store, Some((client, 1)), append("k", "a")), first);
-    // A request is recognized by its id, not by its operation.
+    // While a member runs 0.6.0, a request is recognized by its id alone.
     assert_eq!(ask(&mut store, Some((client, 1)), put("l", "b")), first);
     assert_eq!(get(&store, "k"), Some((2, "a".into())));
     assert_eq!(get(&store, "l"), None);
+}
+
+#[test]
+fn a_reused_serial_is_refused_and_a_retry_answered_also_after_a_restart_and_a_restore() {
+    let (dir, other) = (directory(), directory());
+    let mut store = open(dir.path());
+    let request = Some(RequestId { client: open_session(&mut store), serial: 1 });
+    let send = |store: &mut KvStore, suffix| {
+        let command = Command { request, operation: append("k", suffix) }.encode_hashed().unwrap();
+        let answers = store.apply(store.applied().next(), &[entry(&command)]).unwrap();
+        Answer::decode(answers[0].as_slice()).unwrap()
+    };
+    let first = send(&mut store, "a");
+    let ((index, bytes), mut restored) = (snapshot(&store), open(other.path()));
+    restored.restore(index, &mut &bytes[..]).unwrap();
+    store.sync().unwrap();
+    drop(store);
+    for mut store in [open(dir.path()), restored] {
+        assert_eq!(snapshot(&store).1, bytes);
+        assert_eq!(send(&mut store, "b"), Answer::ReusedSerial);
+        assert_eq!(send(&mut store, "a"), first);
+        assert_eq!(get(&store, "k"), Some((2, "a".into())));
+    }
 }
 
 #[test]

@@ -203,8 +203,8 @@ fn what_is_not_this_snapshot_is_refused_for_what_it_is() {
         changed
     };
     assert!(matches!(refused(index, &with(0, b'r')), SnapshotError::NotASnapshot));
-    let other_format = refused(index, &with(8, 3));
-    assert!(matches!(other_format, SnapshotError::OtherFormat { found: 3, expected: 2 }));
+    let other_format = refused(index, &with(8, 4));
+    assert!(matches!(other_format, SnapshotError::OtherFormat { found: 4, expected: 3 }));
     let other_index = refused(Index(3), &data);
     let (found, expected) = (Index(4), Index(3));
     assert!(matches!(other_index, SnapshotError::OtherIndex { found: f, expected: e }

@@ -6,6 +6,7 @@
 mod adaptive_window;
 #[doc(hidden)]
 pub mod follower_batching;
+pub(crate) mod key_table;
 #[doc(hidden)]
 pub mod lifecycle;
 #[doc(hidden)]

@@ -3,33 +3,22 @@
 //! The table is bounded, and forgets commands in two ways. Neither lets a late copy of an applied command through:
 //!
 //! - A client raises its *floor*, the lowest sequence number that it still waits for. The session drops the commands
-//!   below the floor, and rejects their copies as [`Overtaken`](Admission::Overtaken).
+//!   below the floor, and rejects their copies as [`Overtaken`](Verdict::Overtaken).
 //! - The least recently used session is evicted, and `forgotten` rises to the index of its last command. Every command is
 //!   applied after the index `since` in its envelope, so a copy of an evicted command has `since < forgotten`, and is
-//!   rejected as [`Forgotten`](Admission::Forgotten). A new session of the same client inherits that bound.
+//!   rejected as [`Forgotten`](Verdict::Forgotten). A new session of the same client inherits that bound.
 //!
-//! A new *call* with an evicted idempotency key has a new `since`, and is applied again. That is the documented limit.
+//! Idempotency keys are sessions too, until the first entry of format 2. From then on they are in the [key table](super::key_table),
+//! which forgets none early. The log decides that moment, so servers of release 0.6.0 agree on everything before it.
 
 use std::collections::BTreeMap;
 
 use raft_core::Index;
 use serde::{Deserialize, Serialize};
 
-use crate::messages::envelope::{Client, Envelope};
+use super::key_table::KeyTable;
+use crate::messages::envelope::{Client, Envelope, Verdict};
 use crate::types::QueueMap;
-
-/// What is to be done with a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Admission {
-    /// It has to be applied.
-    New,
-    /// It was applied at this index.
-    Repeated(Index),
-    /// Its client no longer waits for it.
-    Overtaken,
-    /// It may have been applied in a session that has ended.
-    Forgotten,
-}
 
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 struct Session {
@@ -46,6 +35,9 @@ struct Session {
 pub(crate) struct Table {
     of_servers: Room,
     named: Room,
+    /// Takes the place of `named`. A snapshot has it in a part of its own.
+    #[serde(skip)]
+    pub(crate) keys: Option<KeyTable>,
 }
 
 /// The sessions of one kind of client.
@@ -68,18 +60,24 @@ impl Table {
         envelope: Envelope,
         capacity: usize,
         released: &mut Vec<Index>,
-    ) -> Admission {
-        let room = match envelope.client {
-            Client::Server(_) => &mut self.of_servers,
-            Client::Named(_) => &mut self.named,
+    ) -> Verdict {
+        let Client::Named(name) = &envelope.client else {
+            return self.of_servers.admit(index, envelope, capacity, released);
         };
-        room.admit(index, envelope, capacity, released)
+        if envelope.retention.is_some() && self.keys.is_none() {
+            self.keys = Some(std::mem::take(&mut self.named).into_key_table());
+        }
+        match &mut self.keys {
+            Some(keys) => keys.admit(index, name, &envelope, capacity, released),
+            None => self.named.admit(index, envelope, capacity, released),
+        }
     }
 
     /// Returns the indexes of its commands.
     pub(crate) fn indexes(&self) -> impl Iterator<Item = Index> {
         let sessions = self.of_servers.sessions.values().chain(self.named.sessions.values());
-        sessions.flat_map(|session| session.applied.values().copied())
+        let of_sessions = sessions.flat_map(|session| session.applied.values().copied());
+        of_sessions.chain(self.keys.iter().flat_map(KeyTable::indexes))
     }
 }
 
@@ -87,20 +85,20 @@ impl Room {
     fn admit(
         &mut self,
         index: Index,
-        Envelope { client, serial, floor, since }: Envelope,
+        Envelope { client, serial, floor, since, .. }: Envelope,
         capacity: usize,
         released: &mut Vec<Index>,
-    ) -> Admission {
+    ) -> Verdict {
         let known = self.sessions.get(&client);
         if let Some(first) = known.and_then(|session| session.applied.get(serial)) {
-            return Admission::Repeated(*first);
+            return Verdict::Repeated(*first);
         }
         if known.is_some_and(|session| serial < session.floor) {
-            return Admission::Overtaken;
+            return Verdict::Overtaken;
         }
         let knows_since = known.map_or(self.forgotten, |session| session.knows_since);
         if since < knows_since {
-            return Admission::Forgotten;
+            return Verdict::Forgotten;
         }
 
         let new = || Session { knows_since, last_use: index, floor, applied: QueueMap::default() };
@@ -115,7 +113,16 @@ impl Room {
         session.applied.insert(serial, index);
         self.commands += 1;
         self.make_room(capacity, released);
-        Admission::New
+        Verdict::New
+    }
+
+    /// A client with a name has only its latest command in its session, and that is its floor.
+    fn into_key_table(self) -> KeyTable {
+        let keys = self.by_last_use.iter().filter_map(|(index, client)| match client {
+            Client::Named(name) => Some((*index, name.as_str(), self.sessions.get(client)?.floor)),
+            Client::Server(_) => None,
+        });
+        KeyTable::of(keys, self.forgotten)
     }
 
     fn make_room(&mut self, capacity: usize, released: &mut Vec<Index>) {
@@ -133,26 +140,27 @@ impl Room {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::messages::envelope::Retention;
 
     /// A table with room for two commands, and the end of its log.
     #[derive(Default)]
     struct Log(Table, Index, Vec<Index>);
 
     impl Log {
-        fn admit(&mut self, client: u64, serial: u64, floor: u64, since: u64) -> Admission {
+        fn admit(&mut self, client: u64, serial: u64, floor: u64, since: u64) -> Verdict {
             let (client, since) = (Client::Server(client), Index(since));
             self.1 = self.1.next();
-            self.0.admit(self.1, Envelope { client, serial, floor, since }, 2, &mut self.2)
+            self.0.admit(self.1, Envelope::new(client, serial, floor, since), 2, &mut self.2)
         }
     }
 
     #[test]
     fn commands_of_a_client_may_overtake_each_other_and_count_once() {
         let mut log = Log::default();
-        assert_eq!(log.admit(7, 2, 1, 0), Admission::New);
-        assert_eq!(log.admit(7, 1, 1, 0), Admission::New);
-        assert_eq!(log.admit(7, 2, 1, 0), Admission::Repeated(Index(1)));
-        assert_eq!(log.admit(7, 1, 1, 0), Admission::Repeated(Index(2)));
+        assert_eq!(log.admit(7, 2, 1, 0), Verdict::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Verdict::New);
+        assert_eq!(log.admit(7, 2, 1, 0), Verdict::Repeated(Index(1)));
+        assert_eq!(log.admit(7, 1, 1, 0), Verdict::Repeated(Index(2)));
     }
 
     #[test]
@@ -161,7 +169,7 @@ mod tests {
         log.admit(7, 1, 1, 0);
         log.admit(7, 2, 2, 0);
         assert_eq!(log.2, [Index(1)]);
-        assert_eq!(log.admit(7, 1, 1, 0), Admission::Overtaken);
+        assert_eq!(log.admit(7, 1, 1, 0), Verdict::Overtaken);
     }
 
     #[test]
@@ -170,21 +178,41 @@ mod tests {
         for client in [7, 8, 9] {
             log.admit(client, 1, 1, 0);
         }
-        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
-        assert_eq!(log.admit(7, 2, 1, 4), Admission::New);
-        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+        assert_eq!(log.admit(7, 1, 1, 0), Verdict::Forgotten);
+        assert_eq!(log.admit(7, 2, 1, 4), Verdict::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Verdict::Forgotten);
     }
 
     #[test]
     fn commands_without_a_name_push_out_no_name() {
         let client = Client::Named("kept".to_owned());
-        let named = Envelope { client, serial: 0, floor: 0, since: Index::ZERO };
+        let named = Envelope::new(client, 0, 0, Index::ZERO);
         let mut log = Log(Table::default(), Index(1), Vec::new());
         log.0.admit(Index(1), named.clone(), 2, &mut log.2);
         for client in 0..5 {
             log.admit(client, 1, 1, log.1.0);
         }
-        assert_eq!(log.0.admit(Index(7), named, 2, &mut log.2), Admission::Repeated(Index(1)));
+        assert_eq!(log.0.admit(Index(7), named, 2, &mut log.2), Verdict::Repeated(Index(1)));
+    }
+
+    #[test]
+    fn the_first_entry_of_format_2_keeps_the_keys_that_are_known() {
+        let named = |name: &str, serial| {
+            Envelope::new(Client::Named(name.to_owned()), serial, serial, Index::ZERO)
+        };
+        let retention = Some(Retention { is_pair: false, expired: Index::ZERO, capacity: 9 });
+        let entries = [
+            named("order", 0),
+            named("till", 7),
+            Envelope { retention, ..named("order", 0) },
+            named("till", 7),
+            named("till", 6),
+        ];
+        let mut table = Table::default();
+        let admit = |(index, it)| table.admit(Index(index), it, 2, &mut Vec::new());
+        let verdicts: Vec<_> = (1..).zip(entries).map(admit).skip(2).collect();
+        let repeated = |index| Verdict::Repeated(Index(index));
+        assert_eq!(verdicts, [repeated(1), repeated(2), Verdict::Overtaken]);
     }
 
     #[test]

@@ -43,8 +43,10 @@ pub struct Options {
     pub limits: Limits,
     /// Bounds on memory and disk.
     pub bounds: Bounds,
-    /// TLS between servers; none is for machines and networks that are trusted.
+    /// TLS between servers. A server that listens beyond loopback needs it.
     pub security: Option<Security>,
+    /// Lets it listen there without TLS all the same. Anyone who reaches the port can then read and change the state.
+    pub insecure_plaintext: bool,
     /// Where to append a log of everything that the node was told and asked for.
     pub trace_log: Option<PathBuf>,
 }
@@ -55,7 +57,7 @@ pub struct Options {
 pub struct Network {
     /// The streams of the program, in the place of [`Options::listen`] and [`Options::security`].
     pub transport: Option<Transport>,
-    /// How its cluster is created.
+    /// Where its id comes from.
     pub mode: Mode,
     /// The addresses at which it looks for its cluster, if it uses discovery.
     pub seeds: BTreeSet<String>,
@@ -103,6 +105,19 @@ impl Network {
         Member::new(Arc::new(self.settings(options)), Arc::new(seat), record, node)
     }
 
+    /// Returns why a server must not listen: it would admit every stranger on the network.
+    pub fn exposure(&self, options: &Options) -> Option<String> {
+        let Options { listen, security, insecure_plaintext, .. } = options;
+        let is_closed = listen.ip().to_canonical().is_loopback() || security.is_some();
+        (!is_closed && !insecure_plaintext && self.transport.is_none()).then(|| {
+            format!(
+                "{listen} is not a loopback address, so without TLS anyone who reaches it could \
+                 read and change the state. Set `Config::tls_files`, or `insecure_plaintext` if \
+                 only trusted hosts can reach it"
+            )
+        })
+    }
+
     pub(crate) fn connector(&self, options: &Options) -> Connector {
         let naming = if self.mode == Mode::FixedIds { Naming::Id } else { Naming::Host };
         self.transport
@@ -133,6 +148,7 @@ impl Options {
             limits: Limits { batch: 512, window: 8192, reads: 64 },
             bounds: Bounds::default(),
             security: None,
+            insecure_plaintext: false,
             trace_log: None,
         }
     }
@@ -147,6 +163,7 @@ impl Options {
             ("bounds.snapshot_rate", bounds.snapshot_rate == 0),
             ("bounds.log_bytes", bounds.log_bytes == 0),
             ("bounds.unanswered", bounds.unanswered == 0),
+            ("bounds.max_keys", bounds.max_keys == 0),
             ("bounds.request_timeout", bounds.request_timeout.is_zero()),
             ("bounds.disk_timeout", bounds.disk_timeout.is_zero()),
         ];

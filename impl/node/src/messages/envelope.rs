@@ -1,7 +1,9 @@
 //! The bytes around a command in the log, and around its answer.
 //!
-//! An entry is the byte [`FORMAT`], an [`Envelope`] in postcard's encoding, and the command. Logs outlive the program
-//! that wrote them, so fields and variants keep their order.
+//! An entry is a byte for its format, an [`Envelope`] in postcard's encoding, in format 2 a [`Retention`], and the command.
+//! Logs outlive the program that wrote them, so fields and variants keep their order.
+//!
+//! Release 0.6.0 stops at format 2. So that is written only for idempotency keys, and only once all members read it.
 
 use raft_core::{Bytes, Entry, Index, Payload};
 use serde::{Deserialize, Serialize};
@@ -10,6 +12,7 @@ use crate::types::StateMachineError;
 use crate::types::{CallError, MAX_CALL, Scratch};
 
 const FORMAT: u8 = 1;
+const FORMAT_WITH_RETENTION: u8 = 2;
 
 /// Whose commands a session has.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -29,20 +32,74 @@ pub(crate) struct Envelope {
     pub(crate) floor: u64,
     /// An index that was committed before the command was first sent. So every copy has a later one.
     pub(crate) since: Index,
+    /// Whether the sender wants to hear of a reused key, and has its command read exactly as it is written. Releases up to
+    /// 0.6.0 do not. The flag is a needless last byte of `since`, which they read past.
+    #[serde(skip)]
+    pub(crate) is_strict: bool,
+    #[serde(skip)]
+    pub(crate) retention: Option<Retention>,
+}
+
+/// What the sender of a command with an idempotency key tells the [key table](crate::decisions::key_table).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Retention {
+    /// Whether the key is a `(client, sequence)` pair.
+    pub(crate) is_pair: bool,
+    /// An index that was committed at least a [lifetime](crate::Bounds::key_lifetime) ago.
+    pub(crate) expired: Index,
+    /// The sender's [`max_keys`](crate::Bounds::max_keys). It is in the log, so that all servers refuse the same commands.
+    pub(crate) capacity: usize,
+}
+
+/// What the session table decides about a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// It has to be applied.
+    New,
+    /// A command with its key was applied at this index.
+    Repeated(Index),
+    /// Its client no longer waits for it.
+    Overtaken,
+    /// It may have been applied, and has left the table.
+    Forgotten,
+    /// There is no room for its key. No copy of it was applied, or will be.
+    Full,
 }
 
 impl Envelope {
+    pub(crate) fn new(client: Client, serial: u64, floor: u64, since: Index) -> Envelope {
+        Envelope { client, serial, floor, since, is_strict: true, retention: None }
+    }
+
     pub(crate) fn around(&self, command: &[u8]) -> Bytes {
+        const FITS: &str = "memory takes numbers and text";
         let mut bytes = Scratch::default();
-        bytes.push(FORMAT);
-        postcard::to_io(self, &mut *bytes).expect("memory takes numbers and text");
+        bytes.push(if self.retention.is_some() { FORMAT_WITH_RETENTION } else { FORMAT });
+        postcard::to_io(self, &mut *bytes).expect(FITS);
+        if let (true, Some(last)) = (self.is_strict, bytes.last_mut()) {
+            *last |= CONTINUED;
+            bytes.push(0);
+        }
+        if let Some(retention) = &self.retention {
+            postcard::to_io(retention, &mut *bytes).expect(FITS);
+        }
         bytes.extend_from_slice(command);
         bytes[..].into()
     }
 
     /// Returns the envelope and the command of an entry.
     pub(crate) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
-        postcard::take_from_bytes(entry.strip_prefix(&[FORMAT])?).ok()
+        let (format, body) = entry.split_first()?;
+        let (envelope, rest): (Envelope, _) = postcard::take_from_bytes(body).ok()?;
+        let is_strict = matches!(body[..body.len() - rest.len()], [.., CONTINUED..=u8::MAX, 0]);
+        let (retention, command) = match *format {
+            FORMAT => (None, rest),
+            FORMAT_WITH_RETENTION => {
+                postcard::take_from_bytes(rest).map(|(it, rest)| (Some(it), rest)).ok()?
+            }
+            _ => return None,
+        };
+        Some((Envelope { is_strict, retention, ..envelope }, command))
     }
 }
 
@@ -54,7 +111,7 @@ const CONTINUED: u8 = 0x80;
 /// The flag is that the variant of the [`Client`] takes two bytes for one. Postcard reads both forms alike, so a release
 /// that does not know the flag still applies the entry.
 pub(crate) fn asking_for_index(entry: &[u8]) -> Bytes {
-    [&[FORMAT, entry[1] | CONTINUED, 0], &entry[2..]].concat().into()
+    [&[entry[0], entry[1] | CONTINUED, 0], &entry[2..]].concat().into()
 }
 
 pub(crate) fn asks_for_index(entry: &[u8]) -> bool {
@@ -71,6 +128,9 @@ pub(crate) mod tag {
     pub(crate) const FORGOTTEN: u8 = 3;
     /// An index in 8 bytes follows, and then the answer as it would travel alone.
     pub(crate) const INDEXED: u8 = 4;
+    pub(crate) const FULL: u8 = 5;
+    /// The index and the answer of the earlier command follow, as they travel.
+    pub(crate) const REUSED: u8 = 6;
 }
 
 /// Returns the answer of the state machine as it travels.
@@ -92,6 +152,11 @@ pub(crate) fn split_index(wrapped: &Bytes) -> Option<(Index, Bytes)> {
     Some((Index(u64::from_le_bytes(*index)), rest.into()))
 }
 
+/// Returns the answer to a command whose key another command has used, at this index and with this answer.
+pub(crate) fn reused(first: Index, wrapped: &Bytes) -> Bytes {
+    [&[ESCAPE, tag::REUSED], with_index(first, wrapped).as_slice()].concat().into()
+}
+
 pub(crate) fn without_answer(tag: u8) -> Bytes {
     Bytes::from([ESCAPE, tag].as_slice())
 }
@@ -101,6 +166,10 @@ pub(crate) fn unwrap_answer(wrapped: Bytes) -> Result<Bytes, CallError> {
         [ESCAPE, tag::ANSWER, answer @ ..] => Ok(answer.into()),
         [ESCAPE, tag::LOST] => Err(CallError::AnswerLost),
         [ESCAPE, tag::OVERTAKEN] => Err(CallError::Overtaken),
+        [ESCAPE, tag::FULL] => Err(CallError::Overloaded),
+        [ESCAPE, tag::REUSED, first @ ..] if let Some((index, it)) = split_index(&first.into()) => {
+            Err(CallError::KeyReused { index, answer: unwrap_answer(it).ok() })
+        }
         [ESCAPE, ..] => Err(CallError::Unknown),
         _ => Ok(wrapped),
     }
@@ -114,7 +183,8 @@ pub(crate) fn open_entry(
     let Payload::Command(bytes) = &entry.payload else { return Ok(None) };
     let unknown = || {
         format!(
-            "the entry at index {index} has no client session header; check that this application wrote the log"
+            "the entry at index {index} has no client session header that this release knows; upgrade it, or check that this \
+             application wrote the log"
         )
     };
     Ok(Some(Envelope::open(bytes.as_slice()).ok_or_else(unknown)?))
@@ -136,7 +206,7 @@ mod tests {
     #[test]
     fn an_entry_that_asks_for_its_index_has_the_same_envelope_and_command() {
         for client in [Client::Server(u64::MAX), Client::Named("n".to_owned())] {
-            let plain = Envelope { client, serial: 1, floor: 1, since: Index(3) }.around(b"x");
+            let plain = Envelope::new(client, 1, 1, Index(3)).around(b"x");
             let asking = asking_for_index(plain.as_slice());
             assert_eq!([&plain, &asking].map(|it| asks_for_index(it.as_slice())), [false, true]);
             assert_eq!(Envelope::open(asking.as_slice()), Envelope::open(plain.as_slice()));
@@ -146,10 +216,23 @@ mod tests {
     /// Logs of this release have to be read by every later one.
     #[test]
     fn the_bytes_of_an_entry_never_change() {
-        let envelope = |client| Envelope { client, serial: 300, floor: 2, since: Index(3) };
-        let of_server = envelope(Client::Server(9)).around(b"x");
-        assert_eq!(of_server.as_slice(), [1, 0, 9, 172, 2, 2, 3, b'x']);
-        let named = envelope(Client::Named("n".to_owned())).around(b"x");
-        assert_eq!(named.as_slice(), [1, 1, 1, b'n', 172, 2, 2, 3, b'x']);
+        let strict = |client| Envelope::new(client, 300, 2, Index(3));
+        let lenient = |client| Envelope { is_strict: false, ..strict(client) };
+        let named = || Client::Named("n".to_owned());
+        let retention = Some(Retention { is_pair: true, expired: Index(1), capacity: 7 });
+        for (envelope, bytes) in [
+            (lenient(Client::Server(9)), &[1, 0, 9, 172, 2, 2, 3][..]),
+            (lenient(named()), &[1, 1, 1, b'n', 172, 2, 2, 3]),
+            (Envelope { since: Index::ZERO, ..lenient(named()) }, &[1, 1, 1, b'n', 172, 2, 2, 0]),
+            (strict(Client::Server(9)), &[1, 0, 9, 172, 2, 2, 131, 0]),
+            (
+                Envelope { retention, ..strict(named()) },
+                &[2, 1, 1, b'n', 172, 2, 2, 131, 0, 1, 1, 7],
+            ),
+        ] {
+            let entry = [bytes, b"x"].concat();
+            assert_eq!(envelope.around(b"x").as_slice(), entry);
+            assert_eq!(Envelope::open(&entry), Some((envelope, &b"x"[..])));
+        }
     }
 }

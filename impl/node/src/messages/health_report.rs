@@ -56,6 +56,9 @@ pub struct HealthReport {
     /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
     pub(crate) schema: Option<Bytes>,
+    /// Whether it reads commands of format 2, with sessions and in raftd. Release 0.6.0 does not. Encoded last.
+    #[serde(skip)]
+    pub(crate) reads_format_2: bool,
 }
 
 impl HealthReport {
@@ -90,7 +93,7 @@ impl HealthReport {
                 self.takes_calls,
                 unordered,
                 log,
-                (pace, self.copied_from, speed, &self.schema, commits),
+                (pace, self.copied_from, speed, &self.schema, commits, self.reads_format_2),
             ),
             out,
         );
@@ -112,12 +115,20 @@ impl HealthReport {
         let (speed, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (schema, rest): (Option<Bytes>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let commits = postcard::from_bytes(rest).unwrap_or_default();
+        let (commits, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let reads_format_2 = postcard::from_bytes(rest).unwrap_or_default();
         let schema = schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA);
         let health =
             Option::map(health, |health| ServerHealth { log, pace, speed, commits, ..health });
-        let mut report =
-            HealthReport { health, release, takes_calls, copied_from, schema, ..report };
+        let mut report = HealthReport {
+            health,
+            release,
+            takes_calls,
+            copied_from,
+            schema,
+            reads_format_2,
+            ..report
+        };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered
         {

@@ -44,9 +44,9 @@ pub(crate) enum Sender {
     #[default]
     Anonymous,
     Member(Profile),
-    /// An operator who requests the bootstrap of a cluster with these initial members.
-    Bootstrap(BTreeSet<NodeId>),
-    /// The first seed, which bootstraps a cluster if all answers are as before.
+    /// An operator who requests the bootstrap of a cluster on the disks with these random numbers.
+    Bootstrap(BTreeSet<u64>),
+    /// The first seed, which bootstraps a cluster if it finds the requested servers empty.
     Confirming,
     /// A member whose handshake follows on this connection. Releases up to 0.4.0 take it for an anonymous sender.
     Peer(Profile),
@@ -70,7 +70,7 @@ pub struct EmptyServer {
     pub(crate) id: NodeId,
     pub(crate) address: String,
     pub(crate) seeds: BTreeSet<String>,
-    /// Whether it bootstraps only on request.
+    /// Always true. It keeps a first seed of release 0.6.0 from bootstrapping by itself.
     pub(crate) awaits_request: bool,
     /// The servers with data that have contacted it.
     pub(crate) callers: BTreeSet<String>,

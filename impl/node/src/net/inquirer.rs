@@ -16,6 +16,9 @@ pub(crate) const REPEAT: Duration = Duration::from_millis(400);
 /// The time for which a server listens before it creates a cluster. Running members ask it at least twice in that time.
 pub(crate) const LISTENING: Duration = Duration::from_secs(1);
 
+/// The time before each warning of a server without a cluster. While servers start and elect a leader, waiting is normal.
+pub(crate) const WARNING: Duration = Duration::from_secs(5);
+
 pub(crate) struct Inquirer {
     connector: Connector,
     inquiry: Inquiry,

@@ -42,7 +42,7 @@ pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
 pub(crate) use handshake::greet_unidentified;
 pub(crate) use incoming::{Incoming, Opening};
-pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT};
+pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT, WARNING};
 pub(crate) use known_peers::{KnownPeers, PEERS_FILE};
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals, printable};

@@ -1,6 +1,6 @@
 //! The lifecycle of a running server, as its listener, its event loop and its rounds of inquiries share it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -33,6 +33,8 @@ pub(crate) struct SharedLifecycle {
     pub(crate) known_peers: Arc<KnownPeers>,
     /// The servers that have recently asked or answered this one, by their addresses.
     pub(crate) seen: Mutex<BTreeMap<String, (Instant, Profile)>>,
+    /// The disks in the latest bootstrap request, until the next round of inquiries.
+    pub(crate) bootstrap_request: Mutex<BTreeSet<u64>>,
 }
 
 impl SharedLifecycle {

@@ -171,6 +171,7 @@ fn lifecycle_of(hello: &Hello, origin: u64) -> (Arc<SharedLifecycle>, watch::Sen
         monitor: SharedMonitor::default(),
         known_peers: Arc::new(KnownPeers::open(files).unwrap()),
         seen: std::sync::Mutex::default(),
+        bootstrap_request: std::sync::Mutex::default(),
     };
     (Arc::new(lifecycle), members)
 }

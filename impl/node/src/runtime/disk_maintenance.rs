@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use crate::decisions::replica::HOUSEKEEPING;
 use crate::interface::handle::SharedHooks;
-use crate::messages::release::Announcements;
 use crate::metrics::set_gauge;
 use crate::net::SharedMonitor;
-use crate::storage::announcements_file::write_announcements;
+use crate::storage::announcements_file::{Announced, write_announcements};
 use crate::storage::ballast::{self, Ballast, free_bytes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
@@ -43,7 +42,7 @@ impl DiskMaintenance {
     ) -> DiskMaintenance {
         let (goes_on, ended) = sync_channel(0);
         let mut stored = monitor.lock().stored_alarms().clone();
-        let mut announced = monitor.lock().announcements.clone();
+        let mut announced = latest_announcements(&monitor);
         let watch = move || {
             loop {
                 if let Err(error) = measure(
@@ -77,12 +76,14 @@ impl DiskMaintenance {
     }
 }
 
-fn store_announcements(files: &SmallFiles, monitor: &SharedMonitor, stored: &mut Announcements) {
+fn latest_announcements(monitor: &SharedMonitor) -> Announced {
     let monitor = monitor.lock();
-    let changed = (monitor.program.is_some() && monitor.announcements != *stored)
-        .then(|| monitor.announcements.clone());
-    drop(monitor);
-    if let Some(latest) = changed.filter(|it| write_announcements(files, it).is_ok()) {
+    (monitor.announcements.clone(), monitor.format_2_readers.clone())
+}
+
+fn store_announcements(files: &SmallFiles, monitor: &SharedMonitor, stored: &mut Announced) {
+    let latest = latest_announcements(monitor);
+    if latest != *stored && write_announcements(files, &latest).is_ok() {
         *stored = latest;
     }
 }

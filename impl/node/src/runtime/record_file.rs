@@ -11,10 +11,13 @@ pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
     let if_damaged = "the file is corrupt. It records this server's address, and whether it is fenced. If the \
          directory is not a copy and its cluster was not recovered elsewhere, remove the file and \
          `expect-lifecycle`";
-    // Release 0.3.0 writes only the first part, and releases up to 0.5.0 the first two.
+    // Each release has appended a part, so the later ones may be absent.
     let decode = |bytes: Vec<u8>| {
         checksummed::decode(&bytes, if_damaged)
-            .map(|(record, cluster, aliases)| (record, KnownCluster { aliases, ..cluster }))
+            .or_else(|_| checksummed::decode(&bytes, if_damaged).map(|parts| (parts, false)))
+            .map(|((record, cluster, aliases), awaits_bootstrap)| {
+                (Record { awaits_bootstrap, ..record }, KnownCluster { aliases, ..cluster })
+            })
             .or_else(|_| checksummed::decode(&bytes, if_damaged))
             .map(|(record, cluster)| Record { cluster, ..record })
             .or_else(|_| checksummed::decode(&bytes, if_damaged))
@@ -24,9 +27,14 @@ pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
 }
 
 pub(crate) fn write(files: &SmallFiles, record: &Record) -> Result<(), NodeError> {
-    checksummed::encode(&(record, &record.cluster, &record.cluster.aliases))
-        .and_then(|bytes| files.write(FILE, bytes))
-        .map_err(NodeError::file(files.directory.path(FILE)))
+    checksummed::encode(&(
+        record,
+        &record.cluster,
+        &record.cluster.aliases,
+        record.awaits_bootstrap,
+    ))
+    .and_then(|bytes| files.write(FILE, bytes))
+    .map_err(NodeError::file(files.directory.path(FILE)))
 }
 
 #[cfg(test)]
@@ -44,7 +52,15 @@ mod tests {
         let mut record = earlier.clone();
         record.cluster.founder_disks = Some([(NodeId(1), 7)].into());
         record.cluster.aliases = [(NodeId(1), "private".to_owned())].into();
+        record.awaits_bootstrap = true;
         write(&files, &record).unwrap();
+        assert_eq!(read(&files).unwrap().as_ref(), Some(&record));
+
+        // Release 0.6.0 reads and writes three parts.
+        let rolled_back: (Record, KnownCluster, crate::types::Addresses) =
+            checksummed::decode(&files.read(FILE).unwrap().unwrap(), "").unwrap();
+        files.write(FILE, checksummed::encode(&rolled_back).unwrap()).unwrap();
+        record.awaits_bootstrap = false;
         assert_eq!(read(&files).unwrap().as_ref(), Some(&record));
 
         // Release 0.5.0 reads and writes two parts.

@@ -218,6 +218,7 @@ impl RunningNode {
         has_sessions: bool,
         basis: Option<Basis>,
     ) -> Result<RunningNode, NodeError> {
+        check_listener(&options, &network)?;
         let Started { node, mut log, snapshots, applier, state } = started;
         log.set_strict(storage.is_strict);
         let files = SmallFiles::new(directory.clone());
@@ -251,6 +252,7 @@ impl RunningNode {
             monitor: monitor.clone(),
             known_peers,
             seen: Mutex::default(),
+            bootstrap_request: Mutex::default(),
         });
         let member = Some(lifecycle.member.subscribe());
         handle.routing = Routing {
@@ -350,7 +352,7 @@ fn first_monitor(
     let mut monitor =
         Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
     monitor.alarms.tolerate_divergence(network.tolerates_divergence);
-    monitor.announcements = read_announcements(files);
+    (monitor.announcements, monitor.format_2_readers) = read_announcements(files);
     monitor
 }
 
@@ -453,4 +455,8 @@ pub(crate) fn identity(options: &Options) -> Identity {
 
 pub(crate) fn check(options: &Options) -> Result<(), NodeError> {
     options.complaint().map_or(Ok(()), |complaint| Err(NodeError::Config(complaint)))
+}
+
+pub(crate) fn check_listener(options: &Options, network: &Network) -> Result<(), NodeError> {
+    network.exposure(options).map_or(Ok(()), |why| Err(NodeError::Config(why)))
 }

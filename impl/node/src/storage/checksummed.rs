@@ -8,31 +8,41 @@ use serde::de::DeserializeOwned;
 
 use super::directory::{Directory, read_small_file, replace_file};
 
-const FORMAT: u8 = 1;
+pub(crate) const FORMAT: u8 = 1;
 
 pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    encode_as(FORMAT, value)
+}
+
+/// A value of another format than [`FORMAT`] makes a release that does not know it stop.
+pub(crate) fn encode_as(format: u8, value: &impl Serialize) -> io::Result<Vec<u8>> {
     let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
     let (length, checksum) = (body.len() as u64, crc32fast::hash(&body));
-    Ok([&[FORMAT][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
+    Ok([&[format][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
 }
 
 /// Reads one value. `if_damaged` is the text of the error if the bytes are not those of such a value.
 pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -> io::Result<T> {
+    match read_body(data, if_damaged)? {
+        (FORMAT, body) if let Ok(value) = postcard::from_bytes(&body) => Ok(value),
+        _ => Err(io::Error::new(io::ErrorKind::InvalidData, if_damaged)),
+    }
+}
+
+/// Reads the format and the bytes of one value.
+pub(crate) fn read_body(data: &mut dyn Read, if_damaged: &str) -> io::Result<(u8, Vec<u8>)> {
     let damaged = || io::Error::new(io::ErrorKind::InvalidData, if_damaged);
     let (mut format, mut length, mut checksum, mut body) = ([0], [0; 8], [0; 4], Vec::new());
     for field in [&mut format[..], &mut length, &mut checksum] {
         data.read_exact(field)
             .map_err(|it| if it.kind() == io::ErrorKind::UnexpectedEof { damaged() } else { it })?;
     }
-    if format != [FORMAT] {
-        return Err(damaged());
-    }
     let length = u64::from_le_bytes(length);
     let is_short = (data.take(length).read_to_end(&mut body)? as u64) < length;
     if is_short || body.is_empty() || crc32fast::hash(&body).to_le_bytes() != checksum {
         return Err(damaged());
     }
-    postcard::from_bytes(&body).map_err(|_| damaged())
+    Ok((format[0], body))
 }
 
 /// Reads the value in a small file, if the file exists.

@@ -19,7 +19,6 @@ pub mod set_aside;
 pub mod shortage;
 pub(crate) mod small_files;
 pub mod snapshot_store;
-pub(crate) mod spill_file;
 #[cfg(target_os = "linux")]
 mod uncached;
 

@@ -35,6 +35,11 @@ pub struct Bounds {
     ///
     /// A job of three times this length raises an [alarm](crate::Alarm::SlowDisk), and so do three in a row of half this length.
     pub disk_timeout: Duration,
+    /// How long every idempotency key is remembered at least. The default of 90 s covers a retry that begins within a minute.
+    pub key_lifetime: Duration,
+    /// The room for string keys, and as much again for clients with sequence numbers. If all of them are within their lifetime, a
+    /// new one is [refused](crate::CallError::Overloaded). The [memory budget](Bounds::set_memory_budget) sets it to one for each KiB.
+    pub max_keys: usize,
 }
 
 /// No queue gains anything from more bytes than these.
@@ -47,10 +52,11 @@ impl Bounds {
     /// The smallest [memory budget](Bounds::set_memory_budget) that holds with commands of any size, in bytes.
     pub const LEAST_MEMORY_BUDGET: u64 = 128 << 20;
 
-    /// Limits the bytes that a server keeps in memory besides its state. The log gets half, and the queues share the rest.
+    /// Limits the bytes that a server keeps in memory besides its state. The log gets half; queues and keys share the rest.
     /// The default is 2 GiB.
     pub fn set_memory_budget(&mut self, bytes: u64) {
         self.log_bytes = bytes / 2;
+        self.max_keys = usize::try_from(bytes >> 10).unwrap_or(usize::MAX);
     }
 
     /// Returns the limit of a queue that drops what does not fit.
@@ -83,6 +89,8 @@ impl Default for Bounds {
             request_timeout: Duration::from_secs(5),
             apply_backlog: 65_536,
             disk_timeout: Duration::from_secs(1),
+            key_lifetime: Duration::from_secs(90),
+            max_keys: 2 << 20,
         }
     }
 }

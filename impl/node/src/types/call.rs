@@ -13,23 +13,24 @@ pub const MAX_CALL: usize = MAX_COMMAND - 2 * MAX_NAME;
 
 /// An idempotency key for a command.
 ///
-/// Of several commands with the same key, only the first is applied, and all return its answer (section 6.3 of the Raft
-/// thesis).
+/// Of several commands with the same key, only the first is applied (section 6.3 of the Raft thesis). A retry returns its
+/// answer, and another command gets [`CallError::KeyReused`].
 ///
 /// A key is either a string that identifies one command, such as `"order-17"`, or a `(client, sequence)` pair, such as
 /// `("till-3", 17)`. A client's sequence numbers must increase, and only its latest command is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Name {
     /// The client id or string key, at most [`MAX_NAME`] bytes long.
     pub client: String,
     /// The sequence number.
     pub serial: u64,
+    /// Pairs have room of their own, and their numbers may begin at 0.
+    pub(crate) is_pair: bool,
 }
 
 impl From<String> for Name {
     fn from(client: String) -> Name {
-        Name { client, serial: 0 }
+        Name { client, serial: 0, is_pair: false }
     }
 }
 
@@ -41,7 +42,7 @@ impl From<&str> for Name {
 
 impl<C: Into<String>> From<(C, u64)> for Name {
     fn from((client, serial): (C, u64)) -> Name {
-        Name { client: client.into(), serial }
+        Name { client: client.into(), serial, is_pair: true }
     }
 }
 
@@ -95,8 +96,12 @@ pub enum CallError {
          majority of the servers is running and can reach this server"
     )]
     Unavailable,
-    /// Backpressure: this server has too many requests, or too many command bytes, in flight. Retry later.
-    #[error("too many requests in flight; nothing was changed. Retry later")]
+    /// Backpressure: this server has too many requests, or too many command bytes, in flight. Or the cluster has
+    /// no [room](crate::Bounds::max_keys) for another idempotency key yet. Retry later.
+    #[error(
+        "too many requests in flight, or too many recent idempotency keys; nothing was changed. \
+         Retry later"
+    )]
     Overloaded,
     /// The command exceeds [`MAX_CALL`] bytes, or its idempotency key exceeds [`MAX_NAME`] bytes.
     #[error(
@@ -187,6 +192,26 @@ pub enum CallError {
     /// The address of a new member cannot work. Contains the reason and the right spelling.
     #[error("{0}. Nothing was changed")]
     InvalidAddress(String),
+    /// This initial member has an empty log, and has neither been asked to bootstrap a cluster nor found one with a leader.
+    #[error(
+        "this server has no data, and has found no cluster. If the cluster is new, call \
+         `Service::bootstrap` once. Otherwise mount this server's volume, or replace it with a \
+         server that has a new id"
+    )]
+    NoCluster,
+    /// A command with other bytes has used this idempotency key. That command took effect, and this one did not.
+    ///
+    /// An honest retry can differ too, by a new timestamp or the order of a hash map. Its result is then in this error.
+    #[error(
+        "the idempotency key was used for another command, which took effect at index {index}; \
+         this command did not. Give each command its own key, and retry with the same contents"
+    )]
+    KeyReused {
+        /// The index of the earlier command.
+        index: Index,
+        /// Its encoded answer, unless that is [lost](CallError::AnswerLost).
+        answer: Option<Bytes>,
+    },
 }
 
 impl CallError {

@@ -103,13 +103,18 @@ pub trait StateMachine: Send + 'static {
 pub struct EntryRef<'e> {
     pub(crate) entry: &'e Entry,
     pub command: Option<&'e [u8]>,
+    /// Whether the sender has promised that its own program reads the command exactly as it is written.
+    pub is_strict: bool,
 }
 
 impl<'e> EntryRef<'e> {
     pub fn all(entries: &'e [Entry]) -> Vec<EntryRef<'e>> {
-        let whole = |entry: &'e Entry| match &entry.payload {
-            Payload::Command(command) => EntryRef { entry, command: Some(command.as_slice()) },
-            _ => EntryRef { entry, command: None },
+        let whole = |entry: &'e Entry| {
+            let command = match &entry.payload {
+                Payload::Command(command) => Some(command.as_slice()),
+                _ => None,
+            };
+            EntryRef { entry, command, is_strict: false }
         };
         entries.iter().map(whole).collect()
     }

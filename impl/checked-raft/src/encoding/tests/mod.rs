@@ -1,6 +1,7 @@
 //! Properties of generated values, and the values that are hard to store or to compare.
 
 mod comparison;
+mod exact;
 mod generated;
 mod normalised;
 mod refusals;
@@ -12,10 +13,6 @@ use std::fmt::Debug;
 use serde::{Deserialize, Serialize};
 
 use super::*;
-
-fn workspace_in(home: &tempfile::TempDir) -> Workspace {
-    Workspace::in_directory(raft_node::storage::directory::OsDirectory::at(home.path()).unwrap())
-}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type")]

@@ -36,35 +36,38 @@ struct OneWay<T: Default> {
     value: T,
 }
 
-/// Returns the digest of a state, after checking that a temporary file makes no difference.
 fn digest<T: Serialize + DeserializeOwned + Sync>(state: &T) -> u128 {
-    let digest = EncodedState::of(state).unwrap().normal_fingerprint().unwrap();
-    let home = tempfile::tempdir().unwrap();
-    let workspace = workspace_in(&home);
-    // Only a state with parts is streamed.
-    if let StateDigest::Spilled(spilled) =
-        StateDigest::within(state, &workspace, 0, 1 << 20).unwrap()
-    {
-        assert_eq!(spilled.normal_fingerprint().unwrap(), digest);
-    }
-    digest
+    EncodedState::of(state).unwrap().fingerprint().unwrap()
+}
+
+/// Returns whether a state passes as a snapshot, which must not depend on whether it is verified in memory.
+#[track_caller]
+fn is_stored<T: Serialize + DeserializeOwned + Send + Sync>(state: &T) -> bool {
+    let mut file = Vec::new();
+    let summary = Summary::write(state, &mut file).unwrap();
+    let streamed = summary.verify(&|| Ok(Box::new(std::io::Cursor::new(file.clone()))));
+    assert_eq!(streamed.is_ok(), EncodedState::of(state).unwrap().verified().is_ok());
+    streamed.is_ok()
 }
 
 #[track_caller]
 fn assert_normalised<T: Serialize + DeserializeOwned + Send + Sync>(value: T) {
     let state = Tagged::Set { value };
-    let encoded = EncodedState::of(&state).unwrap();
-    let copy: Tagged<T> = decode_state(encoded.verified().unwrap(), Origin::SameVersion).unwrap();
-    assert_ne!(encoded.fingerprint(), Ok(digest(&copy)));
-    assert_eq!(digest(&state), digest(&copy));
-    let mut file = Vec::new();
-    let summary = Summary::write(&state, &mut file).unwrap();
-    summary.verify(&|| Ok(Box::new(std::io::Cursor::new(file.clone())))).unwrap();
-    applied(state).unwrap();
+    assert!(!is_stored(&state));
+    let command = encode_command(state).unwrap();
+    check_command::<Tagged<T>>(command.as_slice()).unwrap();
+    assert!(is_stored(&decode::<Tagged<T>>(command.as_slice()).unwrap()));
 }
 
 #[test]
-fn a_normalised_value_is_stored_and_has_the_digest_of_its_copy() {
+fn only_an_uncompared_field_of_a_state_may_come_back_normalised() {
+    let text = |it: &str| Trimmed(it.into());
+    assert!(is_stored(&(Local(text(" a")), text("b"))));
+    assert!(!is_stored(&(Local(text(" a")), text(" b"))));
+}
+
+#[test]
+fn a_normalised_value_is_refused_in_a_state_and_has_its_normal_form_in_a_command() {
     let numbers = || (0..20).map(|it| Number(format!("0{it}")));
     assert_normalised([" a ", " "].map(|it| Trimmed(it.into())));
     assert_normalised(numbers().collect::<HashSet<_>>());
@@ -118,13 +121,12 @@ struct Local<T>(#[serde(with = "uncompared")] T);
 fn assert_only_value_counts<T: Serialize + DeserializeOwned + Sync>(wrap: fn(Memo) -> T) {
     let hashes = |value, memo: &[u8]| {
         let state = wrap(Memo { value, memo: memo.to_vec() });
-        let Ok(StateDigest::Hashed(large)) =
-            StateDigest::within(&state, &Workspace::default(), 0, 0)
+        let Ok(StateDigest::Hashed(large)) = StateDigest::within(&state, &Workspace::default(), 0)
         else {
             panic!()
         };
         let small = EncodedState::of(&state).unwrap();
-        assert_eq!([small.fingerprint().unwrap(), digest(&state)], [large; 2]);
+        assert_eq!(small.fingerprint(), Ok(large));
         (large, small.order())
     };
     for memo in [&[][..], &[7], &[2, 1]] {

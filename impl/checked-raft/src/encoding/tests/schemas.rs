@@ -66,8 +66,8 @@ where
         let open: raft_node::Reopen<'_> = &|| Ok(Box::new(Cursor::new(bytes.to_vec())));
         [
             decode::<Holder<T>>(bytes).is_ok(),
-            decode_state::<Holder<T>>(bytes, Origin::SameVersion).is_ok(),
-            decode_stored::<Holder<T>>(open, Origin::SameVersion).is_ok(),
+            decode_state::<Holder<T>>(bytes).is_ok(),
+            decode_stored::<Holder<T>>(open).is_ok(),
         ]
     };
     Schema { knows, write, reads }
@@ -179,10 +179,8 @@ fn one_unknown_field_is_found_among_thousands_of_harmless_differences() {
     items[2900]["floor"] = json!(2);
     let bytes = encode(&Tagged::Set { value: items }).unwrap();
     let open: raft_node::Reopen<'_> = &|| Ok(Box::new(Cursor::new(bytes.as_slice().to_vec())));
-    let restore = |origin| decode_stored::<Tagged<Vec<Renamed>>>(open, origin).map(drop);
-    let why = restore(Origin::SameVersion).unwrap_err().to_string();
-    assert!(why.contains("in `value.floor`") && why.contains("raise its `VERSION`"), "{why}");
-    restore(Origin::Earlier).unwrap();
+    let why = decode_stored::<Tagged<Vec<Renamed>>>(open).map(drop).unwrap_err().to_string();
+    assert!(why.contains("in `value.floor`") && why.contains("skip_serializing"), "{why}");
 }
 
 #[test]

@@ -23,7 +23,7 @@ where
         Ok(Box::new(Cursor::new(file.clone())))
     };
     summary.verify(open).map_err(|error| error.to_string())?;
-    assert!(decode_stored::<T>(open, Origin::SameVersion).unwrap() == *state);
+    assert!(decode_stored::<T>(open).unwrap() == *state);
     Ok(reads.get())
 }
 
@@ -84,12 +84,10 @@ fn a_file_with_another_state_is_refused() {
 fn places(workspace: &Workspace, lengths: &[usize]) -> Vec<&'static str> {
     let place = |length: &usize| {
         let state = vec!["x".repeat(997); *length];
-        let (place, digest) =
-            match StateDigest::within(&state, workspace, 100_000, 300_000).unwrap() {
-                StateDigest::Encoded(it) => ("memory", it.normal_fingerprint().unwrap()),
-                StateDigest::Spilled(it) => ("file", it.normal_fingerprint().unwrap()),
-                StateDigest::Hashed(it) => ("nowhere", it),
-            };
+        let (place, digest) = match StateDigest::within(&state, workspace, 100_000).unwrap() {
+            StateDigest::Encoded(it) => ("memory", it.fingerprint().unwrap()),
+            StateDigest::Hashed(it) => ("nowhere", it),
+        };
         assert_eq!(Ok(digest), EncodedState::of(&state).unwrap().fingerprint());
         place
     };
@@ -98,15 +96,6 @@ fn places(workspace: &Workspace, lengths: &[usize]) -> Vec<&'static str> {
 
 #[test]
 fn a_consistency_check_keeps_what_the_length_calls_for_however_the_state_has_grown_or_shrunk() {
-    let home = tempfile::tempdir().unwrap();
-    let workspace = workspace_in(&home);
-    assert_eq!(places(&workspace, &[90, 200, 200, 90]), ["memory", "file", "file", "memory"]);
-    assert_eq!(places(&workspace, &[400, 400, 200, 200]), ["nowhere", "nowhere", "memory", "file"]);
-    assert_eq!(home.path().read_dir().unwrap().count(), 0);
-}
-
-#[test]
-fn without_a_temporary_file_a_consistency_check_uses_memory() {
-    let removed = workspace_in(&tempfile::tempdir().unwrap());
-    assert_eq!(places(&removed, &[200]), ["memory"]);
+    let places = places(&Workspace::default(), &[90, 200, 200, 90, 90]);
+    assert_eq!(places, ["memory", "nowhere", "nowhere", "memory", "memory"]);
 }

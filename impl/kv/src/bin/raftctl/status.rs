@@ -23,6 +23,8 @@ struct Json<'a> {
     majority_agrees: bool,
     /// Whether a majority agrees on a leader, and every other member is current.
     redundant: bool,
+    /// Whether an alarm says that data is lost, differs, is damaged or cannot be stored.
+    data_at_risk: bool,
     /// The members of which any one can be stopped now.
     may_restart: Vec<u64>,
     findings: Vec<&'a Alarm>,
@@ -44,7 +46,15 @@ pub(crate) async fn run(cluster: &Cluster, args: &StatusArgs) -> Result<Exit, Fa
     results.write(&json(&seen, agreement))?;
     out.print(&report(&seen, agreement));
     out.finish()?;
-    Ok(if is_redundant(&seen, agreement) { Exit::Fine } else { Exit::No })
+    Ok(if is_healthy(&seen, agreement) { Exit::Fine } else { Exit::No })
+}
+
+fn is_healthy(seen: &[ServerReply], agreement: Option<Agreement>) -> bool {
+    is_redundant(seen, agreement) && !is_data_at_risk(seen)
+}
+
+fn is_data_at_risk(seen: &[ServerReply]) -> bool {
+    alarms(seen).any(|alarm| alarm.kind.concerns_data())
 }
 
 /// Returns whether a majority agrees on a leader, and no member reduces the redundancy.
@@ -59,7 +69,8 @@ fn report(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
 
 /// Returns the members without which a majority of the voters still does its part.
 fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
-    let is_stable = |it: &Agreement| it.is_majority() && !it.leader.changing_members;
+    let is_stable =
+        |it: &Agreement| it.is_majority() && !it.leader.changing_members && !is_data_at_risk(seen);
     let Some(Agreement { leader, servers, .. }) = agreement.filter(is_stable) else {
         return Vec::new();
     };
@@ -74,6 +85,9 @@ fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
 
 /// Says which servers may be restarted now.
 fn advice(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
+    if is_data_at_risk(seen) {
+        return "DATA AT RISK: act on the alarms above before you restart any server.\n".to_owned();
+    }
     let Some(Agreement { leader, .. }) = agreement.filter(Agreement::is_majority) else {
         return "Do not stop any server now. Start the servers that are down.\n".to_owned();
     };
@@ -249,6 +263,7 @@ fn json<'s>(seen: &'s [ServerReply], agreement: Option<Agreement>) -> Json<'s> {
         leader: agreement.map(|agreement| agreement.leader.id),
         term: agreement.map(|agreement| agreement.leader.term),
         redundant: is_redundant(seen, agreement),
+        data_at_risk: is_data_at_risk(seen),
         may_restart: may_restart(seen, agreement),
         findings: alarms(seen).collect(),
         majority_agrees: agreement.is_some_and(|agreement| agreement.is_majority()),
@@ -328,7 +343,7 @@ mod tests {
 
     fn told(seen: &[ServerReply]) -> (String, bool) {
         let agreement = Agreement::of(seen);
-        (report(seen, agreement), is_redundant(seen, agreement))
+        (report(seen, agreement), is_healthy(seen, agreement))
     }
 
     #[test]
@@ -526,6 +541,31 @@ Only n3 may be restarted now: the others are needed for a majority.
             message: String::new(),
         });
         assert!(spare(&seen).is_empty());
+    }
+
+    #[test]
+    fn exactly_the_alarms_about_data_fail_the_status_and_withhold_the_advice_to_restart() {
+        use AlarmKind::*;
+        let about_data = [
+            WentBack,
+            Differs,
+            SplitBrain,
+            Fenced,
+            DiskDamaged,
+            SnapshotDamaged,
+            SnapshotFailed,
+            LogFull,
+            Other,
+        ];
+        for kind in about_data.into_iter().chain([Stranger, Moved, LowSpace, Slow]) {
+            let mut seen = sound();
+            // In a split brain, the server need not be a member.
+            seen[2].findings.push(Alarm { server: 7, kind, message: String::new() });
+            let ((text, is_healthy), is_harmless) = (told(&seen), !about_data.contains(&kind));
+            let may_restart = !json(&seen, Agreement::of(&seen)).may_restart.is_empty();
+            let verdicts = [is_healthy, may_restart, text.contains("may be restarted")];
+            assert_eq!(verdicts, [is_harmless; 3], "{kind:?}: {text}");
+        }
     }
 
     #[test]

@@ -258,6 +258,12 @@ pub(crate) fn applied(answer: Answer) -> Result<Response, Refusal> {
              applied, but an earlier attempt may have been",
         )
         .perhaps_done()),
+        Answer::ReusedSerial => Err(Refusal::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "reused_serial",
+            "the session has used this serial number for another request. That request took \
+             effect, and this one did not; send it with a higher serial number",
+        )),
         Answer::TooLarge => Err(Refusal::too_large("a value", MAX_VALUE)),
         Answer::BadCommand => {
             Err(Refusal::bad_request("the state machine rejected the command as invalid"))

@@ -8,13 +8,14 @@
 //! or come from another deployment that has taken over the IP address.
 //!
 //! - With discovery, a server without data is a [`Newcomer`]. It draws a new id, and joins the cluster of its seeds if that has
-//!   a leader. The first seed bootstraps a cluster only if all seeds were empty at one moment, and no server with data is
-//!   known. With fixed ids, the configuration names the id, and the addresses of the initial members are the seeds.
+//!   a leader. With fixed ids, the configuration names the id, and the addresses of the initial members are the seeds.
+//! - Seeds that have lost their disks cannot tell that from a first start, so only an operator's request bootstraps a cluster.
+//!   The request names their empty disks, and is void for any later ones.
 //! - A server with an id and a log is a [`Member`]. At every start it asks its seeds and the other members before it votes.
 //!   From then on it keeps asking those that are not connected to it, which also tells empty seeds that a cluster exists.
 //! - A member that must not count is *fenced*: it stores the reason, exchanges no Raft messages and serves no requests.
 //!   To Raft that is a partition, so the proof covers it.
-//! - Restore, recovery, self-healing and a confirmed move are [`offline`] operations, which ask the same servers first.
+//! - That request, restore, recovery, self-healing and a confirmed move are [`offline`] operations, which ask the same servers first.
 //!
 //! # Invariants
 //!

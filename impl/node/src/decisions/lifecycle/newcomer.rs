@@ -8,7 +8,7 @@ use raft_core::NodeId;
 use super::identity::Deployment;
 use super::record::Seat;
 use super::round::{Answers, Round, contacts, reports};
-use super::settings::{Guard, Mode, Settings};
+use super::settings::{Guard, Settings};
 use crate::messages::inquiry::{Answer, EmptyServer, NAMED_SEEDS, Report, Status};
 use crate::types::{Addresses, MAX_VOTERS};
 
@@ -22,12 +22,10 @@ pub struct Newcomer {
     id: NodeId,
     /// The servers with data that have contacted it, other than seeds.
     callers: BTreeSet<String>,
-    /// The initial members for which an operator has requested a bootstrap. It names ids, so the request is void as soon
-    /// as one of these disks is wiped.
-    requested: BTreeSet<NodeId>,
+    /// The ids in the bootstrap request that has arrived since the present round began, and in the one before that round.
+    next_request: BTreeSet<u64>,
+    request: BTreeSet<u64>,
     round: Round,
-    /// The initial members that the previous round would have chosen.
-    candidates: Addresses,
     /// Whether it has confirmed during this round that it is empty.
     has_confirmed: bool,
 }
@@ -65,25 +63,31 @@ pub enum Obstacle {
     /// Two addresses.
     #[error("{0:?} and {1:?} have copies of the same data directory. Empty one of them")]
     SameId(String, String),
-    /// The first seed.
-    #[error("{0:?} has not bootstrapped the cluster yet; its log says why")]
-    NotFounded(String),
-    /// See [`Mode::OnRequest`].
+    /// An address, and the id that the configuration has for it.
     #[error(
-        "all seeds are empty. If this is a new cluster, call `Service::bootstrap`. Otherwise start \
-         the other members, recover one of them, or restore a backup"
+        "the server at {0:?} is not {1}, or has other initial members. Give all initial members \
+         the same list"
+    )]
+    OtherMember(String, NodeId),
+    /// The request was sent.
+    #[error("the initial members have not formed the cluster yet; their logs say why")]
+    NotFormed,
+    /// Only an operator can tell a first start from the loss of all these disks.
+    #[error(
+        "all seeds are empty. If this is a new cluster, call `Service::bootstrap` once. Otherwise \
+         mount their volumes, start the other members, recover one of them, or restore a backup"
     )]
     NotRequested,
     /// A later round will tell.
-    #[error("waiting for a second round of discovery to confirm the initial members' responses")]
+    #[error("waiting for another round of discovery to confirm the initial members' responses")]
     Unconfirmed,
 }
 
 impl Newcomer {
     /// Starts a server whose disk has only its id.
     pub fn new(settings: Arc<Settings>, id: NodeId) -> Newcomer {
-        let (callers, requested, round, candidates) = Default::default();
-        Newcomer { settings, id, callers, requested, round, candidates, has_confirmed: false }
+        let (callers, next_request, request, round) = Default::default();
+        Newcomer { settings, id, callers, next_request, request, round, has_confirmed: false }
     }
 
     /// Returns its answer to an inquiry.
@@ -92,7 +96,7 @@ impl Newcomer {
             id: self.id,
             address: self.settings.address.clone(),
             seeds: self.settings.seeds.clone(),
-            awaits_request: self.settings.mode == Mode::OnRequest,
+            awaits_request: true,
             callers: self.callers.clone(),
         })
     }
@@ -114,14 +118,21 @@ impl Newcomer {
         self.callers.retain(|it| still_calls(it));
     }
 
-    /// Handles an operator's request to bootstrap a cluster of these initial members.
-    pub fn request_bootstrap(&mut self, founders: BTreeSet<NodeId>) {
-        self.requested = founders;
+    /// Handles an operator's request to bootstrap a cluster of the servers with these ids. It counts for the next round.
+    pub fn request_bootstrap(&mut self, ids: BTreeSet<u64>) {
+        // One server decides. Two could choose different initial members, and the loser would be left without a majority.
+        if self.is_first_seed() {
+            self.next_request = ids;
+        }
+    }
+
+    fn is_first_seed(&self) -> bool {
+        self.settings.seeds.first() == Some(&self.settings.address)
     }
 
     /// Returns whether its round may end in a bootstrap. Its inquiries have to say so.
     pub fn seeks_confirmation(&self) -> bool {
-        !self.candidates.is_empty()
+        !self.request.is_empty()
     }
 
     /// Handles an inquiry that [seeks confirmation](Self::seeks_confirmation). The answers of the present round may come
@@ -135,6 +146,7 @@ impl Newcomer {
         let mut addresses = &self.settings.seeds | &self.callers;
         addresses.remove(&self.settings.address);
         self.round = Round::new(addresses);
+        self.request = std::mem::take(&mut self.next_request);
     }
 
     /// Returns the addresses whose answers the round still needs.
@@ -157,7 +169,7 @@ impl Newcomer {
     ///
     /// It needs another round.
     pub fn end_round(&mut self, has_listened: bool) -> Result<Seat, Obstacle> {
-        let (answers, earlier) = (self.round.end(), std::mem::take(&mut self.candidates));
+        let (answers, request) = (self.round.end(), std::mem::take(&mut self.request));
         let has_asked_callers = self.callers.iter().all(|it| answers.contains_key(it));
         let mut answers = Deployment::of_seeds(&self.settings).filter(answers);
         if std::mem::take(&mut self.has_confirmed) {
@@ -168,26 +180,17 @@ impl Newcomer {
         }
         answers.insert(self.settings.address.clone(), self.answer());
         let founders = initial_members(&self.settings.seeds, &answers)?;
-        let awaits_request = |it: &Answer| matches!(it, Answer::Empty(it) if it.awaits_request);
-        if answers.values().any(awaits_request)
-            && !founders.keys().eq(&self.requested)
-            && self.settings.has(Guard::BootstrapRequest)
-        {
+        // Within one round, a server can answer and then get data, while another loses its disk and then answers. But the
+        // operator found the same servers empty before this round, so all were empty at one moment.
+        let is_requested = founders.keys().map(|id| id.0).eq(request)
+            || self.is_first_seed() && !self.settings.has(Guard::BootstrapRequest);
+        if !is_requested {
             return Err(Obstacle::NotRequested);
         }
-        // One server decides. Two could choose different initial members, and the loser would be left without a majority.
-        if let Some(first) = self.settings.seeds.first().filter(|it| **it != self.settings.address)
-        {
-            return Err(Obstacle::NotFounded(first.clone()));
+        if !has_listened || !has_asked_callers {
+            return Err(Obstacle::Unconfirmed);
         }
-        // Within one round, a server can answer and then get data, while another loses its disk and then answers. Two
-        // equal rounds show that all were empty at one moment.
-        let is_confirmed = earlier == founders || !self.settings.has(Guard::TwoRounds);
-        if is_confirmed && has_listened && has_asked_callers {
-            return Ok(self.seat(founders, Addresses::new()));
-        }
-        self.candidates = founders;
-        Err(Obstacle::Unconfirmed)
+        Ok(self.seat(founders, Addresses::new()))
     }
 
     fn join(&self, answers: &Answers, with_data: &str) -> Result<Seat, Obstacle> {

@@ -12,8 +12,8 @@ use super::newcomer::{Obstacle, initial_members};
 use super::record::{Fence, Record};
 use super::round::{Answers, has_answering_majority, reports, with_quorum};
 use super::settings::{Guard, Mode, Settings};
-use crate::messages::inquiry::{Answer, Status};
-use crate::types::AddressBook;
+use crate::messages::inquiry::{Answer, Profile, Status};
+use crate::types::{AddressBook, Addresses};
 
 /// How often a server heals before an operator has to look at its disk.
 const MAX_HEALINGS: usize = 3;
@@ -21,21 +21,27 @@ const MAX_HEALINGS: usize = 3;
 /// The reason why an operation is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The address of a server with data, and the initial members of its cluster.
+    /// The address of a server with data, and the random numbers of its initial members.
     #[error(
         "{0:?} already belongs to a cluster, so a new cluster cannot be bootstrapped. Let this \
-         server join that cluster, or correct the seeds"
+         server join that cluster, or correct the addresses"
     )]
-    HasData(String, BTreeSet<NodeId>),
+    HasData(String, BTreeSet<u64>),
+    /// The address of an empty initial member.
+    #[error(
+        "{0:?} is fenced, because it has met a cluster with this name; its log says where. To \
+         create a new cluster all the same, stop and wipe all servers first"
+    )]
+    HasMetCluster(String),
     /// The seeds cannot bootstrap a cluster yet.
     #[error(transparent)]
     NotReady(#[from] Obstacle),
-    /// The server's own address.
+    /// The server was wiped, or has never been a member.
     #[error(
-        "{0:?} is not a seed, so empty seeds could bootstrap a second cluster beside it. Use \
-         `Config::manual_bootstrap` on every server, or add this address to every server's seeds"
+        "this server's log is empty, so a recovery would give up all data. Recover a server that \
+         has data, or restore a backup"
     )]
-    NotSeed(String),
+    EmptyLog,
     /// The address of a server whose cluster has a quorum.
     #[error(
         "a cluster with this name is running at {0:?}, and a second one would be a split brain. \
@@ -83,23 +89,51 @@ pub enum Refusal {
     NotFailed(Index),
 }
 
-/// Returns the initial members to request from the first seed.
+/// Returns the bootstrap request to send to the seeds: the random number of each one's disk. With discovery that is its id,
+/// and with fixed ids, which `founders` then lists, it is the disk's name.
 ///
 /// # Errors
 ///
 /// Some seed is not known to be empty.
 pub fn bootstrap(
     settings: &Settings,
+    founders: &Addresses,
     mut ask: impl FnMut(BTreeSet<String>) -> Answers,
-) -> Result<BTreeSet<NodeId>, Refusal> {
+) -> Result<BTreeSet<u64>, Refusal> {
+    if settings.mode == Mode::FixedIds {
+        return empty_disks(founders, &ask(founders.values().cloned().collect()));
+    }
     let deployment = Deployment::of_seeds(settings);
     let mut answers = deployment.filter(ask(settings.seeds.clone()));
     let callers = answers.values().flat_map(Answer::callers).cloned().collect();
     answers.extend(deployment.filter(ask(callers)));
     if let Some((address, report)) = reports(&answers).next() {
-        return Err(Refusal::HasData(address.clone(), report.profile.founders.clone()));
+        let ids = report.profile.founders.iter().map(|id| id.0);
+        return Err(Refusal::HasData(address.clone(), ids.collect()));
     }
-    Ok(initial_members(&settings.seeds, &answers)?.into_keys().collect())
+    Ok(initial_members(&settings.seeds, &answers)?.into_keys().map(|id| id.0).collect())
+}
+
+/// Returns the disks of the initial members with fixed ids, if all of them answer and are empty.
+///
+/// Behind NAT they advertise other addresses, so only the id tells who has answered.
+fn empty_disks(founders: &Addresses, answers: &Answers) -> Result<BTreeSet<u64>, Refusal> {
+    let profiles = || reports(answers).map(|(at, it)| (at.clone(), &it.profile));
+    if let Some((at, it)) = profiles().find(|(_, it)| !it.has_empty_log()) {
+        return Err(Refusal::HasData(at, it.founder_disks.values().copied().collect()));
+    }
+    if let Some((at, _)) = profiles().find(|(_, it)| it.status == Status::Fenced) {
+        return Err(Refusal::HasMetCluster(at));
+    }
+    let disk = |(id, at): (&NodeId, &String)| {
+        let is_meant = |it: &&Profile| it.id == Some(*id) && it.founders.iter().eq(founders.keys());
+        match answers.get(at) {
+            Some(Answer::Silent(why)) => Err(Obstacle::Silent(at.clone(), why.clone())),
+            answer => (answer.and_then(Answer::profile).filter(is_meant).map(|it| it.disk))
+                .ok_or_else(|| Obstacle::OtherMember(at.clone(), *id)),
+        }
+    };
+    Ok(founders.iter().map(disk).collect::<Result<_, _>>()?)
 }
 
 /// Decides whether a backup may be restored, or a state imported, at a server.
@@ -119,12 +153,15 @@ pub fn restore(
 ///
 /// # Errors
 ///
-/// That could create a second cluster, or the server is a wiped initial member and another one answers that has met its former disk.
+/// That could create a second cluster, or an empty one.
 pub fn recover(
     member: &Member,
     node: &NodeView,
-    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
+    ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<Record, Refusal> {
+    if node.last.index == Index::ZERO {
+        return Err(Refusal::EmptyLog);
+    }
     let (settings, mut peers) = (&member.settings, member.peers(node));
     peers.extend(member.remembered_members().into_values());
     // A directory with another address and other seeds starts a separate deployment, like a backup restored elsewhere.
@@ -141,18 +178,7 @@ pub fn recover(
     let known = former_members.iter().chain(cluster.aliases.values()).cloned().collect();
     let own = member.profile(node);
     let deployment = Deployment::new(settings, Some(&own), known);
-    // A wiped member would give up all data, and behind NAT its new cluster would have nothing in common with the old one. It has
-    // nothing to lose by a refusal, so the answers of strangers count too.
-    let mut reused_id = None;
-    permit_new_cluster(settings, &deployment, &former_members, |addresses| {
-        let answers = ask(addresses);
-        let found = reports(&answers).find_map(|(at, it)| member.reused_id(node, at, it));
-        reused_id = reused_id.take().or(found);
-        answers
-    })?;
-    if let Some(fence) = reused_id {
-        return Err(Refusal::Fenced(fence));
-    }
+    permit_new_cluster(settings, &deployment, &former_members, ask)?;
     Ok(Record { address, former_members, cluster, ..Record::default() })
 }
 
@@ -201,7 +227,7 @@ pub fn confirm_move(
 }
 
 /// Decides whether a server may move its damaged data aside and join under a new id, after this many earlier `attempts`.
-/// `founders` are the initial members of its cluster, if they are still known. See also [`Mode::after_healings`].
+/// `founders` are the initial members of its cluster, if they are still known.
 ///
 /// # Errors
 ///
@@ -232,9 +258,6 @@ fn permit_new_cluster(
     members: &BTreeSet<String>,
     ask: impl FnMut(BTreeSet<String>) -> Answers,
 ) -> Result<(), Refusal> {
-    if settings.mode == Mode::Automatic && !settings.is_seed() && settings.has(Guard::SeedsOnly) {
-        return Err(Refusal::NotSeed(settings.address.clone()));
-    }
     let answers = ask_with_members(settings, deployment, members, ask);
     match with_quorum(&answers).next() {
         Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),

@@ -49,6 +49,10 @@ pub struct Record {
     /// Release 0.3.0 has written none, and ignores it. So it is encoded after the rest, and may be absent.
     #[serde(skip)]
     pub cluster: KnownCluster,
+    /// Whether an initial member has created this directory by itself, and has neither been asked to bootstrap nor found
+    /// its cluster. It is encoded last, and may be absent.
+    #[serde(skip)]
+    pub awaits_bootstrap: bool,
 }
 
 /// What a directory knows of its cluster without reading the log.
@@ -158,6 +162,12 @@ impl Record {
     /// Returns the record of a directory that has none yet.
     pub(crate) fn at_first_address(seat: &Seat) -> Record {
         Record { address: seat.first_address.clone(), ..Record::default() }
+    }
+
+    /// Returns the record with which a server with a fixed id begins, if it has found its directory empty.
+    pub fn of_empty_directory(seat: &Seat) -> Record {
+        let awaits_bootstrap = seat.founders.contains_key(&seat.id);
+        Record { awaits_bootstrap, ..Record::at_first_address(seat) }
     }
 
     pub(crate) fn move_to(&mut self, address: &str) {

@@ -11,42 +11,29 @@ pub struct Settings {
     pub address: String,
     /// The addresses at which it looks for its cluster. With fixed ids, those of the initial members.
     pub seeds: BTreeSet<String>,
-    /// How its cluster is created.
+    /// Where its id comes from.
     pub mode: Mode,
     /// The guards that are switched off. Empty in production.
     pub without: BTreeSet<Guard>,
 }
 
-/// How a cluster is created.
+/// Where a server's id comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Mode {
-    /// The configuration lists the initial members with their ids.
+    /// The configuration has its id, and those of the initial members.
     #[default]
     FixedIds,
-    /// The seeds bootstrap a cluster as soon as all of them are empty.
-    Automatic,
-    /// Empty seeds bootstrap a cluster only when an operator requests it.
-    OnRequest,
-}
-
-impl Mode {
-    /// Returns the mode of a server that has moved damaged data aside this often. That data proves that a cluster exists.
-    pub fn after_healings(self, healings: usize) -> Mode {
-        if self == Mode::Automatic && healings > 0 { Mode::OnRequest } else { self }
-    }
+    /// It draws an id, and looks for its cluster at the seeds.
+    Discovery,
 }
 
 /// A decision that the model checker can switch off, to show which property depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Guard {
-    /// A bootstrap needs two rounds with equal answers.
-    TwoRounds,
-    /// [`Mode::OnRequest`] waits for the request.
+    /// Empty servers create a cluster only at an operator's request.
     BootstrapRequest,
     /// A server with data keeps asking its seeds and the other members.
     KeepAsking,
-    /// In [`Mode::Automatic`], only a seed is restored or recovered.
-    SeedsOnly,
     /// A restored or recovered server does not lead beside another cluster.
     RivalCheck,
     /// A member of a cluster that was recovered elsewhere is fenced.

@@ -103,6 +103,10 @@ impl PeerReports {
         self.connected(server).is_some_and(|peer| !peer.wants_reports || peer.age != Age::Stale)
     }
 
+    pub(super) fn has_reported(&self, server: NodeId) -> bool {
+        self.0.get(&server).is_some_and(|peer| peer.latest.is_some())
+    }
+
     pub(super) fn wants_reports(&self, server: NodeId) -> bool {
         self.connected(server).is_some_and(|peer| peer.wants_reports)
     }

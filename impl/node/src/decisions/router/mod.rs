@@ -15,6 +15,7 @@
 //! | --- | --- |
 //! | `call_table`, `open_call` | the calls without a reply, and when each is retried |
 //! | `session` | the serial numbers of this process's commands |
+//! | `commit_times` | which idempotency keys are old enough to be forgotten |
 //! | `in_flight` | admission control: the commands at the leader, and those that wait |
 //! | `waiting_reads`, `snapshot_calls` | the calls that wait for this server's state machine |
 //! | `contacts`, `tickets` | whom a new member asks; at-most-once delivery of membership changes |
@@ -32,6 +33,7 @@
 //! - A read index is requested after all reads that share it have arrived.
 
 mod call_table;
+mod commit_times;
 mod contacts;
 mod in_flight;
 mod leader;
@@ -54,12 +56,13 @@ use crate::decisions::replica::Replica;
 #[doc(hidden)]
 pub use crate::decisions::replica::consensus::Consensus;
 use crate::decisions::replica::effect::ReplicaEffect;
-use crate::messages::envelope::Client;
+use crate::messages::envelope::{Client, Retention};
 use crate::messages::forwarded::{Ask, Forwarded, Outcome, Part};
 use crate::types::{
     Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, Reply,
 };
 use call_table::CallTable;
+use commit_times::CommitTimes;
 use contacts::Contacts;
 use in_flight::InFlight;
 use leader::{CallId, Served};
@@ -89,6 +92,9 @@ pub struct Router<T, R = Replica> {
     /// Whether the commit index has reached a leader's term since the start. A command that names an older one could be
     /// taken for a late copy.
     knows_commits: bool,
+    commit_times: CommitTimes,
+    /// Whether the key table has refused a command. Then the log has entries of format 2, whatever the members have announced.
+    has_seen_key_table: bool,
     served: Served,
     outbox: Outbox,
     replies: Vec<(T, Result<Reply, CallError>)>,
@@ -135,6 +141,8 @@ impl<T, R: Consensus> Router<T, R> {
             taken_tickets: TakenTickets::default(),
             leader: None,
             knows_commits: false,
+            commit_times: CommitTimes::default(),
+            has_seen_key_table: false,
             served: Served::default(),
             outbox: Outbox::default(),
             replies: Vec::new(),
@@ -203,12 +211,12 @@ impl<T, R: Consensus> Router<T, R> {
         caller: T,
     ) {
         let is_own = name.is_none();
-        let (client, serial) = match name {
-            Some(Name { client, serial }) => (Client::Named(client), serial),
-            None => (Client::Server(self.session.id()), self.session.open()),
+        let (client, serial, is_pair) = match name {
+            Some(Name { client, serial, is_pair }) => (Client::Named(client), serial, is_pair),
+            None => (Client::Server(self.session.id()), self.session.open(), false),
         };
-        let (bytes, work) =
-            (command.as_slice().len(), Work::Unsent { client, serial, command, wants_index });
+        let bytes = command.as_slice().len();
+        let work = Work::Unsent { client, serial, is_pair, command, wants_index };
         self.calls.open(OpenCall {
             own_serial: is_own.then_some(serial),
             bytes,
@@ -345,6 +353,7 @@ impl<T, R: Consensus> Router<T, R> {
         match outcome {
             Outcome::Applied(answer) => {
                 let reply = call.reply(answer);
+                self.has_seen_key_table |= matches!(reply, Err(CallError::Overloaded));
                 self.in_flight.remove(now, number);
                 self.close(number, &reply);
             }
@@ -378,6 +387,7 @@ impl<T, R: Consensus> Router<T, R> {
     /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
     pub fn advance(&mut self, replica: &mut R, now: Duration) {
         let timeout = replica.bounds().request_timeout;
+        self.commit_times.note(now, replica.commit_index(), replica.bounds().key_lifetime);
         while let Some((number, oldest)) = self.calls.all().first()
             && now >= oldest.began.saturating_add(timeout)
         {
@@ -438,7 +448,12 @@ impl<T, R: Consensus> Router<T, R> {
             call.objection = Some(CallError::Overloaded);
             return;
         }
-        let ask = call.attempt(self.session.floor(), replica.commit_index());
+        let retention = |is_pair| {
+            let (expired, capacity) = (self.commit_times.expired(), replica.bounds().max_keys);
+            let retention = Retention { is_pair, expired, capacity };
+            (self.has_seen_key_table || replica.members_read_format_2()).then_some(retention)
+        };
+        let ask = call.attempt(self.session.floor(), replica.commit_index(), retention);
         if to == self.own {
             let id = CallId { server: to, session: self.session.id(), number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {

@@ -5,7 +5,9 @@ use std::time::Duration;
 use raft_core::{Bytes, Index, NodeId, Term};
 
 use super::leader::CallId;
-use crate::messages::envelope::{Client, Envelope, asking_for_index, split_index, unwrap_answer};
+use crate::messages::envelope::{
+    Client, Envelope, Retention, asking_for_index, split_index, unwrap_answer,
+};
 use crate::messages::forwarded::Ask;
 use crate::types::{CallError, MemberChange, Reply};
 
@@ -26,6 +28,7 @@ pub(super) enum Work {
     Unsent {
         client: Client,
         serial: u64,
+        is_pair: bool,
         command: Bytes,
         wants_index: bool,
     },
@@ -86,15 +89,23 @@ impl<T> OpenCall<T> {
     }
 
     /// Counts an attempt, and returns what it asks for. `floor` is the lowest serial number that this server waits
-    /// for, and `committed` its commit index.
-    pub(super) fn attempt(&mut self, floor: u64, committed: Index) -> Ask {
+    /// for, and `committed` its commit index. `retention` gets whether the key is a pair, if the command has a key.
+    pub(super) fn attempt(
+        &mut self,
+        floor: u64,
+        committed: Index,
+        retention: impl FnOnce(bool) -> Option<Retention>,
+    ) -> Ask {
         (self.attempts, self.pending, self.objection) = (self.attempts + 1, None, None);
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
-            Work::Unsent { client, serial, command, wants_index } => {
-                let floor = if self.own_serial.is_some() { floor } else { *serial };
-                let envelope =
-                    Envelope { client: client.clone(), serial: *serial, floor, since: committed };
+            Work::Unsent { client, serial, is_pair, command, wants_index } => {
+                let (floor, retention) = match self.own_serial {
+                    Some(_) => (floor, None),
+                    None => (*serial, retention(*is_pair)),
+                };
+                let envelope = Envelope::new(client.clone(), *serial, floor, committed);
+                let envelope = Envelope { retention, ..envelope };
                 let entry = envelope.around(command.as_slice());
                 Ask::Command(if *wants_index { asking_for_index(entry.as_slice()) } else { entry })
             }
@@ -156,7 +167,7 @@ mod tests {
             Caller::Program(()),
         );
         for error in [CallError::Overtaken, CallError::Unknown] {
-            call.attempt(0, Index::ZERO);
+            call.attempt(0, Index::ZERO, |_| None);
             assert_eq!(call.reply(without_answer(tag::OVERTAKEN)), Err(error));
         }
     }

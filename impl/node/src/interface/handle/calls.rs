@@ -28,8 +28,8 @@ pub(crate) struct Refusal {
     pub(crate) is_final: bool,
 }
 
-/// Says why the state machine could not read a command.
-type Validate = fn(&[u8]) -> Result<(), CallError>;
+/// Returns a command as the state machine would write it, or says why that could not read it.
+type Validate = fn(&[u8]) -> Result<Bytes, CallError>;
 
 /// The way of a handle to the router of its node.
 #[derive(Clone, Debug)]
@@ -66,14 +66,14 @@ impl NodeHandle {
     /// Has a command applied once, and returns its answer. The node finds the leader, and sends the command as often as
     /// that takes, within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     ///
-    /// A command with a name can be submitted again, at any server and after any error. The cluster remembers the
-    /// latest [`REMEMBERED`](crate::REMEMBERED) names.
+    /// A command with a name can be submitted again, at any server and after any error. The cluster remembers each
+    /// name for its [lifetime](crate::Bounds::key_lifetime), and the latest [`REMEMBERED`](crate::REMEMBERED) at any age.
     ///
     /// # Errors
     ///
     /// [`CallError`] says whether the command can still take effect.
     pub async fn submit(&self, name: Option<Name>, command: Bytes) -> Result<Bytes, CallError> {
-        self.admit(&command)?;
+        let command = self.admit(command)?;
         match self.call(Call::Command(name, command), CallError::Unknown).await? {
             Reply::Answer(answer) => Ok(answer),
             _ => Err(CallError::Unknown),
@@ -91,7 +91,7 @@ impl NodeHandle {
         name: Option<Name>,
         command: Bytes,
     ) -> Result<(Index, Bytes), CallError> {
-        self.admit(&command)?;
+        let command = self.admit(command)?;
         match self.call(Call::IndexedCommand(name, command), CallError::Unknown).await? {
             Reply::IndexedAnswer(index, answer) => Ok((index, answer)),
             Reply::Answer(_) => Err(CallError::AnswerLost),
@@ -99,11 +99,14 @@ impl NodeHandle {
         }
     }
 
-    fn admit(&self, command: &Bytes) -> Result<(), CallError> {
+    fn admit(&self, command: Bytes) -> Result<Bytes, CallError> {
         if !self.routing.has_sessions {
             return Err(CallError::NoSessions);
         }
-        self.routing.validate.map_or(Ok(()), |validate| validate(command.as_slice()))
+        match self.routing.validate {
+            Some(validate) => validate(command.as_slice()),
+            None => Ok(command),
+        }
     }
 
     /// Returns a handle that refuses the commands at which the state machine would stop.
@@ -226,7 +229,18 @@ impl NodeHandle {
             TrySendError::Full(_) => CallError::Overloaded,
             TrySendError::Closed(_) => CallError::Stopped,
         })?;
-        self.answer(replied).await.unwrap_or(Err(at_the_end))
+        self.answer(replied).await.unwrap_or(Err(at_the_end)).map_err(|it| self.explain(it))
+    }
+
+    /// Names the reason for a missing leader, if no cluster has been created.
+    pub(super) fn explain(&self, error: CallError) -> CallError {
+        let member = self.routing.member.as_ref();
+        match error {
+            CallError::Unavailable if member.is_some_and(|it| it.borrow().awaits_bootstrap()) => {
+                CallError::NoCluster
+            }
+            error => error,
+        }
     }
 }
 

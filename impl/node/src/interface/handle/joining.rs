@@ -167,7 +167,7 @@ impl NodeHandle {
             (Err(_), Some(it)) if was_member == self.is_member(own) => {
                 Err(CallError::Refused(it.reason))
             }
-            (joined, _) => joined,
+            (joined, _) => joined.map_err(|it| self.explain(it)),
         }
     }
 
@@ -227,6 +227,8 @@ impl NodeHandle {
 fn may_pass(error: &CallError) -> bool {
     match error {
         CallError::Members(error) => error.may_pass(),
-        error => matches!(error, CallError::Unavailable | CallError::Unknown),
+        error => {
+            matches!(error, CallError::Unavailable | CallError::NoCluster | CallError::Unknown)
+        }
     }
 }

@@ -14,7 +14,7 @@ use super::restore::{Stored, begin_log};
 use crate::decisions::lifecycle::Seat;
 use crate::offline::discovery::seat_file;
 use crate::runtime::apply::fuse::Fuse;
-use crate::runtime::apply::sessions::with_empty_sessions;
+use crate::runtime::apply::session_snapshot::with_empty_sessions;
 use crate::runtime::error::NodeError;
 use crate::runtime::startup::{self, Startup};
 use crate::storage::directory::Directory;

@@ -12,12 +12,14 @@ use super::error::LifecycleError;
 use super::search::{PAUSE, runtime};
 use super::seat_file;
 use crate::decisions::lifecycle::offline::{self, Refusal};
-use crate::decisions::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
+use crate::decisions::lifecycle::{Answers, Member, Mode, NodeView, Obstacle, Record, Seat};
 use crate::interface::options::{Network, Options};
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer};
 use crate::runtime::error::NodeError;
-use crate::runtime::running_node::{checked_startup, config, existing_directory, read_small_files};
+use crate::runtime::running_node::{
+    RunningNode, check, checked_startup, config, directory, existing_directory, read_small_files,
+};
 use crate::runtime::{record_file, startup};
 use crate::storage::SNAPSHOT_DIRECTORY;
 use crate::storage::alarms_file;
@@ -27,6 +29,22 @@ use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::large_stack;
 use crate::types::StoredAlarms;
 use crate::types::{Alarm, Identity, Members};
+
+/// Creates the data of a server with a fixed id that has found none. An initial member may have lost its volume, so it
+/// takes part in no election until it gets a [bootstrap] request or finds its cluster.
+///
+/// # Errors
+///
+/// There is data already, or it cannot be created.
+pub fn create_data(options: &Options) -> Result<(), NodeError> {
+    check(options)?;
+    let directory = directory(options)?;
+    startup::refuse_existing(&*directory)?;
+    // The record goes first, because a log without it counts as requested.
+    let seat = Seat::with_fixed_id(options.id, &options.address, &options.founders);
+    record_file::write(&SmallFiles::new(directory), &Record::of_empty_directory(&seat))?;
+    RunningNode::create_data(options)
+}
 
 /// Waits until all seeds run, and has them bootstrap a cluster.
 ///
@@ -38,20 +56,26 @@ pub fn bootstrap(
     network: &Network,
     gives_up: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), LifecycleError> {
-    let settings = network.settings(options);
+    let (settings, founders) = (network.settings(options), &options.founders);
+    // With fixed ids, a certificate has to name the id.
+    let expected = |address: &str| {
+        let founder = founders.iter().find(|(_, at)| *at == address);
+        founder.filter(|_| settings.mode == Mode::FixedIds).map(|(id, _)| *id)
+    };
     with_client(options, network, |client| {
-        let mut requested = None;
+        let mut requested = BTreeSet::new();
         loop {
-            let obstacle = match offline::bootstrap(&settings, |it| client.ask(&it, |_| None)) {
-                Ok(founders) => {
-                    // Other ids are other disks, and those that were requested may have had data in between.
-                    let request = Sender::Bootstrap(requested.get_or_insert(founders).clone());
-                    client.send(&settings.seeds, request, |_| None);
-                    Obstacle::NotFounded(settings.seeds.first().cloned().unwrap_or_default())
+            let ask = |addresses| client.ask(&addresses, expected);
+            let obstacle = match offline::bootstrap(&settings, founders, ask) {
+                Ok(disks) => {
+                    // The disks that were requested may have had data before others took their place.
+                    if requested.is_empty() {
+                        requested = disks;
+                    }
+                    client.send(&settings.seeds, Sender::Bootstrap(requested.clone()), expected);
+                    Obstacle::NotFormed
                 }
-                Err(Refusal::HasData(_, founders)) if requested.as_ref() == Some(&founders) => {
-                    return Ok(());
-                }
+                Err(Refusal::HasData(_, disks)) if !requested.is_disjoint(&disks) => return Ok(()),
                 Err(Refusal::NotReady(obstacle)) => obstacle,
                 Err(refusal) => return Err(refusal.into()),
             };

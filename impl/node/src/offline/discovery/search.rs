@@ -12,16 +12,13 @@ use super::seat_file::{self, Stored};
 use crate::decisions::lifecycle::{Newcomer, Obstacle, Seat};
 use crate::interface::options::{Network, Options};
 use crate::messages::inquiry::{Inquiry, Sender};
-use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening};
+use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening, WARNING};
 use crate::runtime::error::NodeError;
-use crate::runtime::running_node::{check, directory};
+use crate::runtime::running_node::{check, check_listener, directory};
 use crate::threads::lock::Locked as _;
 
 /// The pause between two rounds.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
-
-/// The time before each warning. While servers start and elect a leader, obstacles are normal.
-const WARNING: Duration = Duration::from_secs(5);
 
 /// The time after which a server that has stopped calling no longer prevents a bootstrap. A member calls twice a second.
 const CALLER_LIFETIME: Duration = Duration::from_secs(30);
@@ -38,6 +35,7 @@ pub fn find_seat(
     gives_up: &dyn Fn() -> bool,
 ) -> Result<Seat, LifecycleError> {
     check(options)?;
+    check_listener(options, network)?;
     let directory = directory(options)?;
     let _lock = seat_file::lock(&*directory)?;
     let id = match seat_file::open(&directory, &options.cluster, rand::random())? {
@@ -99,12 +97,12 @@ impl Search {
     }
 
     async fn round(&self, has_listened: bool) -> Result<Seat, Obstacle> {
-        let confirms = self.newcomer.locked().seeks_confirmation();
-        let sender = if confirms { Sender::Confirming } else { Sender::Anonymous };
-        let mut inquirer = Inquirer::new(&self.connector, Inquiry::new(&self.cluster, sender));
         self.calls.locked().retain(|_, time| time.elapsed() < CALLER_LIFETIME);
         self.newcomer.locked().retain_callers(|it| self.calls.locked().contains_key(it));
         self.newcomer.locked().begin_round();
+        let confirms = self.newcomer.locked().seeks_confirmation();
+        let sender = if confirms { Sender::Confirming } else { Sender::Anonymous };
+        let mut inquirer = Inquirer::new(&self.connector, Inquiry::new(&self.cluster, sender));
         loop {
             inquirer.ask(self.newcomer.locked().unanswered(), |_| None);
             match inquirer.next().await {
@@ -128,7 +126,7 @@ impl Search {
                     let is_caller = newcomer.answer().callers().any(|it| *it == member.address);
                     self.calls.locked().extend(is_caller.then(|| (member.address, Instant::now())));
                 }
-                Sender::Bootstrap(founders) => newcomer.request_bootstrap(founders),
+                Sender::Bootstrap(ids) => newcomer.request_bootstrap(ids),
                 Sender::Confirming => newcomer.confirm(),
                 Sender::Anonymous | Sender::Peer(_) => {}
             }

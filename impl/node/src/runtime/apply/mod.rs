@@ -3,4 +3,5 @@
 pub mod applier;
 pub(crate) mod failed_entry;
 pub(crate) mod fuse;
+pub(crate) mod session_snapshot;
 pub(crate) mod sessions;

@@ -5,30 +5,33 @@
 //! the log, but the answers do not. So they are written into a file before each sync. A crash can lose the answers to
 //! commands that the state made durable by itself, and never the knowledge that they were applied.
 //!
-//! A snapshot is the table, the answers, and the bytes of the inner state. The first two are [`checksummed`].
+//! Beside the answer to a command with an idempotency key is a hash of that command, which tells a retry from another command
+//! with the same key. It changes only an answer, so servers need not agree on it.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::sync::Arc;
 
 use raft_core::{Bytes, Entry, Index, Log, Payload};
-use serde::de::DeserializeOwned;
+use xxhash_rust::xxh3::xxh3_64;
 
-use crate::decisions::session_table::{Admission, Table};
+use super::session_snapshot::{self, Restored, View, open_inner};
+use crate::decisions::session_table::Table;
 use crate::messages::envelope::{
-    asks_for_index, open_entry, tag, with_index, without_answer, wrap_answer,
+    Client, Envelope, Verdict, asks_for_index, open_entry, reused, tag, with_index, without_answer,
+    wrap_answer,
 };
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{checksummed, shortage};
 use crate::types::{
-    EntryRef, Order, Preparation, QueueMap, Reopen, SnapshotName, SnapshotView, StateMachine,
+    EntryRef, Preparation, QueueMap, Reopen, SnapshotName, SnapshotView, StateMachine,
     StateMachineError,
 };
 
-/// The number of [names](crate::Name) that a cluster remembers, so that it does not apply their commands again. A client
-/// with numbers counts once. There is as much room again for the commands without a name that are under way.
+/// The number of string [keys](crate::Name), and of clients with sequence numbers, that a cluster remembers beyond their
+/// [lifetime](crate::Bounds::key_lifetime). There is as much room for the commands without a key that are in flight.
 pub const REMEMBERED: usize = 100_000;
 
 /// The bytes of answers that a server remembers at most.
@@ -41,6 +44,8 @@ const ANSWERS_FILE: &str = "answers";
 #[derive(Clone, Debug, Default, Hash)]
 struct Answers {
     by_index: QueueMap<Bytes>,
+    /// The hashes of the commands with keys. They stay when a large answer is forgotten.
+    hashes: QueueMap<u64>,
     bytes: usize,
     /// The bytes beyond which the oldest are forgotten.
     limit: usize,
@@ -57,24 +62,42 @@ impl Answers {
         while self.bytes > self.limit
             && let Some((oldest, _)) = self.by_index.first()
         {
-            self.remove(Index(oldest));
+            self.forget(Index(oldest));
         }
     }
 
-    fn remove(&mut self, index: Index) {
+    fn forget(&mut self, index: Index) {
         self.bytes -= self.by_index.remove(index.0).map_or(0, |answer| answer.as_slice().len());
     }
 
-    /// Returns those of the known answers that a table needs.
-    fn of(table: &Table, mut known: BTreeMap<Index, Bytes>, limit: usize) -> Answers {
+    /// Returns the known answers and hashes that the restored table needs.
+    fn of(Restored { table, answers: known, hashes }: &mut Restored, limit: usize) -> Answers {
         let mut answers = Answers { limit, ..Answers::default() };
-        let needed: BTreeMap<_, _> =
-            table.indexes().filter_map(|index| known.remove_entry(&index)).collect();
-        for (index, answer) in needed {
-            answers.insert(index, answer);
+        let mut needed: Vec<_> = table.indexes().collect();
+        needed.sort_unstable();
+        for index in needed {
+            if let Some(answer) = known.remove(&index) {
+                answers.insert(index, answer);
+            }
+            if let Some(hash) = hashes.get(&index) {
+                answers.hashes.insert(index.0, *hash);
+            }
         }
         answers
     }
+}
+
+/// What the table has decided about a command.
+struct Admitted {
+    verdict: Verdict,
+    /// The hash of the command, if it has a key.
+    hash: Option<u64>,
+    is_strict: bool,
+    wants_index: bool,
+}
+
+fn hash_if_keyed(envelope: &Envelope, command: &[u8]) -> Option<u64> {
+    matches!(envelope.client, Client::Named(_)).then(|| xxh3_64(command))
 }
 
 /// A state machine that passes each command on once.
@@ -108,23 +131,24 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
         log: &Log,
     ) -> Result<Self, StateMachineError> {
         let (base, applied) = (log.base().index, inner.applied());
-        let (mut table, mut known) = (Table::default(), BTreeMap::new());
+        let mut restored = Restored::default();
         if base > Index::ZERO && applied >= base {
-            let mut data = snapshots.read(SnapshotName::of(log.snapshot())?)?;
-            (table, known) = (read_part(&mut data)?, read_part(&mut data)?);
+            let name = SnapshotName::of(log.snapshot())?;
+            restored = session_snapshot::read(&mut snapshots.read(name)?)?;
         }
         for (index, entry) in (base.0 + 1..=applied.0).map(Index).zip(log.entries()) {
-            if let Some((envelope, _)) = open_entry(index, entry)?
-                && table.admit(index, envelope, remembered, &mut Vec::new()) != Admission::New
-            {
+            let Some((envelope, command)) = open_entry(index, entry)? else { continue };
+            restored.hashes.extend(hash_if_keyed(&envelope, command).map(|it| (index, it)));
+            if restored.table.admit(index, envelope, remembered, &mut Vec::new()) != Verdict::New {
                 inner.note_retry(index);
             }
         }
         let file = read_file(&*directory, ANSWERS_FILE, 2 * ANSWER_BYTES as u64)?;
         // Without this file, answers are lost and nothing is wrong.
-        known.extend(read_part::<BTreeMap<Index, Bytes>>(&mut &*file).unwrap_or_default());
-        let answers = Answers::of(&table, known, ANSWER_BYTES);
-        Ok(Sessions { inner, table, answers, remembered, directory })
+        let saved: BTreeMap<Index, Bytes> = checksummed::read(&mut &*file, "").unwrap_or_default();
+        restored.answers.extend(saved);
+        let answers = Answers::of(&mut restored, ANSWER_BYTES);
+        Ok(Sessions { inner, table: restored.table, answers, remembered, directory })
     }
 
     pub(crate) fn limit_answers(mut self, bytes: usize) -> Self {
@@ -139,40 +163,43 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
     }
 
     fn restore_sessions(&mut self, data: &mut dyn Read) -> io::Result<()> {
-        self.table = read_part(data)?;
-        self.answers = Answers::of(&self.table, read_part(data)?, self.answers.limit);
+        let mut restored = session_snapshot::read(data)?;
+        self.answers = Answers::of(&mut restored, self.answers.limit);
+        self.table = restored.table;
         Ok(())
     }
 
-    /// Returns the answer to an entry. The answers that its admission has `released` go first, so that they push out
+    /// Returns the answer to a command. The answers that its admission has `released` go first, so that they push out
     /// no other, and what is remembered does not depend on how the log is cut into batches.
-    fn answer(
-        &mut self,
-        index: Index,
-        admission: Option<Admission>,
-        released: &[Index],
-        inner: Bytes,
-    ) -> Bytes {
+    fn answer(&mut self, index: Index, it: &Admitted, released: &[Index], inner: Bytes) -> Bytes {
         for index in released {
-            self.answers.remove(*index);
+            self.answers.forget(*index);
+            self.answers.hashes.remove(index.0);
         }
-        match admission {
-            None => inner,
-            Some(Admission::New) => {
+        let (applied_at, answer) = match it.verdict {
+            Verdict::New => {
                 let answer = wrap_answer(inner);
                 // A session that outgrows the table ends with its own command.
                 if !released.contains(&index) {
                     self.answers.insert(index, answer.clone());
+                    it.hash.inspect(|hash| self.answers.hashes.insert(index.0, *hash));
                 }
-                answer
+                (index, answer)
             }
-            Some(Admission::Repeated(first)) => {
+            Verdict::Repeated(first) => {
                 let known = self.answers.by_index.get(first.0).cloned();
-                known.unwrap_or_else(|| without_answer(tag::LOST))
+                let answer = known.unwrap_or_else(|| without_answer(tag::LOST));
+                let first_hash = self.answers.hashes.get(first.0).copied();
+                if it.is_strict && first_hash.is_some() && first_hash != it.hash {
+                    return reused(first, &answer);
+                }
+                (first, answer)
             }
-            Some(Admission::Overtaken) => without_answer(tag::OVERTAKEN),
-            Some(Admission::Forgotten) => without_answer(tag::FORGOTTEN),
-        }
+            Verdict::Overtaken => return without_answer(tag::OVERTAKEN),
+            Verdict::Forgotten => return without_answer(tag::FORGOTTEN),
+            Verdict::Full => return without_answer(tag::FULL),
+        };
+        if it.wants_index { with_index(applied_at, &answer) } else { answer }
     }
 }
 
@@ -191,39 +218,32 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
         let (mut admissions, mut released) = (Vec::with_capacity(entries.len()), Vec::new());
         for (index, entry) in indexes().zip(entries) {
             let released_before = released.len();
-            let (admission, command) = match open_entry(index, entry)? {
-                None => (None, None),
-                Some((envelope, command)) => {
-                    match self.table.admit(index, envelope, self.remembered, &mut released) {
-                        Admission::New => (Some(Admission::New), Some(command)),
-                        other => (Some(other), None),
-                    }
-                }
+            let Some((envelope, command)) = open_entry(index, entry)? else {
+                admissions.push(None);
+                passed.push(EntryRef { entry, command: None, is_strict: false });
+                continue;
             };
-            admissions.push((admission, released_before..released.len()));
-            passed.push(EntryRef { entry, command });
+            let (hash, is_strict) = (hash_if_keyed(&envelope, command), envelope.is_strict);
+            let verdict = self.table.admit(index, envelope, self.remembered, &mut released);
+            let admitted = Admitted { verdict, hash, is_strict, wants_index: wants_index(entry) };
+            admissions.push(Some((admitted, released_before..released.len())));
+            let command = (verdict == Verdict::New).then_some(command);
+            passed.push(EntryRef { entry, command, is_strict });
         }
-        let answers = self.inner.apply_borrowed(first, &passed)?;
+        let mut answers = self.inner.apply_borrowed(first, &passed)?;
         // A wrong number of answers stays wrong, for the applier to report.
-        let admissions = admissions.into_iter().chain(std::iter::repeat((None, 0..0)));
-        Ok(indexes()
-            .zip(admissions)
-            .zip(answers)
-            .enumerate()
-            .map(|(place, ((index, (admission, own)), inner))| {
-                let answer = self.answer(index, admission, &released[own], inner);
-                match admission.filter(|_| wants_index(&entries[place])) {
-                    Some(Admission::New) => with_index(index, &answer),
-                    Some(Admission::Repeated(first)) => with_index(first, &answer),
-                    _ => answer,
-                }
-            })
-            .collect())
+        for ((index, admission), answer) in indexes().zip(admissions).zip(&mut answers) {
+            if let Some((admitted, own)) = admission {
+                *answer = self.answer(index, &admitted, &released[own], answer.clone());
+            }
+        }
+        Ok(answers)
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let (table, answers) = (checksummed::encode(&self.table)?, self.answers.by_index.clone());
-        Ok(Box::new(View { table, answers, inner: self.inner.snapshot()? }))
+        let mut view = View::new(&self.table, self.inner.snapshot()?)?;
+        (view.answers, view.hashes) = (self.answers.by_index.clone(), self.answers.hashes.clone());
+        Ok(Box::new(view))
     }
 
     fn prepare_snapshot(&self) -> Option<Preparation> {
@@ -231,8 +251,7 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
     }
 
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let (table, answers) = (checksummed::encode(&self.table)?, QueueMap::default());
-        Ok(Box::new(View { table, answers, inner: self.inner.view_for_digest()? }))
+        Ok(Box::new(View::new(&self.table, self.inner.view_for_digest()?)?))
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
@@ -255,66 +274,4 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
         drop(optional);
         self.inner.sync()
     }
-}
-
-/// Returns a view of a state that no client has written to yet.
-pub(crate) fn with_empty_sessions(inner: Box<dyn SnapshotView>) -> io::Result<impl SnapshotView> {
-    Ok(View { table: checksummed::encode(&Table::default())?, answers: QueueMap::default(), inner })
-}
-
-struct View {
-    table: Vec<u8>,
-    answers: QueueMap<Bytes>,
-    inner: Box<dyn SnapshotView>,
-}
-
-impl View {
-    fn write_sessions(&self, out: &mut dyn Write) -> io::Result<()> {
-        out.write_all(&self.table)?;
-        out.write_all(&checksummed::encode(&self.answers)?)
-    }
-}
-
-impl SnapshotView for View {
-    fn index(&self) -> Index {
-        self.inner.index()
-    }
-
-    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        self.write_sessions(out)?;
-        self.inner.write_to(out)
-    }
-
-    fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        self.write_sessions(out)?;
-        self.inner.write_unverified(out)
-    }
-
-    fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
-        self.inner.verify_stored(&|| open_inner(open))
-    }
-
-    /// Leaves out the answers, which a server may have lost.
-    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        out.write_all(&self.table)?;
-        self.inner.write_canonical(out)
-    }
-
-    fn order(&self) -> Order {
-        self.inner.order()
-    }
-}
-
-/// Opens a snapshot at the bytes of the inner state.
-fn open_inner(open: Reopen<'_>) -> io::Result<Box<dyn Read>> {
-    let mut data = open()?;
-    let (_table, _answers): ((), ()) = (read_part(&mut data)?, read_part(&mut data)?);
-    Ok(data)
-}
-
-fn read_part<T: DeserializeOwned>(data: &mut dyn Read) -> io::Result<T> {
-    checksummed::read(
-        data,
-        "the client sessions in the snapshot are corrupt, or were written by another application",
-    )
 }

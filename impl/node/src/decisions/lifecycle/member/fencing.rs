@@ -23,12 +23,7 @@ impl Member {
     }
 
     /// Returns the fence for an empty initial member, if the answer from an address shows that its id was used before.
-    pub(in super::super) fn reused_id(
-        &self,
-        node: &NodeView,
-        address: &str,
-        report: &Report,
-    ) -> Option<Fence> {
+    fn reused_id(&self, node: &NodeView, address: &str, report: &Report) -> Option<Fence> {
         let (witness, was_removed) = (address, report.has_removed_asker);
         (self.may_reuse_id(node) && self.has_reused_id(&self.profile(node), report))
             .then(|| Fence::ReusedId { witness: witness.to_owned(), was_removed })

@@ -102,16 +102,10 @@ fn a_neighbour_at_a_seed_fences_no_server_that_has_entries_of_its_own() {
 }
 
 #[test]
-fn a_wiped_member_is_not_recovered_while_a_server_with_data_answers_behind_nat() {
-    let survivor = Server::survivor(EAST);
-    let answer = survivor.member.answer(&survivor.node, None);
-    let refusal = |server: Server| {
-        let ask = |_| [("public-3".to_owned(), answer.clone())].into();
-        recover(&server.member, &server.node, ask).err()
-    };
-    let fence = Fence::ReusedId { witness: "public-3".to_owned(), was_removed: false };
-    assert_eq!(refusal(Server::new(1, WEST, 200, Index::ZERO)), Some(Refusal::Fenced(fence)));
-    assert_eq!(refusal(Server::new(1, WEST, 100, Index::ZERO)), None, "it has kept its disk");
+fn a_server_with_an_empty_log_is_not_recovered() {
+    let server = Server::new(1, WEST, 200, Index::ZERO);
+    let refusal = recover(&server.member, &server.node, |_| [].into()).err();
+    assert_eq!(refusal, Some(Refusal::EmptyLog));
 }
 
 #[test]
