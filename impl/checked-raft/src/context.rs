@@ -9,7 +9,7 @@ use raft_node::storage::directory::Directory;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::encoding::{decode, encode_answer};
+use crate::encoding::{decode_command, encode_answer};
 use crate::memory_machine::{POISONED, Rules};
 use crate::replicated::{Opened, Replicated};
 
@@ -104,6 +104,7 @@ impl<S: StateWithContext> Replicated for InMemory<S> {
 
     const VERSION: u32 = S::VERSION;
     const READ_EXCLUDES_APPLY: bool = true;
+    const CHECKS_COMMANDS: bool = true;
 
     fn read(reader: &Self, query: S::Query) -> Result<S::Reply, StateMachineError> {
         Ok(reader.state.read().map_err(|_| POISONED)?.query(&reader.context, query))
@@ -130,8 +131,12 @@ impl<S: StateWithContext> OpenWith for InMemory<S> {
         let (for_commands, for_snapshots) = (context.clone(), context.clone());
         let rules = Rules::<S> {
             version: S::VERSION,
-            apply: Box::new(move |state, index, command| {
-                Ok(encode_answer(&state.apply(&for_commands, index, decode(command)?)))
+            apply: Box::new(move |state, index, command, is_strict| {
+                Ok(encode_answer(&state.apply(
+                    &for_commands,
+                    index,
+                    decode_command(command, is_strict)?,
+                )))
             }),
             frozen_view: S::frozen_view,
             restored: Box::new(move |state| state.restored(&for_snapshots)),

@@ -15,8 +15,8 @@ use crate::memory_view::{Content, Value, View, restore, restore_stored};
 /// A panic has poisoned the lock, and the state may show half a command.
 pub(crate) const POISONED: &str = "`apply` panicked on a command; the server is stopping";
 
-/// Applies the bytes of a command at an index, and returns those of the answer.
-type Apply<S> = dyn Fn(&mut S, Index, &[u8]) -> Result<Bytes, EncodingError> + Send;
+/// Applies the bytes of a command at an index, strictly or not, and returns those of the answer.
+type Apply<S> = dyn Fn(&mut S, Index, &[u8], bool) -> Result<Bytes, EncodingError> + Send;
 
 /// The program's part of the state machine.
 pub(crate) struct Rules<S> {
@@ -92,7 +92,9 @@ impl<S: Value> StateMachine for Machine<S> {
         for entry in entries {
             announce_entry(self.applied.next());
             answers.push(match entry.command {
-                Some(command) => (self.rules.apply)(&mut state, self.applied.next(), command)?,
+                Some(command) => {
+                    (self.rules.apply)(&mut state, self.applied.next(), command, entry.is_strict)?
+                }
                 None => nothing.clone(),
             });
             self.applied = self.applied.next();
@@ -158,7 +160,7 @@ mod tests {
     fn machine(mib: usize, end: &str) -> (Box<dyn StateMachine>, Arc<RwLock<Texts>>) {
         let rules = Rules {
             version: 0,
-            apply: Box::new(|_, _, _| Ok(Bytes::empty())),
+            apply: Box::new(|_, _, _, _| Ok(Bytes::empty())),
             frozen_view: |_| None,
             restored: Box::new(|_| {}),
         };

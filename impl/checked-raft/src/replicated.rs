@@ -33,6 +33,10 @@ pub trait Replicated: 'static {
     #[doc(hidden)]
     const READ_EXCLUDES_APPLY: bool = false;
 
+    /// Whether the state machine checks that it reads each command exactly. Otherwise the library decodes it once more for that.
+    #[doc(hidden)]
+    const CHECKS_COMMANDS: bool = false;
+
     /// Opens the state in a dedicated directory, which is empty on the first start. The server already holds the lock
     /// on its data.
     ///

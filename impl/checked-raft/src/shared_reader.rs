@@ -10,7 +10,7 @@ use raft_node::{
     announce_entry,
 };
 
-use crate::encoding::check_command;
+use crate::encoding::decode_command;
 use crate::feed::Feed;
 use crate::read_gate::ReadGate;
 use crate::replicated::Replicated;
@@ -74,10 +74,10 @@ impl<S: Replicated> StateMachine for Tied<S> {
         first: Index,
         entries: &[EntryRef<'_>],
     ) -> Result<Vec<Bytes>, StateMachineError> {
-        // Here, because an on-disk state decodes its commands itself.
-        for (index, entry) in (first.0..).map(Index).zip(entries) {
+        for (index, entry) in (first.0..).map(Index).zip(entries).filter(|_| !S::CHECKS_COMMANDS) {
             if let Some(command) = entry.command.filter(|_| entry.is_strict) {
-                check_command::<S::Command>(command).inspect_err(|_| announce_entry(index))?;
+                decode_command::<S::Command>(command, true)
+                    .inspect_err(|_| announce_entry(index))?;
             }
         }
         let answers = self.shared.gate.write(|| self.inner.apply_borrowed(first, entries))?;

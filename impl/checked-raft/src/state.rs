@@ -8,7 +8,7 @@ use raft_node::{StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::encoding::{decode, encode_answer};
+use crate::encoding::{decode_command, encode_answer};
 use crate::memory_machine::{POISONED, Rules};
 use crate::replicated::Replicated;
 
@@ -77,13 +77,16 @@ impl<S: State> Replicated for S {
 
     const VERSION: u32 = <S as State>::VERSION;
     const READ_EXCLUDES_APPLY: bool = true;
+    const CHECKS_COMMANDS: bool = true;
 
     fn open(
         _: Arc<dyn Directory>,
     ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError> {
         let rules = Rules::<S> {
             version: <S as State>::VERSION,
-            apply: Box::new(|state, _, command| Ok(encode_answer(&state.apply(decode(command)?)))),
+            apply: Box::new(|state, _, command, is_strict| {
+                Ok(encode_answer(&state.apply(decode_command(command, is_strict)?)))
+            }),
             frozen_view: S::frozen_view,
             restored: Box::new(|_| ()),
         };

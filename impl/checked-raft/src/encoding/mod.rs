@@ -103,14 +103,17 @@ fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -
     Ok(written.bytes[..].into())
 }
 
-/// Checks that this program reads a command in its normal form as the program did that wrote it.
+/// Deserializes a command. If it `is_strict`, it is in its normal form, and this program must read it as the one did that wrote it.
 ///
 /// The version gate sees only the names that serde shows. This also catches a conversion that takes a new value for an old one.
-pub(crate) fn check_command<T: Serialize + DeserializeOwned>(
+pub(crate) fn decode_command<T: Serialize + DeserializeOwned>(
     bytes: &[u8],
-) -> Result<(), EncodingError> {
+    is_strict: bool,
+) -> Result<T, EncodingError> {
     let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
-    check_exact(bytes, &read.value, read.doubt).map_err(Error::reading::<T>)
+    let check = if is_strict { check_exact } else { check_schema };
+    check(bytes, &read.value, read.doubt).map_err(Error::reading::<T>)?;
+    Ok(read.value)
 }
 
 /// Deserializes bytes produced by [`encode`].
@@ -120,9 +123,7 @@ pub(crate) fn check_command<T: Serialize + DeserializeOwned>(
 /// Fails if the bytes do not match the type, or are nested too deeply for the stack. An unknown field or variant is also
 /// an error, even with `#[serde(other)]`: a server that ignored it would diverge from the servers that know it.
 pub fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
-    let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
-    check_schema(bytes, &read.value, read.doubt).map_err(Error::reading::<T>)?;
-    Ok(read.value)
+    decode_command(bytes, false)
 }
 
 /// Reads an answer. A later version may have added fields, which are skipped.

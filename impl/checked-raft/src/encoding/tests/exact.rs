@@ -34,9 +34,9 @@ fn applies<T: Serialize + DeserializeOwned>(json: &str) -> bool {
     let value: Value = serde_json::from_str(json).unwrap();
     let bytes = [encode(&value), encode(&Tagged::Set { value: &value }), encode(&[(1, &value); 3])];
     let [plain, tagged, listed] = bytes.map(Result::unwrap);
-    let is_applied = check_command::<T>(plain.as_slice()).is_ok();
-    assert_eq!(check_command::<Tagged<T>>(tagged.as_slice()).is_ok(), is_applied);
-    assert_eq!(check_command::<Vec<(u8, T)>>(listed.as_slice()).is_ok(), is_applied);
+    let is_applied = decode_command::<T>(plain.as_slice(), true).map(drop).is_ok();
+    assert_eq!(decode_command::<Tagged<T>>(tagged.as_slice(), true).map(drop).is_ok(), is_applied);
+    assert_eq!(decode_command::<Vec<(u8, T)>>(listed.as_slice(), true).is_ok(), is_applied);
     is_applied
 }
 

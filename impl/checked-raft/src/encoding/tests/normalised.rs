@@ -55,7 +55,7 @@ fn assert_normalised<T: Serialize + DeserializeOwned + Send + Sync>(value: T) {
     let state = Tagged::Set { value };
     assert!(!is_stored(&state));
     let command = encode_command(state).unwrap();
-    check_command::<Tagged<T>>(command.as_slice()).unwrap();
+    decode_command::<Tagged<T>>(command.as_slice(), true).unwrap();
     assert!(is_stored(&decode::<Tagged<T>>(command.as_slice()).unwrap()));
 }
 
