@@ -109,7 +109,7 @@ impl Replica {
 
     pub(super) fn successor(&self, now: Duration) -> Option<(NodeId, Fitness)> {
         let since = now.saturating_sub(self.elections.timers().longest_election());
-        successor(now, &self.cx, &self.followers, since)
+        successor(now, &self.cx, &self.followers, &self.former_leaders, since)
     }
 
     /// Transfers the leadership if another server would serve the clients better.
@@ -117,9 +117,10 @@ impl Replica {
         let Some(to) = self.successor(now).filter(|_| self.transfers.may_attempt(now)) else {
             return;
         };
-        let (speed, is_slow) = (self.speed(now), self.leader_speed.is_too_slow());
+        let may_be_faster = !self.former_leaders.has_lately_lost(now, to.0);
+        let (speed, is_slow) = (self.speed(now), may_be_faster && self.leader_speed.is_too_slow());
         // A burst of large commands fills the backlog of any leader, so that alone starts no transfer.
-        let is_outrun = self.applying.is_outrun(now, &self.cx, to.0);
+        let is_outrun = may_be_faster && self.applying.is_outrun(now, &self.cx, to.0);
         let incumbent = Incumbent {
             cannot_serve: self.cannot_serve(now),
             fitness: self.fitness(now, is_outrun),

@@ -18,6 +18,7 @@ use super::disk_space::{self, DiskSpace};
 use super::effect::{ReplicaEffect, TransferId};
 use super::elections::PASSED_OVER;
 use super::followers::Followers;
+use super::former_leaders::FormerLeaders;
 use super::log_size::bytes_between;
 use crate::messages::server_health::{Fitness, ServerHealth};
 use crate::metrics::count_transfer;
@@ -27,11 +28,12 @@ use crate::types::TransferError;
 const MAX_WAITING: usize = 64;
 
 /// Returns the voter that should take over: the fittest that has answered `since` a time, then the one with space for the
-/// largest commands, and then the one that has least to fetch and to apply.
+/// largest commands, then one that has not lately lost the leadership, and then the one that has least to fetch and to apply.
 pub(super) fn successor(
     now: Duration,
     cx: &Context,
     followers: &Followers,
+    former: &FormerLeaders,
     since: Duration,
 ) -> Option<(NodeId, Fitness)> {
     let node = cx.node();
@@ -49,7 +51,8 @@ pub(super) fn successor(
             reported.copied().unwrap_or_default();
         let tightness = space.map_or(0, |(it, _)| disk_space::tightness(it));
         let lacks = bytes_between(&node.log, matched, node.log.last_index());
-        (Reverse(fitness.min(seen)), tightness, lacks.saturating_add(backlog_bytes), id)
+        let has_lost = former.has_lately_lost(now, id);
+        (Reverse(fitness.min(seen)), tightness, has_lost, lacks.saturating_add(backlog_bytes), id)
     };
     let can = |id| node.membership.voters.contains(&id) && followers.has_answered(id, since);
     let (Reverse(fitness), .., id) = cx.followers().filter(|(id, _)| can(*id)).map(rank).min()?;

@@ -17,6 +17,7 @@ mod disk_speed;
 pub mod effect;
 mod elections;
 mod followers;
+mod former_leaders;
 pub(crate) mod health;
 mod job_times;
 mod leader_speed;
@@ -56,6 +57,7 @@ use effect::{IdleWorkers, ReplicaEffect};
 use elections::Elections;
 pub use elections::PASSED_OVER;
 use followers::Followers;
+use former_leaders::FormerLeaders;
 use job_times::{JobTimes, write_job};
 use leader_speed::LeaderSpeed;
 use leadership_transfer::Transfers;
@@ -93,6 +95,7 @@ pub struct Replica {
     member_changes: MemberChanges,
     transfers: Transfers,
     leader_speed: LeaderSpeed,
+    former_leaders: FormerLeaders,
     followers: Followers,
     disk: JobTimes,
     space: DiskSpace,
@@ -129,6 +132,7 @@ impl Replica {
             member_changes: MemberChanges::default(),
             transfers: Transfers::default(),
             leader_speed: LeaderSpeed::default(),
+            former_leaders: FormerLeaders::default(),
             followers: Followers::default(),
             disk: JobTimes::default(),
             space: DiskSpace::default(),
@@ -159,6 +163,7 @@ impl Replica {
         self.member_changes.assert_invariants(&self.requests);
         self.transfers.assert_invariants(&self.cx);
         self.leader_speed.assert_invariants();
+        self.former_leaders.assert_invariants();
         self.followers.assert_invariants();
         self.space.assert_invariants(&self.cx);
         self.applying.assert_invariants(&self.cx);
@@ -254,6 +259,9 @@ impl Replica {
         }
         if self.cx.stepper.take_timer_reset() {
             self.elections.reset(now, &self.cx);
+        }
+        if let Some(leader) = self.cx.node().known_leader() {
+            self.former_leaders.note_leader(now, self.cx.node().current_term, leader);
         }
         self.transfers.conclude(now, &self.cx);
         self.member_changes.conclude(&self.cx, self.is_handing_over());
