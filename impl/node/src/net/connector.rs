@@ -156,7 +156,10 @@ impl Port {
             }
             Port::Program(mut streams) => Box::pin(async move {
                 while let Some(incoming) = streams.recv().await {
-                    tokio::spawn(greeting(within(GREETING, answer(incoming))));
+                    tokio::spawn(greeting(
+                        incoming.place.clone(),
+                        within(GREETING, answer(incoming)),
+                    ));
                 }
             }),
         };
@@ -170,7 +173,7 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
     naming: Naming,
     answer: impl Fn(Incoming) -> F + Clone + Send + 'static,
 ) {
-    let places = Places::new();
+    let places = Places::default();
     loop {
         let (stream, from) = match socket.accept().await {
             Ok(accepted) => accepted,
@@ -181,8 +184,8 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
                 continue;
             }
         };
-        let Some(place) = places.take() else { continue };
-        let (security, answer) = (security.clone(), answer.clone());
+        let place = places.take();
+        let (security, answer, own_place) = (security.clone(), answer.clone(), place.clone());
         let opening = async move {
             stream.set_nodelay(true)?;
             let arrivals = Arrivals::default();
@@ -197,7 +200,7 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
             Incoming::read(stream, arrivals, credentials, Some(from.ip().to_canonical()), place)
                 .await
         };
-        tokio::spawn(greeting(async move {
+        tokio::spawn(greeting(own_place, async move {
             let incoming = within(GREETING, opening).await?;
             within(GREETING, answer(incoming)).await
         }));

@@ -1,9 +1,10 @@
 //! A connection that another server has opened, up to its first frame.
 
+use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::Mutex;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::watch;
 use tracing::{debug, warn};
 
 use super::progress::Arrivals;
@@ -13,8 +14,9 @@ use super::{Connection, MAX_GREETING, NetError};
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::messages::wire::{Frame, Hello, WireError};
 use crate::metrics::rejected_frame;
+use crate::threads::lock::Locked as _;
 
-/// The maximum number of connections that may be in their greeting at once. Further connections are closed.
+/// The maximum number of connections that may be in their greeting at once.
 pub(super) const GREETINGS: usize = 256;
 
 /// What is known of the other end, apart from its own claims.
@@ -45,7 +47,7 @@ pub(crate) struct Incoming {
     pub(super) arrivals: Arrivals,
     pub(super) credentials: Credentials,
     pub(super) ip: Option<IpAddr>,
-    _place: OwnedSemaphorePermit,
+    pub(super) place: Place,
 }
 
 impl Incoming {
@@ -54,7 +56,7 @@ impl Incoming {
         arrivals: Arrivals,
         credentials: Credentials,
         ip: Option<IpAddr>,
-        place: OwnedSemaphorePermit,
+        place: Place,
     ) -> Result<Incoming, NetError> {
         let mut connection = Connection::new(stream);
         let opening = match connection.receive(MAX_GREETING).await {
@@ -73,7 +75,7 @@ impl Incoming {
             }
             Err(error) => return Err(error),
         };
-        Ok(Incoming { opening, connection, arrivals, credentials, ip, _place: place })
+        Ok(Incoming { opening, connection, arrivals, credentials, ip, place })
     }
 
     /// Returns who has sent an inquiry to `cluster`. With TLS, only the holder of a certificate is believed.
@@ -114,24 +116,36 @@ impl Incoming {
     }
 }
 
-/// The places for connections that are in their greeting.
-pub(super) struct Places(Arc<Semaphore>);
+/// The places for connections that are in their greeting. The oldest is first.
+#[derive(Default)]
+pub(super) struct Places(Mutex<VecDeque<watch::Sender<()>>>);
+
+/// A place is free again when all of its clones are dropped.
+#[derive(Clone)]
+pub(super) struct Place(watch::Receiver<()>);
 
 impl Places {
-    pub(super) fn new() -> Places {
-        Places(Arc::new(Semaphore::new(GREETINGS)))
-    }
-
-    pub(super) fn take(&self) -> Option<OwnedSemaphorePermit> {
-        let place = self.0.clone().try_acquire_owned();
-        place.inspect_err(|_| rejected_frame("too_many_connections").increment(1)).ok()
+    /// If all places are taken, the oldest greeting gives way. A server greets within a few round trips, so it gets through
+    /// while silent connections fill them.
+    pub(super) fn take(&self) -> Place {
+        let (mut taken, (sender, place)) = (self.0.locked(), watch::channel(()));
+        taken.retain(|it| !it.is_closed());
+        if taken.len() >= GREETINGS {
+            taken.pop_front();
+        }
+        taken.push_back(sender);
+        Place(place)
     }
 }
 
-/// Runs a part of a greeting, and counts a failure.
-pub(super) async fn greeting(part: impl Future<Output = Result<(), NetError>>) {
-    if let Err(error) = part.await {
-        rejected_frame(error.label()).increment(1);
-        debug!(%error, "rejected an incoming connection");
+/// Runs a part of a greeting while it has its place, and counts a failure.
+pub(super) async fn greeting(mut place: Place, part: impl Future<Output = Result<(), NetError>>) {
+    tokio::select! {
+        biased;
+        result = part => if let Err(error) = result {
+            rejected_frame(error.label()).increment(1);
+            debug!(%error, "rejected an incoming connection");
+        },
+        _ = place.0.changed() => rejected_frame("too_many_connections").increment(1),
     }
 }

@@ -553,3 +553,12 @@ async fn a_peer_that_stays_down_is_dialled_at_least_once_a_second() {
         tokio::time::timeout(Duration::from_secs(1), attempts.recv()).await.unwrap().unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_server_greets_while_silent_connections_fill_all_places() {
+    let (one, mut silent) = (One::listens(None), Vec::new());
+    for _ in 0..super::incoming::GREETINGS {
+        silent.push(tokio::net::TcpStream::connect(one.address).await.unwrap());
+    }
+    assert_eq!(one.greet(hello(TWO, 2), None).await, Ok(()));
+}

@@ -60,20 +60,21 @@ impl Transport {
             let dialling = dial(address);
             Box::pin(async { Ok(boxed(dialling.await?)) })
         });
-        let (runtime, places) = (Handle::current(), Places::new());
+        let (runtime, places) = (Handle::current(), Places::default());
         Transport(Arc::new(Shared { dial, runtime, places, listeners: Mutex::default() }))
     }
 
     /// Accepts an incoming stream from another server, and returns immediately.
     ///
     /// The stream is routed to the service named in its handshake. It is closed if that service is not running, if no
-    /// handshake arrives within 3 s, or if 256 other handshakes are in progress.
+    /// handshake arrives within 3 s, or if 256 later handshakes are in progress.
     pub fn accept(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static, peer: Peer) {
         self.route(boxed(stream), peer);
     }
 
     fn route(&self, stream: Box<dyn Stream>, peer: Peer) {
-        let (Some(place), shared) = (self.0.places.take(), self.0.clone()) else { return };
+        let (place, shared) = (self.0.places.take(), self.0.clone());
+        let own_place = place.clone();
         let routing = async move {
             let arrivals = Arrivals::default();
             let stream = Box::new(arrivals.watch(stream));
@@ -81,7 +82,7 @@ impl Transport {
                 Incoming::read(stream, arrivals, Credentials::Named(peer), None, place).await?;
             let listener = shared.listeners.locked().get(incoming.opening.cluster()).cloned();
             match (listener.filter(|it| !it.is_closed()), &incoming.opening) {
-                // The queue has room for all places, so this fails only if the service has just stopped.
+                // The queue has room for all places, so this fails only in a flood, or if the service has just stopped.
                 (Some(listener), _) => drop(listener.try_send(incoming)),
                 (None, Opening::Inquiry(_)) => {
                     incoming
@@ -97,7 +98,7 @@ impl Transport {
             }
             Ok::<(), NetError>(())
         };
-        self.0.runtime.spawn(greeting(within(GREETING, routing)));
+        self.0.runtime.spawn(greeting(own_place, within(GREETING, routing)));
     }
 
     /// Dials on the program's runtime: its code must not hold up the node, and the tasks of its connection pool must not
