@@ -121,6 +121,7 @@ features! {
         RollingRestart: "every server was drained, stopped and started",
         Transfer: "the leadership was transferred",
         SlowLink: "large commands and a snapshot crossed slow links",
+        SlowClients: "a write got past uploads that trickle",
         ReplaceServer: "a member was added and another removed",
         ReplaceDisk: "an empty server took the place of a member",
         MoveServer: "a member got a new address",
@@ -160,7 +161,7 @@ impl Feature {
             | F::FullLog
             | F::Poison
             | F::Import => target.is_service(),
-            F::StreamedWrites => !target.is_service(),
+            F::StreamedWrites | F::SlowClients => !target.is_service(),
             F::SelfHealing => target.uses_discovery(),
             F::OwnDatabase => target.is_service() && !target.is_in_memory(),
             F::Nat | F::ReuseId | F::ReinitFounders | F::WipeMajority => !target.uses_discovery(),

@@ -194,6 +194,8 @@ pub(crate) enum Request {
         operation: Operation,
         idempotency_key: Option<IdempotencyKey>,
     },
+    /// Fills the room for request bodies with uploads that trickle, and writes beside them.
+    WriteBesideTrickles,
     /// An append with a chunked body. A follower of raftd forwards it, instead of redirecting the client.
     StreamedAppend {
         key: String,

@@ -40,24 +40,30 @@ fn name(index: u64, contents: &str) -> String {
     format!("snapshot-{index}-1-{}-{:08x}", contents.len(), crc32fast::hash(contents.as_bytes()))
 }
 
-/// Returns the answers that start a snapshot at [`APPLIED`], and that name the latest complete one.
+/// Returns the answer that names the latest complete snapshot.
 fn offer(index: u64, contents: &str) -> Vec<Act> {
     let latest = json!({ "name": name(index, contents), "index": index, "bytes": contents.len() });
-    vec![answer("202 Accepted", &json!({ "index": APPLIED })), answer("200 OK", &latest)]
+    vec![answer("200 OK", &latest)]
+}
+
+/// Returns the answers of a server that has only an outdated snapshot, and starts one at an index.
+fn start_at(index: u64) -> Vec<Act> {
+    [offer(APPLIED - 2, "outdated"), vec![answer("202 Accepted", &json!({ "index": index }))]]
+        .concat()
 }
 
 fn parts(parts: &[&'static str]) -> Vec<Act> {
     parts.iter().map(|it| Act::Answer("200 OK", String::new(), it)).collect()
 }
 
-/// Returns the output of the command, and the files that it leaves under the name of a backup.
+/// Returns the output of the command, and the files that it leaves.
 async fn backup(script: &[Vec<Act>]) -> (Output, BTreeMap<String, String>) {
     let (server, home) = (Server::start(script.concat()), tempfile::tempdir().unwrap());
     let mut command = raftctl(&["--timeout", "10m", "--servers", &server.address.to_string()]);
     command.arg("backup").arg(home.path());
     let output = tokio::process::Command::from(command).output().await.unwrap();
     let files = home.path().read_dir().unwrap().map(Result::unwrap);
-    let files = files.filter(|it| it.path().extension().is_none()).map(|it| {
+    let files = files.map(|it| {
         (it.file_name().into_string().unwrap(), std::fs::read_to_string(it.path()).unwrap())
     });
     (output, files.collect())
@@ -76,7 +82,7 @@ async fn a_download_that_is_damaged_or_incomplete_is_not_kept() {
 #[tokio::test]
 async fn a_snapshot_that_is_outdated_or_is_replaced_during_the_download_gives_way_to_the_next() {
     let replaced = [offer(APPLIED, "earlier"), parts(&["ear"]), vec![not_found("no_snapshot")]];
-    for first in [offer(APPLIED - 1, "outdated"), replaced.concat()] {
+    for first in [start_at(APPLIED), replaced.concat()] {
         let script =
             [read_barrier(1, 1), first, offer(APPLIED + 1, "later"), parts(&["la", "ter", ""])];
         let (output, files) = backup(&script).await;
@@ -87,9 +93,8 @@ async fn a_snapshot_that_is_outdated_or_is_replaced_during_the_download_gives_wa
 
 #[tokio::test]
 async fn a_server_that_may_lack_acknowledged_writes_gives_no_backup() {
-    let restarted = vec![answer("202 Accepted", &json!({ "index": APPLIED - 1 }))];
     for (script, reason) in [
-        (vec![read_barrier(1, 1), restarted], "the leader has restarted"),
+        (vec![read_barrier(1, 1), start_at(APPLIED - 1)], "the leader has restarted"),
         (
             vec![read_barrier(1, 2), read_barrier(2, 3), read_barrier(3, 4)],
             "the leader keeps changing",
@@ -99,4 +104,13 @@ async fn a_server_that_may_lack_acknowledged_writes_gives_no_backup() {
         assert_failure(&output, 4, &[reason]);
         assert_eq!(files, BTreeMap::new());
     }
+}
+
+#[tokio::test]
+async fn a_backup_whose_snapshots_keep_disappearing_ends_and_leaves_no_file() {
+    let lost = |index| [offer(index, "state"), parts(&["sta"]), vec![not_found("no_snapshot")]];
+    let attempts = [0, 1, 2].map(|it| lost(APPLIED + it).concat()).concat();
+    let (output, files) = backup(&[read_barrier(1, 1), attempts]).await;
+    assert_failure(&output, 4, &["keeps replacing its snapshot"]);
+    assert_eq!(files, BTreeMap::new());
 }

@@ -35,6 +35,7 @@ pub(crate) fn play(cluster: &mut Cluster, feature: Feature) -> Checked {
         Feature::RollingRestart => maintenance::rolling_restart,
         Feature::Transfer => maintenance::transfer,
         Feature::SlowLink => slow_links::cross,
+        Feature::SlowClients => slow_links::trickle,
         Feature::FullLog => maintenance::full_log,
         Feature::ReplaceServer => membership::replace_server,
         Feature::ReplaceDisk => membership::replace_disk,

@@ -50,6 +50,15 @@ pub(super) fn cross(cluster: &mut Cluster) -> Checked<bool> {
     Ok(has_caught_up && has_committed)
 }
 
+/// Clients on very slow links take all the room for request bodies at the leader. Another client has to get through.
+pub(super) fn trickle(cluster: &mut Cluster) -> Checked<bool> {
+    let leader = cluster.leader()?.0;
+    let written = cluster.servers[leader].ask(&Request::WriteBesideTrickles);
+    let is_blocked = matches!(written, Err(Error::WrongAnswer(_)));
+    require!(Recovers, !is_blocked, "uploads that trickle keep all other writes out");
+    Ok(written.is_ok())
+}
+
 /// With the usual timeouts, a slow follower receives a command, while a slow new member receives a snapshot.
 fn catch_up(cluster: &mut Cluster) -> Checked<bool> {
     cluster.call(0, FILLER_KEY, Operation::Put { value: vec![b'.'; FILLER_BYTES].into() })?;

@@ -1,6 +1,7 @@
 //! Drives raftd as its users do: by a configuration file, its command line, the client library and `raftctl`.
 
 mod streaming;
+mod trickling;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -151,6 +152,11 @@ impl Connection {
                 let (server, tls) = (self.local.target(), self.tls.as_ref());
                 let append = streaming::append(server, tls, key, token, *idempotency_key);
                 return self.runtime.block_on(append);
+            }
+            Request::WriteBesideTrickles => {
+                let server = self.local.target().clone();
+                let write = trickling::write_beside(&mut self.local, &server, self.tls.as_ref());
+                return self.runtime.block_on(write);
             }
             Request::Transfer { to } => format!("transfer {to}"),
             Request::Drain { id } => format!("drain {id}"),

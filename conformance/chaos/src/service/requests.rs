@@ -136,7 +136,9 @@ async fn respond<V: Version, S: Store<V>>(
         }
         Request::Remove { id } => service.remove_server(id).await?,
         Request::Diverge => context.diverges.store(true, Ordering::Relaxed),
-        Request::StreamedAppend { .. } => unreachable!("only raftd speaks HTTP"),
+        Request::StreamedAppend { .. } | Request::WriteBesideTrickles => {
+            unreachable!("only raftd speaks HTTP")
+        }
     }
     Ok(Reply::Done)
 }

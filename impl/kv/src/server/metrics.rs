@@ -43,6 +43,11 @@ const METRICS: &[Metric] = &[
         "Idle client connections closed to make room for others.",
     ),
     counter(
+        "http_evicted_transfers_total",
+        &[],
+        "Slow uploads and downloads ended to make room for others.",
+    ),
+    counter(
         "http_refused_requests_total",
         &[],
         "Requests rejected because of their Host or Origin header.",
@@ -146,6 +151,7 @@ pub fn install() -> Result<PrometheusHandle, ServerError> {
         drop(metrics::counter!("http_refused_connections_total", "reason" => reason));
     }
     drop(metrics::counter!("http_closed_idle_connections_total"));
+    drop(metrics::counter!("http_evicted_transfers_total"));
     drop(metrics::counter!("http_refused_requests_total"));
     drop(metrics::counter!("raftd_dropped_log_lines_total"));
     drop(metrics::gauge!("raft_store_checked"));

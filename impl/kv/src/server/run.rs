@@ -181,9 +181,11 @@ impl Server {
         let watched = |files| tls::watched(files, NodeId(config.id), self.reload.clone());
         let certificates = config.tls.as_ref().map(watched).transpose()?;
         let starting = guarded(health::while_starting(volume.clone(), metrics.clone()), config);
+        let answer_bytes = serving.limit(Bounds::default()).client_bytes();
         let open =
             |whom, address: SocketAddr, tls, limits| {
-                let settings = PortSettings { tls, limits, keep_alive: serving.keep_alive };
+                let settings =
+                    PortSettings { tls, limits, keep_alive: serving.keep_alive, answer_bytes };
                 Port::open(address, settings, starting.clone())
                     .map_err(|error| ServerError::Listen { whom, address, error })
             };
@@ -242,7 +244,7 @@ impl Server {
         if let Some(port) = &ports.health {
             port.serve(service.health_router());
         }
-        let health = service.health();
+        let (health, downloads) = (service.health(), service.downloads.clone());
         drop(service);
         let (clients, peers) = (ports.clients.address, node.address);
         tracing::info!(id = config.id, cluster = config.cluster, %clients, %peers, "serving");
@@ -255,6 +257,7 @@ impl Server {
             end = start::check(&check, config.snapshots.mib_per_second << 22) => checked = end,
             () = manager.reclaim(&handle) => {}
             () = store_syncs::follow_snapshots(&handle, &manager) => {}
+            () = downloads.expire(&handle, NodeId(config.id)) => {}
             () = health.watch() => {}
         }
 

@@ -8,7 +8,7 @@ use raft_kv::client::{Client, Options};
 use raft_kv::store::MAX_SESSIONS;
 use tokio::net::TcpSocket;
 
-use crate::support::cluster::{Cluster, PATIENCE, wait_for};
+use crate::support::cluster::{Cluster, PATIENCE, server, wait_for};
 use crate::support::http::{ask, metric, rest, say};
 
 const LOCAL: &str = "Host: localhost\r\n";
@@ -102,6 +102,70 @@ fn requests_that_are_under_way_are_finished_and_who_finds_no_room_is_told() {
         assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     }
     assert_eq!(ask(port, "GET /v1/kv/busy HTTP/1.1", LOCAL).0, 200);
+}
+
+/// Sends a byte of each upload before each attempt, until a write of some size succeeds.
+fn write_beside(mut uploads: Vec<TcpStream>, port: u16) {
+    let write = format!(
+        "PUT /v1/kv/k HTTP/1.1\r\n{LOCAL}Connection: close\r\nContent-Length: 20000\r\n\r\n"
+    );
+    let write = write + &"x".repeat(20_000);
+    let is_written = (0..40).any(|_| {
+        std::thread::sleep(Duration::from_millis(500));
+        uploads.retain_mut(|it| it.write_all(b"x").is_ok());
+        rest(say(port, write.as_bytes())).starts_with("HTTP/1.1 200")
+    });
+    assert!(is_written, "the uploads keep what the write needs");
+}
+
+/// Begins an upload of 1 MiB with some of its bytes.
+fn upload(port: u16, bytes: usize) -> TcpStream {
+    let head = format!("PUT /v1/kv/slow HTTP/1.1\r\n{LOCAL}Content-Length: {}\r\n\r\n", 1 << 20);
+    say(port, (head + &"x".repeat(bytes)).as_bytes())
+}
+
+#[test]
+fn uploads_that_trickle_give_their_room_and_their_connections_to_others() {
+    for (limit, count, bytes) in [
+        ("memory_mib = 128", 7, (1 << 20) - 200),
+        ("max_connections = 4\nmax_connections_per_address = 4", 4, 1),
+    ] {
+        let (cluster, port) = Cluster::single(limit).ready();
+        write_beside((0..count).map(|_| upload(port, bytes)).collect(), port);
+        assert_eq!(ask(port, "GET /v1/kv/slow HTTP/1.1", LOCAL).0, 404, "{limit}");
+        assert!(metric(cluster.health_ports[0], "http_evicted_transfers_total") >= 1, "{limit}");
+    }
+}
+
+#[test]
+#[ignore = "sweep: writes 200 MiB; only Linux has /proc"]
+fn at_the_smallest_budget_the_process_needs_at_most_half_as_much_again() {
+    let mut cluster = Cluster::single("memory_mib = 128");
+    cluster.start_as(1, server(&cluster.config(1)).env_remove("MIMALLOC_ALLOW_THP"));
+    let (port, status) = (cluster.client_ports[0], format!("/proc/{}/status", cluster.pid(1)));
+    cluster.runtime.block_on(cluster.client().get(b"anything")).unwrap();
+    let anonymous_mib = || {
+        let status = std::fs::read_to_string(&status).unwrap();
+        let mut words = status.split_whitespace().skip_while(|it| *it != "RssAnon:");
+        words.nth(1).unwrap().parse::<u64>().unwrap() >> 10
+    };
+    let write = |key: usize| {
+        let head = format!(
+            "PUT /v1/kv/{key} HTTP/1.1\r\n{LOCAL}Connection: close\r\nContent-Length: {}\r\n\r\n",
+            1 << 20
+        );
+        let request = head + &"x".repeat(1 << 20);
+        wait_for("a write", || {
+            rest(say(port, request.as_bytes())).starts_with("HTTP/1.1 200").then_some(())
+        });
+        anonymous_mib()
+    };
+    let peak = std::thread::scope(|scope| {
+        let clients = [0, 1, 2, 3, 4, 5, 6, 7]
+            .map(|it| scope.spawn(move || (it * 25..it * 25 + 25).map(write).max()));
+        clients.into_iter().filter_map(|it| it.join().unwrap()).max().unwrap()
+    });
+    assert!(peak <= 192, "{peak} MiB");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! A request does what it says, or fails: streamed and partial writes, load balancers, and files.
 
+use std::io::Read as _;
 use std::net::Shutdown;
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -86,6 +87,29 @@ fn a_body_that_ends_early_is_not_stored() {
         assert_eq!(&rest(stream)[9..12], "400", "{cut}");
         assert_eq!(get(port, "/v1/kv/k").0, 404, "{cut}");
     }
+}
+
+#[test]
+fn a_snapshot_that_is_being_downloaded_outlasts_the_next_one() {
+    let (cluster, port) = Cluster::single("").ready();
+    let snapshots = cluster.path("node-1").join(raft_node::storage::SNAPSHOT_DIRECTORY);
+    let back_up = |value| {
+        assert_exit(&cluster.raftctl(&["put", "key", value]), 0);
+        let path = stdout(&cluster.raftctl(&["backup", cluster.path("").to_str().unwrap()]));
+        path.trim().rsplit('/').next().unwrap().to_owned()
+    };
+    let name = back_up("first");
+    let read_at = |offset| {
+        let request =
+            format!("GET /v1/snapshot/{name}/{offset} HTTP/1.0\r\nHost: localhost\r\n\r\n");
+        let mut status = [0; 12];
+        say(port, request.as_bytes()).read_exact(&mut status).unwrap();
+        status.ends_with(b"200")
+    };
+    assert!(read_at(0));
+    back_up("second");
+    wait_for("its deletion", || (!snapshots.join(&name).exists()).then_some(()));
+    assert!(read_at(1));
 }
 
 #[test]

@@ -178,6 +178,10 @@ impl Cluster {
         child.wait().unwrap().code()
     }
 
+    pub(crate) fn pid(&self, id: u64) -> u32 {
+        self.servers[Cluster::place(id)].as_ref().expect("it runs").id()
+    }
+
     pub(crate) fn signal(&self, id: u64, name: &str) {
         send_signal(self.servers[Cluster::place(id)].as_ref().expect("it runs"), name);
     }

@@ -3,6 +3,7 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod allocator;
 mod dev;
 mod fatal;
 mod log_filter;
@@ -18,12 +19,6 @@ use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError, Settings};
 use raft_kv::server::{self, Server, ServerError};
 use raft_node::{AddressBook, HostPort, Recovery};
-
-/// The server often allocates and frees memory for entries and for pages of the store. The system's
-/// allocator returns this memory to the operating system each time. With it, a start after a kill
-/// takes a third longer.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// A replicated key-value server that runs the same Raft code that `raftcheck` model-checks.
 ///
@@ -196,6 +191,7 @@ type Ended = Result<ExitCode, ExitCode>;
 
 fn run_one(args: RunArgs, format: LogFormat) -> Ended {
     let file = args.config.path();
+    allocator::keep_to_budget(&file);
     let failed = |error| failed(error, &file, format);
     let signals = supervision::Signals::catch().map_err(ServerError::System).map_err(failed)?;
     fatal::print_panics(format);

@@ -1,19 +1,20 @@
 //! The bodies of requests, with limits on their size and their time.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use http_body_util::BodyExt as _;
 use hyper::header::CONTENT_LENGTH;
 use hyper::{HeaderMap, StatusCode};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::reply::Refusal;
+use super::room::{NoRoom, Room, Share};
 use crate::command::MAX_VALUE;
 
-/// The maximum number of bytes of request bodies in memory at the same time, with the default memory budget. Further requests are
-/// refused.
+/// The maximum number of bytes of request bodies in memory at the same time, with the default memory budget.
 const BODIES: usize = 64 << 20;
 
 /// How long a client may send nothing in the middle of a body. The whole body has no time limit, because the link may be slow.
@@ -21,22 +22,21 @@ pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The room for bodies that are being received.
 #[derive(Debug)]
-pub(crate) struct Bodies(Semaphore);
+pub(crate) struct Bodies(Arc<Room>);
 
 impl Bodies {
     pub(crate) fn new() -> Bodies {
-        Bodies(Semaphore::new(BODIES))
+        Bodies(Room::new(BODIES))
     }
 
-    /// Lowers the limit, before the first request.
     pub(crate) fn limit_to(&self, bytes: usize) {
-        self.0.forget_permits(BODIES.saturating_sub(bytes));
+        self.0.limit_to(bytes);
     }
 
     /// Takes room for some bytes, until the result is dropped.
-    pub(crate) fn room(&self, bytes: usize) -> Result<SemaphorePermit<'_>, Refusal> {
-        let room = self.0.try_acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX));
-        room.map_err(|_| Refusal::overloaded("too many request bytes in flight; retry later"))
+    pub(crate) fn room(&self, bytes: usize) -> Result<Share, Refusal> {
+        let share = self.0.share(None);
+        share.grow(bytes).map_err(no_room).map(|()| share)
     }
 
     /// Reads a body. A refusal ends the connection, because the rest of the body is still on its way.
@@ -53,27 +53,35 @@ impl Bodies {
         {
             return Err(Refusal::too_large("a value", MAX_VALUE));
         }
-        self.collect(body).await
-    }
-
-    /// Collects a body from pieces of any size. Counts only the bytes that have arrived.
-    async fn collect(&self, mut body: Body) -> Result<Vec<u8>, Refusal> {
-        let mut collected = Vec::new();
-        let mut room = self.room(0)?;
-        while let Some(frame) =
-            timeout(SILENCE_TIMEOUT, body.frame()).await.map_err(|_| stalled())?
-        {
-            let broken =
-                |error| Refusal::bad_request(format!("cannot read the request body: {error}"));
-            let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
-            if collected.len() + data.len() > MAX_VALUE {
-                return Err(Refusal::too_large("a value", MAX_VALUE));
-            }
-            room.merge(self.room(data.len())?);
-            collected.extend_from_slice(&data);
+        let evicted = Arc::new(Notify::new());
+        tokio::select! {
+            biased;
+            collected = collect(body, self.0.share(Some(evicted.clone()))) => collected,
+            () = evicted.notified() => Err(Refusal::overloaded(
+                "too many request bytes in flight, and this upload was the slowest; retry later",
+            )),
         }
-        Ok(collected)
     }
+}
+
+/// Collects a body from pieces of any size. Counts only the bytes that have arrived.
+async fn collect(mut body: Body, share: Share) -> Result<Vec<u8>, Refusal> {
+    let mut collected = Vec::new();
+    while let Some(frame) = timeout(SILENCE_TIMEOUT, body.frame()).await.map_err(|_| stalled())? {
+        let broken = |error| Refusal::bad_request(format!("cannot read the request body: {error}"));
+        let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
+        if collected.len() + data.len() > MAX_VALUE {
+            return Err(Refusal::too_large("a value", MAX_VALUE));
+        }
+        share.note(data.len());
+        share.grow(data.len()).map_err(no_room)?;
+        collected.extend_from_slice(&data);
+    }
+    Ok(collected)
+}
+
+fn no_room(_: NoRoom) -> Refusal {
+    Refusal::overloaded("too many request bytes in flight; retry later")
 }
 
 fn stalled() -> Refusal {
@@ -144,6 +152,14 @@ mod tests {
         assert_eq!(read(&Bodies::new(), MAX_VALUE / 2, &[0; 2]).await, Ok(MAX_VALUE));
         let too_large = read(&Bodies::new(), MAX_VALUE / 2 + 1, &[0; 2]).await;
         assert_eq!(too_large, Err(StatusCode::PAYLOAD_TOO_LARGE));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_upload_gives_its_room_to_a_later_one() {
+        let bodies = Bodies::new();
+        bodies.limit_to(10);
+        let results = tokio::join!(read(&bodies, 5, &[0, 0, 9]), read(&bodies, 5, &[3]));
+        assert_eq!(results, (Err(StatusCode::SERVICE_UNAVAILABLE), Ok(5)));
     }
 
     #[tokio::test]

@@ -2,12 +2,17 @@
 //! room.
 
 use std::collections::HashMap;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
 use std::time::Instant;
 
+use bytes::Bytes;
+use hyper::body::{Body, Frame, SizeHint};
 use raft_node::Locked as _;
 use tokio::sync::Notify;
 
+use super::pace::{Evictions, Pace};
 use crate::command::Owner;
 
 /// The maximum numbers of open connections.
@@ -18,7 +23,7 @@ pub(crate) struct Limits {
     pub(crate) per_address: usize,
 }
 
-/// The reason why there is no room for a connection: no other connection is idle.
+/// The reason why there is no room for a connection: no other connection is idle, or has to give way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Full {
     /// All connections of its address have a request in progress.
@@ -49,6 +54,7 @@ struct Table {
     next: u64,
     open: HashMap<u64, Arc<Shared>>,
     per_address: HashMap<Owner, usize>,
+    evictions: Evictions,
 }
 
 /// The place of one connection in the table. The connection counts until its slot is dropped or the
@@ -64,7 +70,7 @@ pub(crate) struct Slot {
 struct Shared {
     address: Owner,
     state: Mutex<State>,
-    closed: Notify,
+    closed: Arc<Notify>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +79,8 @@ enum State {
     /// its head until its answer is ready. The transfer of the head and of the answer counts as
     /// idle time.
     Idle(Instant),
+    /// A request waits for more of its body, so it has had no effect yet.
+    Receiving(Pace),
     Busy,
     /// The connection was closed to make room for another one.
     Closed,
@@ -82,23 +90,30 @@ enum State {
 #[derive(Debug)]
 pub(crate) struct Busy(Arc<Shared>);
 
+/// The body of a request, which tells its connection how fast it arrives.
+pub(crate) struct Upload<B> {
+    body: B,
+    pace: Pace,
+    shared: Arc<Shared>,
+}
+
 impl Connections {
     pub(crate) fn new(limits: Limits) -> Arc<Connections> {
         Arc::new(Connections { limits, table: Mutex::default() })
     }
 
-    /// Admits a connection. At a limit, closes the connection that has been idle for longest: one
+    /// Admits a connection. At a limit, closes another: one
     /// of the same address if that address is at its limit, otherwise one of any address.
     pub(crate) fn admit(self: &Arc<Connections>, address: Owner) -> Result<Slot, Full> {
         let mut table = self.table.locked();
         let of_address = table.per_address.get(&address).copied().unwrap_or(0);
         if of_address >= self.limits.per_address {
-            table.close_idle(|other| other == address).ok_or(Full::Address)?;
+            table.make_room(|other| other == address).ok_or(Full::Address)?;
         } else if table.open.len() >= self.limits.connections {
-            table.close_idle(|_| true).ok_or(Full::Server)?;
+            table.make_room(|_| true).ok_or(Full::Server)?;
         }
         let state = Mutex::new(State::Idle(Instant::now()));
-        let shared = Arc::new(Shared { address, state, closed: Notify::new() });
+        let shared = Arc::new(Shared { address, state, closed: Arc::default() });
         let id = table.next;
         table.next += 1;
         table.open.insert(id, shared.clone());
@@ -108,19 +123,26 @@ impl Connections {
 }
 
 impl Table {
-    /// Closes the connection that has been idle for longest, among the addresses that `of` accepts.
-    /// Returns `None` if none of them is idle.
-    fn close_idle(&mut self, of: impl Fn(Owner) -> bool) -> Option<()> {
-        let idle = self.open.iter().filter(|(_, shared)| of(shared.address));
-        let idle = idle.filter_map(|(id, shared)| match *shared.state.locked() {
-            State::Idle(since) => Some((since, *id)),
-            State::Busy | State::Closed => None,
-        });
-        let mut idle: Vec<_> = idle.collect();
+    /// Closes the connection that has been idle for longest, or else the slowest upload, among the addresses that `of`
+    /// accepts. Returns `None` if there is neither.
+    fn make_room(&mut self, of: impl Fn(Owner) -> bool) -> Option<()> {
+        let (mut idle, mut uploads) = (Vec::new(), Vec::new());
+        for (id, shared) in self.open.iter().filter(|(_, shared)| of(shared.address)) {
+            match *shared.state.locked() {
+                State::Idle(since) => idle.push((since, *id)),
+                State::Receiving(pace) => uploads.push((*id, pace)),
+                State::Busy | State::Closed => {}
+            }
+        }
         idle.sort_unstable();
         // A connection may have received a request in the meantime.
-        let (_, closed) = idle.into_iter().find(|(_, id)| self.open[id].close())?;
-        metrics::counter!("http_closed_idle_connections_total").increment(1);
+        let close = |id: &u64| self.open[id].close();
+        let closed = if let Some(id) = idle.into_iter().map(|(_, id)| id).find(close) {
+            metrics::counter!("http_closed_idle_connections_total").increment(1);
+            id
+        } else {
+            self.evictions.choose(uploads.into_iter()).filter(close)?
+        };
         self.remove(closed);
         Some(())
     }
@@ -137,15 +159,25 @@ impl Table {
 }
 
 impl Shared {
-    /// Closes the connection unless a request is in progress. Returns whether it was idle.
+    /// Closes the connection unless a request is being executed. Returns whether it has done so.
     fn close(&self) -> bool {
         let mut state = self.state.locked();
-        let is_idle = matches!(*state, State::Idle(_));
-        if is_idle {
+        let closes = matches!(*state, State::Idle(_) | State::Receiving(_));
+        if closes {
             *state = State::Closed;
             self.closed.notify_one();
         }
-        is_idle
+        closes
+    }
+
+    /// Changes the state. Returns false if the connection is closed.
+    fn enter(&self, next: State) -> bool {
+        let mut state = self.state.locked();
+        let is_open = !matches!(*state, State::Closed);
+        if is_open {
+            *state = next;
+        }
+        is_open
     }
 }
 
@@ -153,23 +185,48 @@ impl Slot {
     /// Marks a request as in progress until the returned value is dropped. Returns `None` if the
     /// connection has been closed; the request must not be executed then.
     pub(crate) fn begin(&self) -> Option<Busy> {
-        let mut state = self.shared.state.locked();
-        if matches!(*state, State::Closed) {
-            return None;
-        }
-        *state = State::Busy;
-        Some(Busy(self.shared.clone()))
+        self.shared.enter(State::Busy).then(|| Busy(self.shared.clone()))
     }
 
-    /// Waits until the connection is closed to make room for another one.
-    pub(crate) async fn closed(&self) {
-        self.shared.closed.notified().await;
+    pub(crate) fn upload<B>(&self, body: B) -> Upload<B> {
+        Upload { body, pace: Pace::new(), shared: self.shared.clone() }
+    }
+
+    /// Returns what is notified when the connection has to end, to make room for another one.
+    pub(crate) fn closed(&self) -> &Arc<Notify> {
+        &self.shared.closed
+    }
+}
+
+impl<B: Body<Data = Bytes> + Unpin> Body for Upload<B> {
+    type Data = Bytes;
+    type Error = B::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(cx);
+        if let Poll::Ready(Some(Ok(frame))) = &polled {
+            self.pace.note(frame.data_ref().map_or(0, Bytes::len));
+        }
+        let state = if polled.is_pending() { State::Receiving(self.pace) } else { State::Busy };
+        // The task of a closed connection is about to end, and must not execute the request.
+        if self.shared.enter(state) { polled } else { Poll::Pending }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        *self.0.state.locked() = State::Idle(Instant::now());
+        self.0.enter(State::Idle(Instant::now()));
     }
 }
 

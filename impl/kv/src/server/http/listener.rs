@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
-use hyper::{Request, StatusCode};
+use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -21,9 +21,11 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use super::answers;
 use super::connections::{Connections, Full, Limits, Slot};
 use super::origin_check::Requester;
 use super::reply::Refusal;
+use super::room::Room;
 use crate::command::Owner;
 use crate::server::metrics::OpenConnection;
 
@@ -57,6 +59,8 @@ pub(crate) struct PortSettings {
     pub(crate) limits: Limits,
     /// The time that a client has for the head of its next request.
     pub(crate) keep_alive: Duration,
+    /// The most bytes of large answers that wait to be read.
+    pub(crate) answer_bytes: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,12 +91,13 @@ impl Port {
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         let (router, stage) = (watch::Sender::new(router), watch::Sender::new(Stage::Open));
-        let PortSettings { tls, limits, keep_alive } = settings;
+        let PortSettings { tls, limits, keep_alive, answer_bytes } = settings;
         let listener = HttpListener {
             router: router.subscribe(),
             tls,
             keep_alive,
             connections: Connections::new(limits),
+            answers: Room::new(answer_bytes),
             stage: stage.subscribe(),
         };
         tokio::spawn(accept(socket.listen(1024)?, listener));
@@ -122,6 +127,7 @@ struct HttpListener {
     tls: Option<TlsAcceptor>,
     keep_alive: Duration,
     connections: Arc<Connections>,
+    answers: Arc<Room>,
     stage: watch::Receiver<Stage>,
 }
 
@@ -165,7 +171,7 @@ async fn accept(socket: TcpListener, listener: HttpListener) {
             let _open = OpenConnection::new();
             let served = tokio::select! {
                 served = listener.welcome(stream, client, &slot) => served,
-                () = slot.closed() => Ok(()),
+                () = slot.closed().notified() => Ok(()),
             };
             if served.is_err() {
                 broken.increment(1);
@@ -232,10 +238,15 @@ impl HttpListener {
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(requester);
             let router = TowerToHyperService::new(self.router.borrow().clone());
+            let (is_read, request) =
+                (request.method() == Method::GET, request.map(|it| slot.upload(it)));
             let begun = slot.begin().map(|busy| (busy, router.call(request)));
             async move {
                 let Some((busy, answer)) = begun else { return Ok(too_late()) };
                 let Ok(mut answer) = answer.await;
+                if is_read {
+                    answer = answers::within(&self.answers, answer, slot.closed()).await;
+                }
                 drop(busy);
                 if *self.stage.borrow() != Stage::Open {
                     answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

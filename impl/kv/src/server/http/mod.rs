@@ -1,6 +1,7 @@
 //! The HTTP interface of a server: the listener, the checks of a request, the routes and the answers.
 
-mod backup;
+mod answers;
+pub(super) mod backup;
 pub(super) mod bodies;
 pub(super) mod connections;
 mod forward;
@@ -8,9 +9,11 @@ mod headers;
 pub(super) mod health;
 pub(super) mod listener;
 pub(super) mod origin_check;
+mod pace;
 mod parameters;
 mod read_pool;
 mod reply;
+mod room;
 pub(super) mod routes;
 mod status;
 mod version_gate;
