@@ -19,6 +19,10 @@ pub mod set_aside;
 pub mod shortage;
 pub(crate) mod small_files;
 pub mod snapshot_store;
+#[cfg(test)]
+pub(crate) mod sync_audit;
+#[cfg(test)]
+mod sync_tests;
 #[cfg(target_os = "linux")]
 mod uncached;
 

@@ -82,13 +82,23 @@ impl RunningNode {
             Founder { options, identity: &identity, backup, state_at: &state_at }.agree()?;
         let name = snapshots.store(&*state_at(index), backup.last_included.term)?;
 
-        let file = agreement.create(AGREED).map_err(io)?;
-        file.write(0, format!("{name} {}\n", identity.disk).as_bytes()).map_err(io)?;
-        file.sync_data().and_then(|()| agreement.sync()).map_err(io)?;
-        directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
+        record_agreed(&*directory, &*agreement, name, identity.disk).map_err(io)?;
         drop(log);
         replace_log(&directory, &identity, name)
     }
+}
+
+/// Writes [`AGREED`], and then marks the data as unfinished until its log is replaced.
+pub(super) fn record_agreed(
+    directory: &dyn Directory,
+    agreement: &dyn Directory,
+    name: SnapshotName,
+    disk: u64,
+) -> io::Result<()> {
+    let file = agreement.create(AGREED)?;
+    file.write(0, format!("{name} {disk}\n").as_bytes())?;
+    file.sync_data().and_then(|()| agreement.sync())?;
+    directory.create(UNFINISHED_FILE).and_then(|_| directory.sync())
 }
 
 /// Reads [`AGREED`], if it was written to its end. The log is not touched before that.
@@ -118,7 +128,7 @@ fn replace_log(
 }
 
 /// Removes [`GAP_AGREEMENT`] in one step. With a part of it, the founders would agree once more.
-fn end_agreement(directory: &dyn Directory) -> io::Result<()> {
+pub(super) fn end_agreement(directory: &dyn Directory) -> io::Result<()> {
     let ended = format!("{GAP_AGREEMENT}-ended");
     directory.rename(GAP_AGREEMENT, &ended)?;
     directory.sync()?;

@@ -6,6 +6,8 @@ mod gap_agreement;
 pub mod poison;
 mod restore;
 mod salvage;
+#[cfg(test)]
+mod sync_tests;
 
 use std::io;
 use std::path::Path;

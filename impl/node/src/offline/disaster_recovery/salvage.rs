@@ -225,7 +225,7 @@ fn rebased(
 }
 
 /// Keeps the log and the snapshots in a subdirectory. The salvage overwrites the former, and the next start deletes the latter.
-fn keep_files(directory: &dyn Directory, name: &str) -> io::Result<()> {
+pub(super) fn keep_files(directory: &dyn Directory, name: &str) -> io::Result<()> {
     let (copies, snapshots) =
         (directory.directory(name)?, directory.directory(SNAPSHOT_DIRECTORY)?);
     for name in LOG_FILES.into_iter().chain([ACKNOWLEDGED_FILE]) {
