@@ -35,9 +35,9 @@ pub(super) async fn write_beside(
             stream.write_all(beginning.as_bytes()).await?;
             stream.flush().await.map(|()| stream)
         };
-        let begun = tokio::time::timeout(CLIENT_TIMEOUT, begin).await;
+        let opened = tokio::time::timeout(CLIENT_TIMEOUT, begin).await;
         uploads.push(
-            begun
+            opened
                 .map_err(io::Error::from)
                 .flatten()
                 .map_err(|it| Error::NotDone(it.to_string()))?,

@@ -127,7 +127,7 @@ fn upload(port: u16, bytes: usize) -> TcpStream {
 #[test]
 fn uploads_that_trickle_give_their_room_and_their_connections_to_others() {
     for (limit, count, bytes) in [
-        ("memory_mib = 128", 7, (1 << 20) - 200),
+        ("memory_mib = 128", 8, (1 << 20) - 200),
         ("max_connections = 4\nmax_connections_per_address = 4", 4, 1),
     ] {
         let (cluster, port) = Cluster::single(limit).ready();
@@ -138,7 +138,7 @@ fn uploads_that_trickle_give_their_room_and_their_connections_to_others() {
 }
 
 #[test]
-#[ignore = "sweep: writes 200 MiB; only Linux has /proc"]
+#[ignore = "sweep: writes 288 MiB; only Linux has /proc"]
 fn at_the_smallest_budget_the_process_needs_at_most_half_as_much_again() {
     let mut cluster = Cluster::single("memory_mib = 128");
     cluster.start_as(1, server(&cluster.config(1)).env_remove("MIMALLOC_ALLOW_THP"));
@@ -161,8 +161,8 @@ fn at_the_smallest_budget_the_process_needs_at_most_half_as_much_again() {
         anonymous_mib()
     };
     let peak = std::thread::scope(|scope| {
-        let clients = [0, 1, 2, 3, 4, 5, 6, 7]
-            .map(|it| scope.spawn(move || (it * 25..it * 25 + 25).map(write).max()));
+        let client = |it: usize| scope.spawn(move || (it * 12..it * 12 + 12).map(write).max());
+        let clients: Vec<_> = (0..24).map(client).collect();
         clients.into_iter().filter_map(|it| it.join().unwrap()).max().unwrap()
     });
     assert!(peak <= 192, "{peak} MiB");

@@ -62,7 +62,7 @@ mod tests {
             now += if term == 8 { FORGOTTEN } else { Duration::ZERO };
             leaders.note_leader(now, Term(2 * term), NodeId(1));
             leaders.note_leader(now, Term(2 * term + 1), NodeId(2));
-            (0..)
+            (0..100)
                 .take_while(|it| leaders.has_lately_lost(now + Duration::from_mins(*it), NodeId(1)))
                 .count()
         };
