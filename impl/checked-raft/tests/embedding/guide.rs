@@ -42,8 +42,10 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     let transport = share(TcpListener::bind(&address).await?);
     transport.check(&address).await?;
 
+    let of_operator = Config::discover("sums", &address, &directory, seeds.clone());
+    let _request = tokio::spawn(bootstrap(of_operator.transport(&transport)));
+
     let config = Config::discover("sums", address, &directory, seeds).transport(&transport);
-    let _request = tokio::spawn(bootstrap(config.clone()));
     let service = Service::<Sum>::open(config.clone()).await?;
     service.join(Duration::from_mins(5)).await?;
 

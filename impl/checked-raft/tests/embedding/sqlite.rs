@@ -139,6 +139,7 @@ fn three_processes_outlive_a_lost_disk_a_lost_majority_and_the_loss_of_all() {
     }
     let servers = Servers(Site::of(3));
     let processes = [1, 2, 3].map(|id| servers.spawn(id, ""));
+    let _init = servers.spawn(1, "init");
     let first = &servers.json(1, "PUT /notes/a", r#"{"text": "saved"}"#)["index"];
     servers.expect_everywhere("saved");
     let second = &servers.json(2, "PUT /notes/b", r#"{"text": "old", "expires": 1}"#)["index"];

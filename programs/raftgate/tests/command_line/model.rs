@@ -15,10 +15,11 @@ fn a_model_that_holds_exits_with_0_and_reports_its_states() {
 
 #[test]
 fn a_counterexample_exits_with_1_and_reads_as_numbered_steps() {
-    let output = run(&["model", "lifecycle", "recover-5", "--without", "seeds-only"]);
+    let output =
+        run(&["model", "lifecycle", "fixed-restored-unmount-3", "--without", "bootstrap-request"]);
     assert_exit(&output, 1);
     let text = stdout(&output);
-    assert!(text.contains("  1. Stop all pods, recover pod 3, and wipe the others."), "{text}");
+    assert!(text.contains("  1. Stop and wipe all pods, and restore a backup at pod 0."), "{text}");
 }
 
 #[test]
@@ -30,7 +31,7 @@ fn a_time_limit_makes_the_verdict_incomplete() {
 fn a_misspelt_name_checks_nothing_and_suggests_the_right_one() {
     for (wrong, right) in [
         ("recovr-5", "recover-5"),
-        ("--without=seed-only", "seeds-only"),
+        ("--without=keep-askin", "keep-asking"),
         ("--property=one-clustr", "one-cluster"),
     ] {
         let output = run(&["model", "lifecycle", wrong]);
@@ -50,5 +51,5 @@ fn the_log_store_survives_damage_with_strict_durability() {
 #[test]
 fn the_requests_model_runs_and_has_no_guards() {
     assert_exit(&run(&["model", "requests", "snapshots"]), 0);
-    assert_exit(&run(&["model", "requests", "--without", "seeds-only"]), 2);
+    assert_exit(&run(&["model", "requests", "--without", "keep-asking"]), 2);
 }
