@@ -80,7 +80,9 @@ impl Tunnel for Acceptor {
     ) -> Result<Response<Self::OpenStream>, Status> {
         let given = call.metadata().get(SECRET);
         if !given.is_some_and(|it| it.as_bytes().ct_eq(self.secret.as_bytes()).into()) {
-            return Err(Status::unauthenticated("the secret of the Raft tunnel is missing or wrong"));
+            return Err(Status::unauthenticated(
+                "the secret of the Raft tunnel is missing or wrong",
+            ));
         }
         let (stream, outgoing, writer) = pipe();
         tokio::spawn(receive(call.into_inner(), writer));
