@@ -157,8 +157,7 @@ fn assert_steady(seed: u64) {
     let (term, counts) = (load.term(), [(); 4].map(|()| load.period().succeeded));
     // One stall of a slow quorum can fill a period, so the rate is taken over two.
     let worst = counts.windows(2).map(|pair| pair[0] + pair[1]).min().unwrap();
-    // A leader stays unless it is several times slower than the others. About one seed in 250, such as 542449189, fails
-    // here by a known limit: the leader's own link is too slow for its heartbeats. See impl/node/SLOW_SERVERS.md.
+    // A leader stays unless it is several times slower than the others.
     assert!(load.term() <= term + 1, "seed {seed}: terms keep growing");
     assert!(f64::from(worst) / 2.0 >= capacity / 8.0, "seed {seed}: too few commands succeed");
 }
@@ -218,6 +217,11 @@ fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.
     [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(1, 7)).for_each(assert_steady);
+}
+
+#[test]
+fn a_leader_whose_link_is_now_and_then_too_slow_for_its_heartbeats_does_not_return() {
+    [542_449_189, 542_449_412].into_iter().for_each(assert_steady);
 }
 
 #[test]

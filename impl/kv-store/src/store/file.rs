@@ -145,3 +145,18 @@ pub(super) fn storage<E: Into<redb::Error>>(path: &Path) -> impl Fn(E) -> StoreE
 fn file(action: &'static str, path: &Path) -> impl Fn(io::Error) -> StoreError {
     move |source| StoreError::File { action, path: path.to_owned(), source }
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_testbed::disk::Disk;
+
+    use super::*;
+
+    #[test]
+    fn a_new_file_takes_the_place_of_the_former_durably() {
+        let disk = Disk::default();
+        disk.root().create(NEW_FILE).unwrap();
+        StoreFiles::new(disk.root(), 0).install_new().unwrap();
+        assert!(disk.moment().is_settled());
+    }
+}

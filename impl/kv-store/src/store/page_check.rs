@@ -243,3 +243,18 @@ impl Scrubber {
         let _ = self.is_damaged.subscribe().wait_for(|is_damaged| *is_damaged).await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_testbed::disk::Disk;
+
+    use super::*;
+
+    #[test]
+    fn the_note_of_damage_survives_a_power_loss() {
+        let disk = Disk::default();
+        DamageSignal::new(disk.root()).raise(Mismatch { offset: 0 });
+        let restarted = disk.moment().after_power_loss(|| false);
+        assert!(restarted.root().contains(DAMAGE_FILE).unwrap());
+    }
+}

@@ -71,6 +71,7 @@ pub struct NodeStepper {
     applying: QueueMap<ProposalId>,
     answers: Vec<Answer>,
     election_timer_reset: bool,
+    granted_pre_vote: Option<NodeId>,
     transfer_refusal: Option<TransferRefusal>,
     membership_refusal: Option<MembershipRefusal>,
     rejections: Vec<(NodeId, Rejection)>,
@@ -109,6 +110,7 @@ impl NodeStepper {
             applying: QueueMap::default(),
             answers: Vec::new(),
             election_timer_reset: false,
+            granted_pre_vote: None,
             transfer_refusal: None,
             membership_refusal: None,
             rejections: Vec::new(),
@@ -152,6 +154,9 @@ impl NodeStepper {
             observe.step(&input, &effects, &self.node);
         }
         for effect in effects.drain(..) {
+            if let Effect::Send { to, message: Message::PreVoteReply(reply), .. } = &effect {
+                self.granted_pre_vote = reply.granted.then_some(*to);
+            }
             self.execute(effect, sender);
         }
         self.effects = effects;
@@ -344,6 +349,11 @@ impl NodeStepper {
     /// Returns whether the election timer has to be reset, and clears this flag.
     pub fn take_timer_reset(&mut self) -> bool {
         std::mem::take(&mut self.election_timer_reset)
+    }
+
+    /// Takes the server to which the latest answer about a pre-vote was a grant.
+    pub(crate) fn take_granted_pre_vote(&mut self) -> Option<NodeId> {
+        self.granted_pre_vote.take()
     }
 
     /// Returns the server to which this server is handing over the leadership.

@@ -164,7 +164,6 @@ impl Attempt {
 /// The receiving side.
 #[derive(Debug)]
 pub struct Receiving {
-    store: SnapshotStore,
     incoming: Option<Incoming>,
     length: u64,
 }
@@ -183,7 +182,7 @@ impl Receiving {
         // The snapshot may already be complete here, if the last connection broke just before its
         // end.
         let incoming = if store.has(name)? { None } else { Some(store.receive(name)?) };
-        Ok(Receiving { store: store.clone(), incoming, length: name.length })
+        Ok(Receiving { incoming, length: name.length })
     }
 
     /// Returns the number of bytes that have been received.
@@ -214,11 +213,7 @@ impl Receiving {
     ///
     /// The received data does not match the offer, or the file system fails.
     pub fn finish(self) -> Result<(), SnapshotError> {
-        match self.incoming {
-            Some(incoming) => incoming.finish(),
-            // The file has its final name, but an earlier process may have failed to make the name
-            // durable.
-            None => self.store.sync_names(),
-        }
+        // A snapshot that was complete already has been durable since `begin`.
+        self.incoming.map_or(Ok(()), Incoming::finish)
     }
 }

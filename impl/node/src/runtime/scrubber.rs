@@ -103,3 +103,26 @@ fn scrub(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::log_store::sync_tests::new_log;
+    use crate::storage::sync_audit::Audit;
+
+    #[test]
+    fn the_acknowledged_number_becomes_durable_without_a_further_transaction() {
+        let (audit, data) = Audit::new();
+        let mut log = new_log(&*data);
+        log.commit(Vec::new()).unwrap();
+        assert!(!audit.is_durable());
+        let (log, files) = (Arc::new(Mutex::new(log)), SmallFiles::new(data));
+        let (monitor, supervisor) = (SharedMonitor::default(), Supervisor::new().0);
+        let _scrubber = Scrubber::start(log, files, monitor, &supervisor, &mpsc::channel(1).0);
+        let is_durable_after_a_pause = |_| {
+            std::thread::sleep(SYNC_PAUSE);
+            audit.is_durable()
+        };
+        assert!((0..20).any(is_durable_after_a_pause));
+    }
+}

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::directory::{Directory as _, OsDirectory};
+use super::directory::{Directory, OsDirectory};
 
 /// The beginning of the names of the directories with such data. A number follows.
 pub const PREFIX: &str = "damaged-";
@@ -16,7 +16,6 @@ pub const PREFIX: &str = "damaged-";
 /// Any error of the file system.
 pub fn move_aside(home: &Path, name: &str) -> io::Result<PathBuf> {
     let aside = home.join(unused_name(home, PREFIX, 1)?);
-    OsDirectory::at(&aside)?;
     move_durably(home, &aside, name).map(|()| aside)
 }
 
@@ -26,11 +25,15 @@ pub fn move_aside(home: &Path, name: &str) -> io::Result<PathBuf> {
 ///
 /// Any error of the file system.
 pub fn move_durably(from: &Path, to: &Path, name: &str) -> io::Result<()> {
-    match fs::rename(from.join(name), to.join(name)) {
+    move_between(&*OsDirectory::at(from)?, &*OsDirectory::at(to)?, name)
+}
+
+pub(super) fn move_between(from: &dyn Directory, to: &dyn Directory, name: &str) -> io::Result<()> {
+    match fs::rename(from.path(name), to.path(name)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         moved => moved?,
     }
-    [to, from].into_iter().try_for_each(|it| OsDirectory::at(it)?.sync())
+    to.sync().and_then(|()| from.sync())
 }
 
 /// Returns the prefix with the first number, from this one on, that nothing in `home` has as its name.

@@ -47,6 +47,10 @@ impl Audit {
         self.0.1.locked().unsynced.remove(path)
     }
 
+    pub(crate) fn is_durable(&self) -> bool {
+        self.0.1.locked().unsynced.is_empty()
+    }
+
     #[track_caller]
     pub(crate) fn assert_durable(&self) {
         assert_eq!(self.0.1.locked().unsynced, Unsynced::new(), "unsynced at the end");
@@ -65,11 +69,12 @@ impl Audit {
         assert_eq!(self.find(change, 0).1, Unsynced::new(), "unsynced before {change}");
     }
 
-    /// Checks that a change in the root directory was durable before the next change.
+    /// Checks that a change was durable before the next change.
     #[track_caller]
     pub(crate) fn assert_durable_at_once(&self, change: &str) {
         let (next, unsynced) = self.find(change, 1);
-        assert!(!unsynced.contains("/"), "{next} can overtake {change}");
+        let changed = change.strip_prefix("write ").unwrap_or("/");
+        assert!(!unsynced.contains(changed), "{next} can overtake {change}");
     }
 }
 

@@ -7,7 +7,7 @@ use super::directory::replace_file;
 use super::failure_note::FailureNote;
 use super::snapshot_store::SnapshotStore;
 use super::sync_audit::Audit;
-use super::{checksummed, index_gap, small_files};
+use super::{checksummed, index_gap, set_aside, small_files};
 
 const SNAPSHOT: &str = "snapshot-1-1-0-00000000";
 
@@ -58,5 +58,15 @@ fn the_note_of_a_suspect_entry_does_not_come_back() {
 fn a_directory_with_a_ballast_passes_syncs_on() {
     let (audit, data) = Audit::new();
     replace_file(&*Ballast::new(&data.path("")).around_data(data), "peers", "n1").unwrap();
+    audit.assert_durable();
+}
+
+#[test]
+fn a_move_is_durable_in_both_directories() {
+    let (audit, home) = Audit::new();
+    let aside = home.make_directory("damaged-1").unwrap();
+    home.create("raft").unwrap();
+    aside.create("state").unwrap();
+    set_aside::move_between(&*home, &*aside, "raft").unwrap();
     audit.assert_durable();
 }

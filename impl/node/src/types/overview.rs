@@ -33,7 +33,7 @@ pub struct RestoreProgress {
 
 /// The reason why an election timeout has started no election.
 ///
-/// The last four reasons leave the election to better candidates, for at most [`PASSED_OVER`](crate::PASSED_OVER) timeouts in a row.
+/// The last five reasons leave the election to better candidates, for at most [`PASSED_OVER`](crate::PASSED_OVER) timeouts in a row.
 /// A learner that knows its whole log to be committed skips every election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -51,6 +51,8 @@ pub enum SkippedElection {
     Draining,
     /// The server is restoring a snapshot, so it could answer no client.
     Restoring,
+    /// The server needs longer than a request timeout to apply its backlog, so as a leader it would transfer at once.
+    FarBehind,
     /// The server is not a voter.
     NotVoter,
 }

@@ -233,6 +233,16 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
+    fn a_length_counts_as_durable_only_after_a_sync() {
+        let writeback = half_written(&[]);
+        writeback.file.set_len(PORTION).unwrap();
+        assert!(writeback.sync_length().unwrap());
+        writeback.unless_failed(|| Err(io::Error::other("the disk fails"))).unwrap_err();
+        assert!(writeback.sync_length().is_err());
+    }
+
+    #[test]
     fn a_portion_that_has_failed_fails_every_later_sync() {
         let writeback = half_written(&[3, 4]);
         writeback.unless_failed(|| Err(io::Error::other("the disk fails"))).unwrap_err();

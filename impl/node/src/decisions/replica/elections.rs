@@ -46,14 +46,22 @@ pub(super) struct Elections {
     elected: Duration,
     /// The latest term whose leader this server has known.
     last_led_term: Term,
+    last_leader: Option<NodeId>,
 }
 
 impl Elections {
     pub(super) fn new(now: Duration, cx: &Context, seed: u64) -> Elections {
         let mut random = SmallRng::seed_from_u64(seed);
         let timers = Timers::new(cx.timing, now, random.random());
-        let last_led_term = cx.node().current_term;
-        Elections { timers, random, left_to_others: 0, skipped: None, elected: now, last_led_term }
+        Elections {
+            timers,
+            random,
+            left_to_others: 0,
+            skipped: None,
+            elected: now,
+            last_led_term: cx.node().current_term,
+            last_leader: None,
+        }
     }
 
     /// Decides whether an expired election timeout starts an election. `own` is this server's speed.
@@ -63,6 +71,7 @@ impl Elections {
         cx: &Context,
         restrictions: &Restrictions,
         own: &SpeedHealth,
+        is_far_behind: bool,
         is_late: bool,
     ) -> Result<(), SkippedElection> {
         let node = cx.node();
@@ -74,6 +83,7 @@ impl Elections {
             () if restrictions.verdict() == Verdict::Differs => SkippedElection::Diverged,
             () if restrictions.is_draining() => SkippedElection::Draining,
             () if cx.restores() => SkippedElection::Restoring,
+            () if is_far_behind => SkippedElection::FarBehind,
             () if !node.membership.is_voter(node.id()) => SkippedElection::NotVoter,
             () => return Ok(()),
         })
@@ -84,19 +94,26 @@ impl Elections {
     fn awaits_vote(&self, now: Duration, cx: &Context, own: &SpeedHealth) -> bool {
         let node = cx.node();
         let speed_of = |id| if id == node.id() { Some(own) } else { cx.peers.speed_of(now, id) };
-        let has_quorum_without = |slow: NodeId, holds: &dyn Fn(&SpeedHealth) -> bool| {
-            node.membership.has_majority(|id| id != slow && speed_of(id).is_some_and(holds))
-        };
+        let has_quorum_without =
+            |left_out: &[Option<NodeId>], holds: &dyn Fn(&SpeedHealth) -> bool| {
+                let counts = |id| !left_out.contains(&Some(id)) && speed_of(id).is_some_and(holds);
+                node.membership.has_majority(counts)
+            };
         // The servers with fast disks may be unable to elect a leader for another reason.
         let keeps_failing = node.current_term.0 - self.last_led_term.0 > FAILED_ELECTIONS;
         let is_needed = |id, time: Duration| {
+            // A deposed leader has the longest log, so a quorum with it would only elect it again. A short wait is better.
+            let deposed = self.last_leader.filter(|_| time < cx.bounds.disk_timeout);
             let is_outrun = cx.peers.is_empty()
-                || has_quorum_without(id, &|it| it.disk.latest <= time / HANG_FACTOR);
+                || has_quorum_without(&[Some(id), deposed], &|it| {
+                    it.disk.latest <= time / HANG_FACTOR
+                });
             if time / HANG_FACTOR < cx.bounds.disk_timeout {
                 return !is_outrun || keeps_failing && id != node.id();
             }
             // A disk that has stalled once looks slow until its next write, which only another election would bring.
-            !is_outrun && !has_quorum_without(id, &|it| !it.syncs_vote && it.disk.alarm.is_none())
+            !is_outrun
+                && !has_quorum_without(&[Some(id)], &|it| !it.syncs_vote && it.disk.alarm.is_none())
         };
         let mut voters = node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id));
         voters
@@ -123,12 +140,14 @@ impl Elections {
         cx: &Context,
         restrictions: &Restrictions,
         own: &SpeedHealth,
+        is_far_behind: bool,
     ) -> Option<Input> {
         let (timer, is_late) = self.timers.expired(now, cx.node())?;
         self.restart(timer, now, cx);
         let fires = match timer {
             Timer::Election => {
-                self.skipped = self.may_start(now, cx, restrictions, own, is_late).err();
+                self.skipped =
+                    self.may_start(now, cx, restrictions, own, is_far_behind, is_late).err();
                 self.left_to_others +=
                     u32::from(self.skipped.is_some_and(SkippedElection::is_limited));
                 self.skipped.is_none()
@@ -149,8 +168,8 @@ impl Elections {
     pub(super) fn reset(&mut self, now: Duration, cx: &Context) {
         self.forget_skipped();
         self.restart(Timer::Election, now, cx);
-        if cx.node().known_leader().is_some() {
-            self.last_led_term = cx.node().current_term;
+        if let Some(leader) = cx.node().known_leader() {
+            (self.last_led_term, self.last_leader) = (cx.node().current_term, Some(leader));
         }
     }
 
@@ -160,6 +179,7 @@ impl Elections {
 
     pub(super) fn begin_leadership(&mut self, now: Duration, cx: &Context) {
         (self.elected, self.last_led_term) = (now, cx.node().current_term);
+        self.last_leader = Some(cx.node().id());
         self.timers.begin_leadership(now);
     }
 
@@ -236,7 +256,7 @@ mod tests {
         let mut elections = Elections::new(Duration::ZERO, &cx, 1);
         let next_timeout = || {
             let now = elections.timers().next(cx.node());
-            let input = elections.expire(now, &cx, restrictions, &SpeedHealth::default());
+            let input = elections.expire(now, &cx, restrictions, &SpeedHealth::default(), false);
             assert_eq!(input.is_none(), elections.skipped().is_some());
             elections.skipped()
         };
@@ -276,6 +296,22 @@ mod tests {
         let (fast, slow) = (disk(Duration::ZERO, false), disk(Duration::from_millis(500), true));
         assert!(!awaits_vote(2, [fast, fast, slow]));
         assert!(awaits_vote(3, [fast, fast, slow]));
+    }
+
+    #[test]
+    fn a_vote_is_awaited_briefly_if_only_a_quorum_with_the_deposed_leader_is_faster() {
+        let (now, fast) = (Duration::ZERO, disk(Duration::ZERO, false));
+        let mut elections = Elections::new(now, &Context::of_follower(), 1);
+        elections.last_leader = Some(NodeId(2));
+        let is_awaited = |milliseconds| {
+            let slow = disk(Duration::from_millis(milliseconds), true);
+            elections.awaits_vote(
+                now,
+                &Context::of_follower().with_peers(now, &[fast, slow]),
+                &fast,
+            )
+        };
+        assert_eq!([500, 1500].map(is_awaited), [true, false]);
     }
 
     #[test]

@@ -82,13 +82,17 @@ impl Replica {
     }
 
     pub(super) fn fitness(&self, now: Duration, machine_lags: bool) -> Fitness {
-        let is_far_behind = self.applying.backlog_time(&self.cx) > self.cx.bounds.request_timeout;
         match () {
-            () if self.cannot_serve(now) || machine_lags || is_far_behind => Fitness::Unable,
+            () if self.cannot_serve(now) || machine_lags || self.is_far_behind() => Fitness::Unable,
             () if self.restrictions.is_draining() => Fitness::Drains,
             () if self.space.is_short() => Fitness::ShortOfSpace,
             () => Fitness::Fit,
         }
+    }
+
+    /// Returns whether a command would time out behind the entries that wait for the state machine.
+    pub(super) fn is_far_behind(&self) -> bool {
+        self.applying.backlog_time(&self.cx) > self.cx.bounds.request_timeout
     }
 
     pub(super) fn cannot_serve(&self, now: Duration) -> bool {

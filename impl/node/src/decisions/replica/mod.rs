@@ -18,6 +18,7 @@ pub mod effect;
 mod elections;
 mod followers;
 mod former_leaders;
+mod granted_pre_vote;
 pub(crate) mod health;
 mod job_times;
 mod leader_speed;
@@ -58,6 +59,7 @@ use elections::Elections;
 pub use elections::PASSED_OVER;
 use followers::Followers;
 use former_leaders::FormerLeaders;
+use granted_pre_vote::GrantedPreVote;
 use job_times::{JobTimes, write_job};
 use leader_speed::LeaderSpeed;
 use leadership_transfer::Transfers;
@@ -96,6 +98,7 @@ pub struct Replica {
     transfers: Transfers,
     leader_speed: LeaderSpeed,
     former_leaders: FormerLeaders,
+    granted_pre_vote: GrantedPreVote,
     followers: Followers,
     disk: JobTimes,
     space: DiskSpace,
@@ -133,6 +136,7 @@ impl Replica {
             transfers: Transfers::default(),
             leader_speed: LeaderSpeed::default(),
             former_leaders: FormerLeaders::default(),
+            granted_pre_vote: GrantedPreVote::default(),
             followers: Followers::default(),
             disk: JobTimes::default(),
             space: DiskSpace::default(),
@@ -298,7 +302,9 @@ impl Replica {
                 self.elections.reset(now, &self.cx);
             }
             PeerMessage::LeaderAlive(_) => {}
-            // The message is dropped, as the network may drop it. The leader tries again with its next heartbeat.
+            // These messages are dropped, as the network may drop them. The leader tries again with its next heartbeat.
+            PeerMessage::Message(Message::AppendEntries(it))
+                if !self.granted_pre_vote.admits_leader(now, it.term) => {}
             PeerMessage::Message(message) if has_entries(&message) && self.refuses_entries() => {
                 self.metrics.overloaded();
             }
@@ -322,6 +328,9 @@ impl Replica {
         self.input(now, Input::Receive { from, message });
         let accepted = bytes_between(&self.cx.node().log, had, self.cx.node().log.last_index());
         self.cx.log.note_appended(accepted);
+        if let Some(candidate) = self.cx.stepper.take_granted_pre_vote() {
+            self.granted_pre_vote.note(now, &self.cx, candidate);
+        }
         if self.cx.base() > base {
             self.snapshot_sender = Some(from);
         }
@@ -364,8 +373,10 @@ impl Replica {
         }
         self.begin_reads(now);
         while self.elections.timers().next(self.cx.node()) <= now {
-            let own = self.speed(now);
-            if let Some(input) = self.elections.expire(now, &self.cx, &self.restrictions, &own) {
+            let (own, is_far_behind) = (self.speed(now), self.is_far_behind());
+            if let Some(input) =
+                self.elections.expire(now, &self.cx, &self.restrictions, &own, is_far_behind)
+            {
                 self.input(now, input);
             }
         }

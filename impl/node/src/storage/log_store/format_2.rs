@@ -145,7 +145,10 @@ fn furthest(
 
 /// Gives a file a first record of the former shape with today's version. The first release refuses the log then,
 /// and names the version. Later ones cannot decode the record, and pass the file over.
-fn retire(file: &mut File, Identity { cluster, node, disk, .. }: &Identity) -> io::Result<()> {
+pub(super) fn retire(
+    file: &mut File,
+    Identity { cluster, node, disk, .. }: &Identity,
+) -> io::Result<()> {
     file.begin(0);
     file.append(0, &(record::START, FORMAT, cluster, node, disk, 0_u64))?;
     file.sync()

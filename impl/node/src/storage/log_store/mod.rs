@@ -82,6 +82,8 @@ mod reclaim;
 mod record;
 pub(crate) mod salvage;
 mod scrub;
+#[cfg(test)]
+pub(crate) mod sync_tests;
 mod window;
 
 use std::collections::VecDeque;
