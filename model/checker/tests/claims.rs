@@ -25,5 +25,10 @@ fn a_claim_names_what_has_no_bound_before_what_has_one() {
 
 #[test]
 fn a_claim_leaves_out_what_does_not_happen() {
-    assert_eq!(claim_of("max_term = 3\nproposals = 0"), "any network; up to 3 terms");
+    assert_eq!(claim_of("max_term = 3\nproposals = 0\ncrashes = 0"), "any network; up to 3 terms");
+}
+
+#[test]
+fn over_any_network_an_omitted_bound_on_crashes_is_any() {
+    assert!(claim_of("max_term = 3").starts_with("any network, any number of crashes;"));
 }

@@ -2,7 +2,6 @@
 //! transitions of the plain cluster, which a very simple search explores here. Symmetry folds the
 //! states exactly into their orbits. Every strategy counts the same, on any number of threads.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use itertools::Itertools;
@@ -82,7 +81,7 @@ const SNAPSHOTS: &str = r#"
 "#;
 
 fn config(text: &str) -> BoundedConfig {
-    BoundedConfig::parse(Path::new("tiny.toml"), text).expect("a sound configuration")
+    crate::invariants::config(text).config
 }
 
 /// A state of the plain cluster within bounds, with the part of each budget that it has used.

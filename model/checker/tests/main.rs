@@ -28,6 +28,7 @@ mod questions;
 mod readme;
 mod renaming;
 mod scenarios;
+mod server_ids;
 mod stateright_model;
 mod steps;
 mod variants;

@@ -1,14 +1,14 @@
 //! The plain model, as users of stateright see it.
 
 use raft_checker::check::{Options, Strategy, check};
-use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_checker::stateright_model::{StaterightModel, Unsupported};
 use raft_view::properties::{Property, Witness};
 use stateright::{Checker as _, Expectation, Model as _};
 
 fn model(file: &str) -> StaterightModel {
-    StaterightModel::new(BoundedConfig::parse("test.toml".as_ref(), file).unwrap())
+    StaterightModel::new(crate::invariants::config(file).config)
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn it_finds_the_witnesses_of_our_own_search() {
 const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0, reads = 1, in_flight = 2 }";
 
 fn with_queries(file: &str) -> Result<StaterightModel, Unsupported> {
-    StaterightModel::with_queries(QueriedConfig::parse("test.toml".as_ref(), file).unwrap())
+    StaterightModel::with_queries(crate::invariants::config(file))
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The systems that can be explored: servers that take inputs, change, and send messages.
 
 use std::fmt::Debug;
-use std::hash::Hash;
+use std::hash::{Hash, Hasher};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -73,6 +73,18 @@ pub trait System: Send + Sync {
         false
     }
 
+    /// Returns the history after it has observed all servers, for history variables that no single server can update. It is
+    /// called after each step if [`observes`](System::observes) is true. A second call must change nothing, because a
+    /// search leaves out steps that change no server. The merged search and the partial-order reduction do not support it.
+    fn observe(&self, _servers: &[&Self::Server], history: &Self::History) -> Self::History {
+        history.clone()
+    }
+
+    /// Returns whether [`observe`](System::observe) can change a history.
+    fn observes(&self) -> bool {
+        false
+    }
+
     /// Returns further findings, which take long to compute. They are computed once for each state
     /// that is visited, and only if [`examines`](System::examines) is true.
     ///
@@ -123,8 +135,20 @@ pub trait System: Send + Sync {
     /// renaming lists, for every place, the new place of the server. The first renaming moves nothing.
     fn renamings(&self) -> Vec<Vec<usize>>;
 
+    /// Returns whether every step so far commutes with the renamings. If not, the result of a search with symmetry means
+    /// nothing. The caller of a search has to ask. The search itself does so only where the caller cannot: before a checkpoint,
+    /// for its other processes, and before stateright rebuilds a run.
+    fn is_symmetric(&self) -> bool {
+        true
+    }
+
     /// Renames a server. `renaming` is the renaming's place in [`renamings`](System::renamings).
     fn rename_server(&self, renaming: usize, server: &Self::Server) -> Self::Server;
+
+    /// Hashes a renamed server. A search does that under every renaming, so it is worth leaving out what is not hashed.
+    fn hash_renamed(&self, renaming: usize, server: &Self::Server, hasher: &mut impl Hasher) {
+        self.rename_server(renaming, server).hash(hasher);
+    }
 
     /// Renames a message.
     fn rename_message(&self, renaming: usize, message: &Self::Message) -> Self::Message;

@@ -4,6 +4,7 @@
 //! looked up afterwards (SPIN's collapse mode and the transition caching of `LTSmin`). So is the relevance of each
 //! message to each server, by which dead messages are removed.
 
+use std::hash::{DefaultHasher, Hasher as _};
 use std::sync::Arc;
 
 use itertools::Itertools as _;
@@ -20,6 +21,8 @@ pub(crate) type ServerId = u32;
 pub(crate) type UsedId = u32;
 /// The number of a history.
 pub(crate) type HistoryId = u32;
+
+type Observed = ([ServerId; MAX_SERVERS], HistoryId);
 
 /// An input of a server, in one word: the number of a message or of an action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,6 +140,8 @@ pub(crate) struct Cache<S: System> {
     relevant: ConcurrentMap,
     history_step_ids: ConcurrentMap,
     history_steps: boxcar::Vec<(HistoryId, Findings)>,
+    /// Servers and a history, with the history after it has observed them.
+    observations: Interner<(Observed, HistoryId)>,
     renamed_servers: ConcurrentMap,
     renamed_messages: ConcurrentMap,
     renamed_sets: ConcurrentMap,
@@ -167,6 +172,7 @@ impl<S: System> Cache<S> {
             transitions: boxcar::Vec::new(),
             history_step_ids: ConcurrentMap::new(),
             history_steps: boxcar::Vec::new(),
+            observations: Interner::new(),
             renamed_servers: ConcurrentMap::new(),
             renamed_messages: ConcurrentMap::new(),
             renamed_sets: ConcurrentMap::new(),
@@ -187,6 +193,7 @@ impl<S: System> Cache<S> {
         self.transition_ids.free_old();
         self.relevant.free_old();
         self.history_step_ids.free_old();
+        self.observations.free_old_maps();
         self.renamed_servers.free_old();
         self.renamed_messages.free_old();
         self.renamed_sets.free_old();
@@ -195,8 +202,11 @@ impl<S: System> Cache<S> {
     pub(crate) fn intern_server(&self, server: &S::Server) -> ServerId {
         let same = |known: &KnownServer<S>| known.server == *server;
         self.servers.intern(content_hash(server), same, || {
-            let renamed = (1..self.renamings.len())
-                .map(|renaming| content_hash(&self.system.rename_server(renaming, server)));
+            let renamed = (1..self.renamings.len()).map(|renaming| {
+                let mut hasher = DefaultHasher::new();
+                self.system.hash_renamed(renaming, server, &mut hasher);
+                hasher.finish()
+            });
             let hashes = std::iter::once(content_hash(server)).chain(renamed).collect();
             let learns_from_refusals = self.system.learns_from_refusals(server);
             KnownServer { server: server.clone(), learns_from_refusals, hashes }
@@ -501,6 +511,27 @@ impl<S: System> Cache<S> {
             number(self.history_steps.push((self.intern_history(&after), findings)))
         });
         self.history_steps[step as usize]
+    }
+
+    /// Returns the history after it has [observed](System::observe) the servers.
+    #[inline]
+    pub(crate) fn observe(
+        &self,
+        servers: impl FnOnce() -> [ServerId; MAX_SERVERS],
+        history: HistoryId,
+    ) -> HistoryId {
+        if !self.system.observes() {
+            return history;
+        }
+        let seen = (servers(), history);
+        let observe = || {
+            let servers =
+                seen.0[..self.server_count()].iter().map(|id| self.server(*id)).collect_vec();
+            (seen, self.intern_history(&self.system.observe(&servers, self.history(history))))
+        };
+        self.observations
+            .get(self.observations.intern(content_hash(&seen), |it| it.0 == seen, observe))
+            .1
     }
 
     /// Returns the findings in all servers together and the history, if the network has lost every

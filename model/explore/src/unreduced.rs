@@ -154,6 +154,10 @@ where
             }
             history = Shared::new(after);
         }
+        if self.system.observes() {
+            let seen = servers.iter().map(Deref::deref).collect_vec();
+            history = Shared::new(self.system.observe(&seen, &history));
+        }
         let next = ((servers, used, history), with(sent, &step.sent));
         if self.system.checks_steps() {
             let [before, after] =

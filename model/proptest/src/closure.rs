@@ -8,7 +8,7 @@ use raft_checker::cluster::Cluster;
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::runs::lenient::{Condition, Test, Variable};
 use raft_core::Paper;
-use raft_trace::Action;
+use raft_trace::{Action, Settings};
 use raft_view::protocol::Protocol;
 
 use crate::coverage::Demand;
@@ -16,7 +16,17 @@ use crate::history::Value;
 use crate::tally::Tally;
 
 type OfStates = dyn Fn(&Cluster) -> TestCaseResult + Send + Sync;
-type OfSteps = dyn Fn(&mut dyn Any, &Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync;
+type OfSteps = dyn Fn(&mut dyn Any, Step<'_>) -> TestCaseResult + Send + Sync;
+
+/// A step of a run, with all that is needed to take it again.
+#[derive(Clone, Copy)]
+pub(crate) struct Step<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) protocol: &'a dyn Protocol,
+    pub(crate) before: &'a Cluster,
+    pub(crate) action: &'a Action,
+    pub(crate) after: &'a Cluster,
+}
 
 #[derive(Clone)]
 pub(crate) enum Closure {
@@ -49,11 +59,18 @@ impl Claim {
             work(Test { condition, checks_built_in, ..Test::of(self.protocol()) })
         };
         match &self.closure {
-            Closure::OfStates(holds) => work(Condition::OfStates(&|it| tally.judge(|| holds(it)))),
+            Closure::OfStates(holds) => {
+                work(Condition::OfStates(&|it| tally.judge(it, || holds(it))))
+            }
             Closure::OfSteps { initial, holds } => {
-                work(Condition::OfSteps(&|variable: &mut Variable, before, action, after| {
+                work(Condition::OfSteps(&|variable: &mut Variable,
+                                          settings,
+                                          before,
+                                          action,
+                                          after| {
                     let history = variable.get_or_insert_with(|| (**initial).copy());
-                    tally.judge(|| holds(&mut **history, before, action, after))
+                    let step = Step { settings, protocol: self.protocol(), before, action, after };
+                    tally.judge(after, || holds(&mut **history, step))
                 }))
             }
         }

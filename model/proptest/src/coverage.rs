@@ -9,6 +9,18 @@ use raft_support::quantity::count;
 /// The maximum number of different labels in a check.
 pub(crate) const MAX_LABELS: usize = 100;
 
+/// The share of a demand that suffices, as in `QuickCheck`'s `checkCoverage`. Without a tolerance, no number of runs could decide
+/// a demand that is just met.
+const TOLERANCE: f64 = 0.9;
+
+/// The standard deviations for which a demand is decided wrongly once in a million times.
+const CERTAINTY: f64 = 4.9;
+
+/// The number of runs after which a demand is decided by their share, and after which something that none has reached is
+/// given up.
+const MAX_RUNS: u64 = 10_000;
+pub(crate) const MAX_RUNS_FOR_ONCE: u64 = 1024;
+
 /// A label that must occur, and the minimum percentage of the random runs that must have it.
 #[derive(Clone)]
 pub(crate) struct Demand {
@@ -35,6 +47,8 @@ pub(crate) struct Coverage {
     pub(crate) all: Count,
     /// The calls that `prop_assume!` did not reject.
     pub(crate) accepted: Count,
+    /// Whether it rejected every state after the first election, although there were some.
+    pub(crate) assumes_no_election: bool,
     /// At most one label more than [`MAX_LABELS`].
     pub(crate) labels: BTreeMap<String, Count>,
 }
@@ -61,6 +75,11 @@ impl Coverage {
                     .to_owned(),
             });
         }
+        if self.assumes_no_election && demands.is_empty() {
+            return Err("VACUOUS: prop_assume! rejected every state or step after the first election.\n\
+                        If that is intended, label the states that matter, and demand them with `cover`."
+                .to_owned());
+        }
         if self.labels.len() > MAX_LABELS {
             return Err(format!(
                 "The property has over {MAX_LABELS} different labels. Label ranges instead of values."
@@ -71,13 +90,26 @@ impl Coverage {
         if unmet.is_empty() { Ok(table) } else { Err(unmet + &table) }
     }
 
+    pub(crate) fn decides(&self, demands: &[Demand]) -> bool {
+        demands.iter().all(|Demand { label, percent }| {
+            let found = self.labels.get(label).map_or(0, |it| it.runs);
+            let ((least, most), demanded) = (share(found, self.runs), f64::from(*percent) / 100.0);
+            let is_met = found > 0 && least >= TOLERANCE * demanded;
+            is_met
+                || most < demanded
+                || self.runs >= if found == 0 { MAX_RUNS_FOR_ONCE } else { MAX_RUNS }
+        })
+    }
+
     fn shortfall(&self, Demand { label, percent }: &Demand) -> Option<String> {
         let Some(found) = self.labels.get(label) else {
             return Some(format!(
                 "VACUOUS: the label {label:?} never occurred.\nCheck its spelling, or raise the bounds.\n"
             ));
         };
-        (100 * found.runs < u64::from(*percent) * self.runs).then(|| {
+        let ((least, most), demanded) = (share(found.runs, self.runs), f64::from(*percent) / 100.0);
+        let is_short = most < demanded || least.midpoint(most) < TOLERANCE * demanded;
+        (self.runs > 0 && is_short).then(|| {
             format!(
                 "VACUOUS: the label {label:?} occurred in {} of {} runs, but {percent}% are demanded.\n\
                  Choose a configuration that reaches it more often, or lower the demand.\n",
@@ -99,5 +131,38 @@ impl Coverage {
             let _ = write!(table, "\n{:>15}{runs}  {}", count(*total), printable_line(name));
         }
         table
+    }
+}
+
+/// Returns the least and the greatest true share that so many of so many runs can plausibly have: Wilson's score interval.
+#[expect(clippy::cast_precision_loss, reason = "there are at most millions of runs")]
+fn share(found: u64, runs: u64) -> (f64, f64) {
+    let (hits, all, squared) = (found as f64, runs.max(1) as f64, CERTAINTY * CERTAINTY);
+    let spread = CERTAINTY * (hits * (all - hits) / all + squared / 4.0).sqrt();
+    let bound = |spread: f64| (hits + squared / 2.0 + spread) / (all + squared);
+    (bound(-spread), if found >= runs { 1.0 } else { bound(spread) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns whether a demand of 15% is decided and whether it is met, if a label occurred in so many of so many runs.
+    fn judge(found: u64, runs: u64) -> (bool, bool) {
+        let demand = Demand { label: "it".to_owned(), percent: 15 };
+        let labels = [("it".to_owned(), Count { total: found, runs: found, before_run: 0 })].into();
+        let coverage = Coverage { runs, labels, ..Coverage::default() };
+        (coverage.decides(std::slice::from_ref(&demand)), coverage.shortfall(&demand).is_none())
+    }
+
+    #[test]
+    fn a_demand_is_decided_only_when_another_seed_would_agree() {
+        assert!(!judge(1, 16).0 && !judge(6, 16).0);
+        assert_eq!([judge(82, 256), judge(5, 256)], [(true, true), (true, false)]);
+    }
+
+    #[test]
+    fn a_share_near_the_demand_is_decided_after_the_most_runs() {
+        assert_eq!([judge(1400, MAX_RUNS), judge(1340, MAX_RUNS)], [(true, true), (true, false)]);
     }
 }

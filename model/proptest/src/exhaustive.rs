@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use raft_checker::config::{BoundedConfig, Network, QueriedConfig};
+use raft_checker::config::{Network, QueriedConfig};
 use raft_checker::runs::scope::Scope;
 use raft_checker::search;
 use raft_checker::search::bounded_cluster::{BoundedCluster, BoundedModel, model_of};
@@ -64,10 +64,13 @@ impl<'a> Search<'a> {
         if names_network && queried.config.network == Network::Any {
             return Err(ANY_NETWORK.to_owned());
         }
-        let config = BoundedConfig { network: Network::Bounded, ..queried.config.clone() };
+        let mut bounded = queried.clone();
+        bounded.default_crashes_for(Network::Bounded);
+        bounded.config.network = Network::Bounded;
+        let config = bounded.config.clone();
         // Queries keep the network that `raftcheck check` gives them, so that both agree.
         if queried.queries.is_empty() {
-            queried.config.network = Network::Bounded;
+            queried = bounded;
         }
         let scope = configuration::scope(&config, claim.protocol())?;
         let system = match claim.mutant.clone() {
@@ -121,7 +124,7 @@ impl<'a> Search<'a> {
     }
 
     fn explore(&self, order: Order, max_states: u64) -> Explored {
-        let monitor = Arc::new(ClosureMonitor::new(self.claim));
+        let monitor = Arc::new(ClosureMonitor::new(self.claim, &self.scope.settings));
         let Some(memory) = monitor.follow_script(&self.scope) else {
             let outcome = Monitored {
                 violation: Some(Vec::new()),

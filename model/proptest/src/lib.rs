@@ -8,6 +8,7 @@
 //!
 //! `docs/regression-tests.md` is the tutorial, and `docs/property-tests.md` shows the whole API.
 
+mod clients;
 mod closure;
 mod configuration;
 mod coverage;
@@ -31,6 +32,7 @@ pub mod shrink;
 mod tally;
 mod verdict;
 
+pub use clients::{Acknowledged, Clients, Served};
 pub use labels::label;
 pub use property::{Property, check_runs};
 pub use proptest::test_runner::TestCaseResult;

@@ -8,14 +8,15 @@ use raft_checker::runs::scope::Scope;
 use raft_checker::search::bounded_cluster::{BoundedCluster, plain_cluster};
 use raft_checker::search::run_translation::plain_action;
 use raft_explore::bounded_network::monitored::{Monitor, Seen, SeenStep};
-use raft_trace::Action;
+use raft_trace::{Action, Settings};
 
-use crate::closure::{Claim, Closure};
+use crate::closure::{Claim, Closure, Step};
 use crate::history::{Numbering, TooManyValues};
 use crate::tally::Tally;
 
 pub(crate) struct ClosureMonitor {
     claim: Claim,
+    settings: Settings,
     values: Numbering,
     pub(crate) tally: Tally,
     /// Whether the history variable had too many values. The monitor then rejects a step, to end the search.
@@ -23,13 +24,19 @@ pub(crate) struct ClosureMonitor {
 }
 
 impl ClosureMonitor {
-    pub(crate) fn new(claim: &Claim) -> ClosureMonitor {
+    pub(crate) fn new(claim: &Claim, settings: &Settings) -> ClosureMonitor {
         let values = match &claim.closure {
             Closure::OfStates(_) => Numbering::new(&(Arc::new(()) as _)),
             Closure::OfSteps { initial, .. } => Numbering::new(initial),
         };
         let (tally, has_overflowed) = Default::default();
-        ClosureMonitor { claim: claim.clone(), values, tally, has_overflowed }
+        ClosureMonitor {
+            claim: claim.clone(),
+            settings: settings.clone(),
+            values,
+            tally,
+            has_overflowed,
+        }
     }
 
     pub(crate) fn has_overflowed(&self) -> bool {
@@ -51,7 +58,8 @@ impl ClosureMonitor {
 
     fn check_state(&self, state: impl FnOnce() -> Cluster) -> bool {
         let Closure::OfStates(holds) = &self.claim.closure else { return true };
-        self.tally.judge(|| holds(&state())).is_ok()
+        let state = state();
+        self.tally.judge(&state, || holds(&state)).is_ok()
     }
 
     fn check_step(
@@ -61,8 +69,10 @@ impl ClosureMonitor {
     ) -> Option<u64> {
         let Closure::OfSteps { holds, .. } = &self.claim.closure else { return Some(memory) };
         let ((before, action, after), mut is_true) = (step(), false);
+        let (settings, protocol) = (&self.settings, self.claim.protocol());
+        let step = Step { settings, protocol, before: &before, action: &action, after: &after };
         let next = self.values.update(memory, |history| {
-            is_true = self.tally.judge(|| holds(history, &before, &action, &after)).is_ok();
+            is_true = self.tally.judge(&after, || holds(history, step)).is_ok();
         });
         is_true
             .then_some(next)?

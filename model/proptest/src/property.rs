@@ -14,7 +14,8 @@ use raft_core::Paper;
 use raft_support::name;
 use raft_trace::Action;
 
-use crate::closure::{Claim, Closure};
+use crate::clients::Clients;
+use crate::closure::{Claim, Closure, Step};
 use crate::coverage::Demand;
 use crate::exhaustive::Search;
 use crate::regressions::Regressions;
@@ -25,8 +26,8 @@ use crate::tally::Tally;
 /// A property of every state, or of every step, of a cluster of raft-core.
 ///
 /// Its closure fails by returning an error, as [`prop_assert!`](crate::prop_assert) does, or by panicking. It must be
-/// deterministic. [`prop_assume!`](crate::prop_assume) skips one state or step, and a check that skips all of them
-/// fails. The built-in properties, such as those of the paper's Figure 3, are checked beside it.
+/// deterministic. [`prop_assume!`](crate::prop_assume) skips one state or step, and a check that skips all of them,
+/// or all after the first election, fails. The built-in properties, such as those of the paper's Figure 3, are checked beside it.
 ///
 /// A check that passes prints what it has covered, with the count of each [`label`](crate::label). A check that fails
 /// panics with a short run as a table. The run is stored below `proptest-regressions` in the package, in a directory for
@@ -45,6 +46,7 @@ use crate::tally::Tally;
 /// property.search("servers = 2\nbounds = { terms = 2, commands = 0, crashes = 1 }");
 /// ```
 #[derive(Clone)]
+#[must_use = "a property tests nothing until `check_runs`, `check_runs_in` or `search` is called"]
 pub struct Property {
     claim: Claim,
     regressions: Regressions,
@@ -97,13 +99,45 @@ impl Property {
         initial: H,
         holds: impl Fn(&mut H, &Cluster, &Action, &Cluster) -> TestCaseResult + Send + Sync + 'static,
     ) -> Property {
-        let holds =
-            move |history: &mut dyn Any, before: &Cluster, action: &Action, after: &Cluster| {
-                let Some(history) = history.downcast_mut() else {
-                    unreachable!("the variable is a copy of the initial value")
-                };
-                holds(history, before, action, after)
+        Property::with_steps(initial, move |history, it| {
+            holds(history, it.before, it.action, it.after)
+        })
+    }
+
+    /// Makes a property of what clients have been told, which is checked after every step, beside the cluster.
+    ///
+    /// ```
+    /// use raft_proptest::{Property, prop_assert};
+    ///
+    /// let reads_are_fresh = Property::of_clients(|clients, _cluster| {
+    ///     for read in &clients.served {
+    ///         prop_assert!(read.applied >= read.acknowledged_before);
+    ///     }
+    ///     Ok(())
+    /// });
+    /// reads_are_fresh.search("servers = 2\nbounds = { terms = 1, commands = 1, reads = 1 }");
+    /// ```
+    #[track_caller]
+    pub fn of_clients(
+        holds: impl Fn(&Clients, &Cluster) -> TestCaseResult + Send + Sync + 'static,
+    ) -> Property {
+        Property::with_steps(Clients::default(), move |clients, step| {
+            clients.record(step.settings, step.protocol, step.before, step.action);
+            holds(clients, step.after)
+        })
+    }
+
+    #[track_caller]
+    fn with_steps<H: Clone + Eq + Hash + Send + Sync + 'static>(
+        initial: H,
+        holds: impl Fn(&mut H, Step<'_>) -> TestCaseResult + Send + Sync + 'static,
+    ) -> Property {
+        let holds = move |history: &mut dyn Any, step: Step<'_>| {
+            let Some(history) = history.downcast_mut() else {
+                unreachable!("the variable is a copy of the initial value")
             };
+            holds(history, step)
+        };
         Property::new(Closure::OfSteps { initial: Arc::new(initial), holds: Arc::new(holds) })
     }
 
@@ -111,7 +145,8 @@ impl Property {
     /// once. In a search, it must occur in some state or step, like a `sometimes` of stateright. Otherwise the check
     /// fails as `VACUOUS`.
     ///
-    /// The share varies with the seed, so demand about half of the share that a pass prints.
+    /// Like `QuickCheck`'s `checkCoverage`, the check draws further runs until it is sure, so the seed does not decide. Nine
+    /// tenths of the demand may pass. A demand near the true share takes up to 10,000 runs.
     ///
     /// # Panics
     ///
@@ -169,8 +204,8 @@ impl Property {
     }
 
     /// Checks it like [`check_runs`](Property::check_runs), but in random runs of a configuration: with its settings,
-    /// script, bounds and network. `config` is as for [`search`](Property::search). Its invariants must hold, and some
-    /// run must reach each of its `reachable` queries. A pass names the `properties` that no run has exercised.
+    /// script, bounds and network. `config` is as for [`search`](Property::search). Its invariants must hold. Some run
+    /// must reach each of its `reachable` queries, and exercise each of its `properties` or, without that key, use each bound.
     ///
     /// # Panics
     ///
@@ -249,7 +284,7 @@ impl Property {
 #[track_caller]
 pub fn check_runs(servers: u64, property: impl Fn(&Cluster) -> TestCaseResult) {
     let (tally, regressions) = (Tally::default(), Regressions::of_source(Location::caller()));
-    let holds = |cluster: &Cluster| tally.judge(|| property(cluster));
+    let holds = |cluster: &Cluster| tally.judge(cluster, || property(cluster));
     let test = Test { condition: Condition::OfStates(&holds), ..Test::of(&Paper) };
     let check = |population| sample::check(&population, (test, &tally), &[], &regressions);
     match Population::of_servers(servers).and_then(check) {

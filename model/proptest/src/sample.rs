@@ -1,4 +1,5 @@
-//! A check in random runs: first the stored runs, then proptest's, and then the demands on their coverage.
+//! A check in random runs: first the stored runs, and then proptest's, in rounds until the demands on their coverage are
+//! decided.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -14,12 +15,12 @@ use raft_checker::runs::scope::Scope;
 use raft_explore::MAX_SERVERS;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
-use raft_trace::ClusterTrace;
-use raft_view::properties::{Property, PropertySet};
+use raft_trace::{Action, ClusterTrace};
+use raft_view::properties::PropertySet;
 use raft_view::protocol::Protocol;
 
 use crate::configuration::{self, Configuration, describe_network};
-use crate::coverage::Demand;
+use crate::coverage::{Demand, MAX_RUNS_FOR_ONCE};
 use crate::random_runs::{self, schedules, schedules_within};
 use crate::regressions::Regressions;
 use crate::runs::{Generated, Pass};
@@ -81,20 +82,36 @@ impl Population {
     }
 }
 
+/// Whether an action is of some kind.
+type IsOfKind = fn(&Action) -> bool;
+
 /// The parts of a configuration that some run should exercise, and that none has so far.
+#[derive(Default)]
 struct Unexercised {
     reachable: Vec<Query>,
     properties: PropertySet,
+    /// The kinds of actions that the bounds ask for, with their keys.
+    actions: Vec<(&'static str, IsOfKind)>,
 }
 
 impl Unexercised {
     fn new(population: &Population, test: Test<'_>) -> Unexercised {
-        let properties = match population {
-            Population::Within(_, queried) if test.checks_built_in => queried.config.properties,
-            _ => None,
-        };
-        let reachable = population.queries(Kind::Reachable);
-        Unexercised { reachable, properties: properties.unwrap_or_default() }
+        let Population::Within(_, queried) = population else { return Unexercised::default() };
+        let (bounds, listed) = (&queried.config.bounds, queried.config.properties);
+        let actions: [(u8, &str, IsOfKind); 5] = [
+            (bounds.proposals, "commands", |it| matches!(it, Action::Propose { .. })),
+            (bounds.reads, "reads", |it| matches!(it, Action::Read { .. })),
+            (bounds.snapshots, "snapshots", |it| matches!(it, Action::StartSnapshot { .. })),
+            (bounds.transfers, "transfers", |it| matches!(it, Action::TransferLeadership { .. })),
+            (bounds.changes, "changes", |it| matches!(it, Action::ChangeMembers { .. })),
+        ];
+        // As in a search, a list of properties states all that has to be exercised.
+        let asked = actions.into_iter().filter(|(bound, ..)| *bound > 0 && listed.is_none());
+        Unexercised {
+            reachable: population.queries(Kind::Reachable),
+            properties: listed.filter(|_| test.checks_built_in).unwrap_or_default(),
+            actions: asked.map(|(_, key, is_of_kind)| (key, is_of_kind)).collect(),
+        }
     }
 
     fn remove(&mut self, run: &LenientRun<'_>) {
@@ -102,21 +119,21 @@ impl Unexercised {
         self.reachable
             .retain(|it| it.first_evidence(&run.trace(String::new()), protocol).is_none());
         self.properties = self.properties.without(PropertySet::tested_by(run.witnessed));
+        self.actions.retain(|(_, is_of_kind)| !run.actions.iter().any(is_of_kind));
     }
 
-    /// Returns a note about the properties. They are demanded of a search, and a sample may miss one by chance.
-    ///
     /// # Errors
     ///
-    /// A report, if a query was not reached.
-    fn assess(&self) -> Result<Option<String>, String> {
-        if self.reachable.is_empty() {
-            let names = self.properties.iter().map(Property::name).join(", ");
-            return Ok((!names.is_empty())
-                .then(|| format!("No run has exercised these properties: {names}.")));
+    /// A report, if something is left.
+    fn assess(&self) -> Result<(), String> {
+        let lines = (self.reachable.iter().map(|it| format!("reached `{}`", it.text)))
+            .chain(self.properties.iter().map(|it| format!("exercised the property {}", it.name())))
+            .chain(self.actions.iter().map(|(key, _)| format!("used the bound on {key}")))
+            .map(|what| wrap(&format!("VACUOUS: no run has {what}."), ""))
+            .join("\n");
+        if lines.is_empty() {
+            return Ok(());
         }
-        let line = |it: &Query| wrap(&format!("VACUOUS: no run has reached `{}`.", it.text), "");
-        let lines = self.reachable.iter().map(line).join("\n");
         Err(format!("{lines}\nRaise PROPTEST_CASES or the bounds, or use Property::search."))
     }
 }
@@ -152,17 +169,25 @@ pub(crate) fn check(
     };
     let seed = Seed::fix(&mut config);
     seed.named_on_failure(|| {
-        let passed = random_runs::run_observed(config, &schedules, test, &count_run)
-            .map_err(|run| regressions.report(*run, &admits))?;
+        let mut passed = Vec::new();
+        for round in 0.. {
+            let config = Config { rng_seed: seed.of_round(round), ..config.clone() };
+            let more = random_runs::run_observed(config, &schedules, test, &count_run);
+            passed.extend(more.map_err(|run| regressions.report(*run, &admits))?);
+            let is_given_up = passed.len() as u64 >= MAX_RUNS_FOR_ONCE;
+            if tally.decides(demands) && (is_given_up || unexercised.borrow().assess().is_ok()) {
+                break;
+            }
+        }
         let coverage = tally.take();
         let unit =
             if matches!(test.condition, Condition::OfStates(_)) { "states" } else { "steps" };
         let table = coverage.assess(unit, demands)?;
-        let untested = unexercised.borrow().assess()?;
+        unexercised.borrow().assess()?;
         let runs = counted(passed.len() as u64, "random run");
         let (servers, bounds) = population.describe();
         let what = format!("{runs} of {}.", counted(servers, "server"));
-        let notes = bounds.into_iter().chain([seed.to_string()]).chain(untested).collect();
+        let notes = bounds.into_iter().chain([seed.to_string()]).collect();
         let generated = Generated::Schedules(passed, seed);
         Ok(Pass { what, notes, table, coverage, stored, generated })
     })

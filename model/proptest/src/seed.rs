@@ -20,6 +20,11 @@ impl Seed {
         Seed(seed)
     }
 
+    /// Returns the seed of a round of runs. That of the first is this one.
+    pub(crate) fn of_round(self, round: u64) -> RngSeed {
+        RngSeed::Fixed(self.0.wrapping_add(round << 32))
+    }
+
     /// Does work that depends on this seed. Adds the seed to its report, or prints the seed if it panics.
     pub(crate) fn named_on_failure<T>(
         self,

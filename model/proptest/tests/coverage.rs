@@ -111,3 +111,23 @@ fn every_failure_of_random_runs_names_the_seed() {
         assert!(message.contains("set PROPTEST_RNG_SEED="), "{message}");
     }
 }
+
+#[test]
+#[should_panic(
+    expected = "VACUOUS: prop_assume! rejected every state or step after the first election"
+)]
+fn an_assumption_that_leaves_only_states_before_the_first_election_fails() {
+    let property = Property::of_states(|cluster| {
+        prop_assume!(cluster.servers.iter().all(|it| it.current_term().0 == 0));
+        Ok(())
+    });
+    property.regressions(None).check_runs_in(TINY);
+}
+
+#[test]
+#[should_panic(expected = "VACUOUS: no run has used the bound on transfers.")]
+fn a_bound_that_no_run_can_use_fails() {
+    Property::of_states(|_| Ok(()))
+        .regressions(None)
+        .check_runs_in("servers = 2\nbounds = { terms = 1, commands = 1, transfers = 1 }");
+}

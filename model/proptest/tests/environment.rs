@@ -34,16 +34,9 @@ fn a_property_is_checked() {
 }
 
 #[test]
-fn a_sample_names_the_required_properties_that_it_has_not_exercised() {
-    if std::env::var_os("IN_CHILD").is_some() {
-        anything().check_runs_in(&format!("properties = ['leader-completeness']\n{TINY}"));
-        return;
-    }
-    let name = "environment::a_sample_names_the_required_properties_that_it_has_not_exercised";
-    let mut child = Command::new(std::env::current_exe().unwrap());
-    let output = child.args(["--exact", name]).env("IN_CHILD", "1").output().unwrap();
-    let text = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success() && text.contains("properties: leader-completeness."), "{text}");
+#[should_panic(expected = "VACUOUS: no run has exercised the property leader-completeness.")]
+fn a_listed_property_that_no_run_exercises_fails() {
+    anything().check_runs_in(&format!("properties = ['leader-completeness']\n{TINY}"));
 }
 
 const FALSE: (&str, &str) = ("FALSE_PROPERTY", "1");

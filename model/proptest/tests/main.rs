@@ -1,5 +1,6 @@
 //! Properties as closures: in random runs of hundreds of actions, and in every order of a few.
 
+mod clients;
 mod configurations;
 mod coverage;
 mod environment;

@@ -39,6 +39,12 @@ impl Package {
 
     /// Runs the test below from the workspace's root, and returns its output.
     fn test(&self, servers: &str, is_false: bool) -> String {
+        let (passes, text) = self.try_test(servers, is_false);
+        assert_eq!(passes, !is_false, "{text}");
+        text
+    }
+
+    fn try_test(&self, servers: &str, is_false: bool) -> (bool, String) {
         let output = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "stored::a_property_is_checked"])
             .envs([("PROPTEST_CASES", "8"), ("PROPTEST_RNG_SEED", "1"), ("SERVERS", servers)])
@@ -47,8 +53,10 @@ impl Package {
             .current_dir(&self.workspace)
             .output()
             .unwrap();
-        assert_eq!(output.status.success(), !is_false);
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+        (
+            output.status.success(),
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        )
     }
 }
 
@@ -94,13 +102,17 @@ fn a_pass_names_its_seed_and_its_stored_runs_although_the_output_is_captured() {
 }
 
 #[test]
-fn the_runs_of_a_source_file_without_a_property_are_reported() {
+fn the_runs_of_a_source_file_without_a_property_fail_the_test() {
     let package = Package::with_stored_run();
     let (runs, source) = (package.runs("tests-old-name"), package.root.join("tests/old-name.rs"));
     fs::rename(package.runs("tests-stored"), &runs).unwrap();
-    assert_warns(&package.test("3", false), &runs, "No test tries");
+    let assert_fails = || {
+        let (passes, text) = package.try_test("3", false);
+        assert!(!passes && text.contains("tests-old-name\n    No test tries"), "{text}");
+    };
+    assert_fails();
     fs::write(&source, "fn main() {}").unwrap();
-    assert_warns(&package.test("3", false), &runs, "No test tries");
+    assert_fails();
     fs::write(&source, "Property::of_states").unwrap();
     assert!(!package.test("3", false).contains("warning"));
 }

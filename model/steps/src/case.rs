@@ -65,7 +65,7 @@ impl Case {
         Case::choose(&mut Choices::Drawn(numbers), size)
     }
 
-    fn choose(choices: &mut Choices<'_>, size: &Size) -> Option<Case> {
+    pub(crate) fn choose(choices: &mut Choices<'_>, size: &Size) -> Option<Case> {
         let first = beginning(choices, size)?;
         let server = server(choices, size, &first)?;
         Some(Case { stimulus: stimulus(choices, size, &server)?, server })

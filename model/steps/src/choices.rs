@@ -58,6 +58,8 @@ pub(crate) enum Choices<'c> {
     Drawn(&'c mut dyn FnMut() -> u64),
     /// The answers that make an example.
     Like(&'c Example<'c>),
+    /// Earlier [answers](Choices::answers), with other names for n1, n2 and so on.
+    Renamed(&'c mut dyn Iterator<Item = u64>, &'c [NodeId]),
 }
 
 impl Choices<'_> {
@@ -65,6 +67,16 @@ impl Choices<'_> {
     pub(crate) fn each(mut make: impl FnMut(&mut Choices<'_>) -> bool) {
         let mut odometer = Odometer::default();
         while odometer.turn(&mut make) == Some(true) {}
+    }
+
+    /// Returns the answers so far, if this is one of all sequences.
+    pub(crate) fn answers(&self) -> impl Iterator<Item = u64> {
+        let digits = if let Choices::All(odometer) = self {
+            &odometer.digits[..odometer.asked]
+        } else {
+            &[]
+        };
+        digits.iter().map(|(value, _)| *value)
     }
 
     /// Chooses a number from `lowest` to `highest`. Returns none if there is none, or if the example has another.
@@ -79,6 +91,7 @@ impl Choices<'_> {
             Choices::Like(example) => of(example).filter(|it| (lowest..=highest).contains(it)),
             _ if lowest >= highest => (lowest == highest).then_some(lowest),
             Choices::All(odometer) => Some(odometer.answer(lowest, highest)),
+            Choices::Renamed(answers, _) => answers.next(),
             Choices::Drawn(draw) => Some(lowest + draw() % (highest - lowest + 1)),
         }
     }
@@ -120,11 +133,14 @@ impl Choices<'_> {
         (chosen > nobody).then(|| self.name(chosen))
     }
 
-    /// Returns the id of the server with a number. Raft-core compares ids for equality only, so n1 stands for
-    /// whichever server takes the step, and n2 for whichever has sent the message.
+    /// Returns the id of the server with a number. Server 1 takes the step, and server 2 has sent the message.
     pub(crate) fn name(&self, number: u64) -> NodeId {
-        let Choices::Like(example) = self else { return NodeId(number) };
-        let name = usize::try_from(number - 1).ok().and_then(|place| example.names.get(place));
+        let names = match self {
+            Choices::Like(example) => &example.names[..],
+            Choices::Renamed(_, names) => names,
+            Choices::All(_) | Choices::Drawn(_) => &[],
+        };
+        let name = usize::try_from(number - 1).ok().and_then(|place| names.get(place));
         name.copied().unwrap_or(NodeId(number))
     }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
 use fastrand::Rng;
+use raft_core::NodeId;
 use raft_support::shard::Shard;
 use raft_view::protocol::Protocol;
 use rustc_hash::FxHasher;
@@ -29,6 +30,13 @@ const INPUTS_OF_A_SAMPLE: u64 = 16;
 
 /// One step of so many is also taken with its numbers moved far up.
 const STEPS_FOR_A_MOVED_ONE: u32 = 16;
+
+/// One step of so many is also judged with other names for its servers. The number is prime, so that it is not always
+/// the same input of a state.
+const STEPS_FOR_A_RENAMED_ONE: u64 = 23;
+
+/// The names are drawn from at least so many servers.
+const NAMES: u64 = 5;
 
 /// The number of shards whose outputs are hashed apart, so that a step that differs is sought only in a part of a slice.
 const HASHED_SHARDS: usize = 16;
@@ -106,7 +114,10 @@ pub fn enumerate_shard(
     let next = || {
         let (number, odometer) = &mut *beginnings.lock().unwrap_or_else(PoisonError::into_inner);
         *number += 1;
-        let mut all = std::iter::from_fn(|| odometer.turn(|choices| beginning(choices, size)));
+        let first = |choices: &mut Choices<'_>| {
+            Some((beginning(choices, size)?, choices.answers().collect()))
+        };
+        let mut all = std::iter::from_fn(|| odometer.turn(first));
         Some((*number, all.find_map(|first| first)?))
     };
     share(threads, watch, &|| {
@@ -120,7 +131,7 @@ pub fn enumerate_shard(
 
 fn all_states<'s>(
     mut task: Task<'s>,
-    first: &Beginning,
+    (first, first_answers): &(Beginning, Vec<u64>),
     protocol: &dyn Protocol,
     watch: &Watch,
 ) -> Task<'s> {
@@ -128,7 +139,15 @@ fn all_states<'s>(
         if let Some(server) = server(choices, task.size, first) {
             let judge = Judge::new(protocol, &server);
             task.outcome.states += 1;
-            Choices::each(|choices| task.try_input(choices, &judge));
+            Choices::each(|input| {
+                let before = task.outcome.steps;
+                let goes_on = task.try_input(input, &judge);
+                if task.outcome.steps > before && before.is_multiple_of(STEPS_FOR_A_RENAMED_ONE) {
+                    let answers = first_answers.iter().copied().chain(choices.answers());
+                    task.try_renamed(&mut answers.chain(input.answers()), protocol);
+                }
+                goes_on && !task.outcome.is_final()
+            });
         }
         !task.outcome.is_final() && !watch.stop.load(Relaxed)
     });
@@ -182,6 +201,8 @@ struct Task<'s> {
     size: &'s Size,
     /// Chooses the steps that are moved, and their offsets. Each task has its own, so the threads decide nothing.
     random: Rng,
+    /// Chooses the other names.
+    names: Rng,
     outcome: Outcome,
     /// Hashes the outputs of the steps, in their order.
     outputs: FxHasher,
@@ -190,7 +211,7 @@ struct Task<'s> {
 impl Task<'_> {
     fn new(size: &Size, seed: u64) -> Task<'_> {
         let (outcome, outputs) = Default::default();
-        Task { size, random: Rng::with_seed(seed), outcome, outputs }
+        Task { size, random: Rng::with_seed(seed), names: Rng::with_seed(!seed), outcome, outputs }
     }
 
     /// Returns the outcome of the task with this number.
@@ -207,11 +228,33 @@ impl Task<'_> {
     fn try_input(&mut self, choices: &mut Choices<'_>, judge: &Judge<'_>) -> bool {
         let Some(stimulus) = stimulus(choices, self.size, judge.server) else { return true };
         let Err(fault) = self.take(&stimulus, judge) else { return true };
-        if self.outcome.failure.as_ref().is_none_or(|it| rank(fault) < rank(it.fault)) {
-            let case = Case::new(judge.server.clone(), stimulus);
-            self.outcome.failure = Some(Failure { case, fault });
-        }
+        self.note(Failure { case: Case::new(judge.server.clone(), stimulus), fault });
         !self.outcome.is_final()
+    }
+
+    /// Judges the step of these answers with random names. It need not do the same as with the usual names, but it has
+    /// to be right.
+    fn try_renamed(&mut self, answers: &mut dyn Iterator<Item = u64>, protocol: &dyn Protocol) {
+        let mut names: Vec<_> = (1..=self.size.servers.max(NAMES)).map(NodeId).collect();
+        self.names.shuffle(&mut names);
+        let Some(case) = Case::choose(&mut Choices::Renamed(answers, &names), self.size) else {
+            return;
+        };
+        let (server, stimulus) = (&case.server, &case.stimulus);
+        let taken = Judge::new(protocol, server).take(stimulus, &mut |_| {});
+        match taken.and_then(|it| progress::judge(protocol, server, stimulus, &it)) {
+            Ok(()) => {}
+            Err(fault @ Fault::Stalls(..)) => {
+                self.outcome.stall.get_or_insert(Failure { case, fault });
+            }
+            Err(fault) => self.note(Failure { case, fault }),
+        }
+    }
+
+    fn note(&mut self, failure: Failure) {
+        if self.outcome.failure.as_ref().is_none_or(|it| rank(failure.fault) < rank(it.fault)) {
+            self.outcome.failure = Some(failure);
+        }
     }
 
     fn take(&mut self, stimulus: &Stimulus, judge: &Judge<'_>) -> Result<(), Fault> {

@@ -1,6 +1,7 @@
 //! The history variables of a run: the properties need them, and no server knows them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use raft_core::{Entry, Index, Membership, NodeId, ReadId, Term};
@@ -33,7 +34,7 @@ pub enum Fact {
 }
 
 /// The history of a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     /// The servers with which the cluster was founded; empty if they are all.
     pub founders: BTreeSet<NodeId>,
@@ -43,6 +44,21 @@ pub struct History {
     pub terms_won: BTreeSet<Term>,
     /// For each read that has not ended, the highest index that was decided when the read began.
     pub reads: BTreeMap<ReadId, Index>,
+    /// In the search for one liveness property: the values of its variables for which the trigger was true, and the
+    /// response has not been true since.
+    #[serde(default)]
+    pub pending: BTreeSet<Vec<usize>>,
+}
+
+/// Baselines store hashes of states, which have nothing pending.
+impl Hash for History {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let History { founders, decided, terms_won, reads, pending } = self;
+        (founders, decided, terms_won, reads).hash(hasher);
+        if !pending.is_empty() {
+            pending.hash(hasher);
+        }
+    }
 }
 
 /// An entry that a leader has committed or a state machine has applied.

@@ -38,6 +38,7 @@ use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::chosen_search::ChosenSearch;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job::Job;
+use crate::suite::Case;
 use crate::{
     check_suite, chosen_configs, embedded_baseline, mutants, settings_as_flags, stopped_search,
 };
@@ -124,7 +125,7 @@ pub(crate) fn run_watched(
             break;
         }
         let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, configs.len());
-        if let Some(warning) = warning {
+        if let Some(warning) = &warning {
             writeln!(out, "{warning}");
         }
         let is_built_in = !args.has_overrides() && built_in.contains(config);
@@ -135,9 +136,18 @@ pub(crate) fn run_watched(
         let how = (scale.as_ref(), comparison.as_mut());
         let checked = explore(&task, &place, options, how, watch)?;
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
-        if !is_built_in || !checked.queries.is_empty() || !checked.idle_actions.is_empty() {
+        if !is_built_in
+            || checked.asymmetry.is_some()
+            || !checked.queries.is_empty()
+            || !checked.idle_actions.is_empty()
+        {
             results.describe(config, &checked);
         }
+        results.skipped.extend(check_suite::skipped(
+            &checked,
+            &args.bounds.except,
+            warning.as_deref(),
+        ));
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
     results.describe_merged();
@@ -150,7 +160,7 @@ pub(crate) fn run_watched(
         .verbose(args.verbose);
     let written = json
         .write(&Json { total: total.json(), notes: &results.notes, coverage: &results.coverage })
-        .and(junit.write(&check_suite::suite(&total)));
+        .and(junit.write(&check_suite::suite(&total, &results.skipped)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     results.print(&mut out, folder, args, &traces, (&configs, &total))?;
     if args.coverage {
@@ -194,20 +204,19 @@ struct Results<'a> {
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
     coverage: Vec<Coverage>,
+    /// A case for everything that applies, but was checked only in part or not at all.
+    skipped: Vec<Case>,
 }
 
 impl Results<'_> {
     /// Says what the verdict on a configuration of the user is about.
     fn describe(&mut self, config: &BoundedConfig, checked: &Checked) {
         let mut config = config.clone();
-        if (config.network, checked.report.network) == (Network::Any, Network::Bounded) {
-            config.bounds.limit_free_actions(1);
-        }
         config.network = checked.report.network;
         let servers = counted(config.settings.servers, "server");
         self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
         self.notes.push(settings_as_flags::sentence(&config));
-        self.notes.extend(checked.lost_reductions.iter().cloned());
+        self.notes.extend(checked.lost_reductions.iter().chain(&checked.asymmetry).cloned());
         self.notes.extend(queries::idle_actions(checked));
         if checked.lines_skipped_by_mutant > 0 {
             let lines = counted(checked.lines_skipped_by_mutant as u64, "line");

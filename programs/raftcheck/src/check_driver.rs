@@ -6,10 +6,10 @@ use raft_checker::check;
 use raft_cli::options::shell_word;
 use raft_cli::output::complain;
 use raft_driver::{
-    About, Action, Bounds, CheckError, Obstacle, Options, Pipe, Property, Report, Run, Sent, Style,
-    Trace, View,
+    About, Action, Bounds, CheckError, Obstacle, Options, Pipe, Property, Recovery, Report, Run,
+    Sent, Style, Trace, View,
 };
-use raft_support::text_width::terminal_width;
+use raft_support::text_width::{terminal_width, wrap};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
@@ -45,22 +45,33 @@ pub(crate) fn run(
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
 
-    let search = |control: &_| pipe.check(&bounds, &options, control);
-    let (report, peak_bytes) =
-        Watch::new(&args.search).with_drivers().with_memory_limit().run("driver", search);
-    let mut report = report.map_err(|error| match error {
-        CheckError::Bounds(reason) => Failure::Bounds(reason),
-        CheckError::Search(error) => error.into(),
-    })?;
-    report.summary.peak_bytes = peak_bytes;
+    let mut watch = Watch::new(&args.search).with_drivers().with_memory_limit();
+    let mut check = |bounds: &Bounds| {
+        let (report, peak_bytes) =
+            watch.run("driver", |control| pipe.check(bounds, &options, control));
+        let mut report = report.map_err(|error| match error {
+            CheckError::Bounds(reason) => Failure::Bounds(reason),
+            CheckError::Search(error) => error.into(),
+        })?;
+        report.summary.peak_bytes = peak_bytes;
+        Ok(report)
+    };
+    // A checkpoint belongs to one search.
+    let is_series = !args.bounds.sets_a_bound() && options.checkpoints.is_none();
+    let (mut report, others) =
+        if is_series { recommended(&bounds, check)? } else { (check(&bounds)?, Vec::new()) };
     let kept = Trace::of(&report, options.except).map_or(Ok(()), |trace| {
         traces.store_text("driver", trace.to_string().as_bytes(), &mut report.summary)
     });
     let noted = reached_limit.map_or(Ok(()), |limit| limit.note(&report.summary));
-    let written =
-        json.write(&Json::of(&report, &args.bounds.except)).and(junit.write(&suite(&report)));
+    let written = json
+        .write(&Json::of(&report, &others, &args.bounds.except))
+        .and(junit.write(&suite(&report, &others, &args.bounds.except)));
 
     let style = Style { width: terminal_width(), colours: out.has_colours() };
+    for other in &others {
+        writeln!(out, "{}", wrap(&format!("HOLDS: {}.", other.claim()), ""));
+    }
     out.print(&report.findings(style));
     if let Some(trace) = &report.summary.trace {
         let replay =
@@ -79,13 +90,44 @@ pub(crate) fn run(
     kept.map_err(Failure::from).and(noted).map(|()| report.exit())
 }
 
-fn suite(report: &Report) -> Suite {
-    let message = report.summary.property.map_or(report.summary.verdict.name(), Property::name);
-    let cases = vec![Case::new(&report.claim(), report.exit(), message, report.to_string())];
+/// Runs the checks that `docs/driver-check.md` recommends, until one does not hold. Returns that one, or else the first, and
+/// the others.
+fn recommended(
+    usual: &Bounds,
+    mut check: impl FnMut(&Bounds) -> Result<Report, Failure>,
+) -> Result<(Report, Vec<Report>), Failure> {
+    let mut held: Vec<Report> = Vec::new();
+    for (servers, terms, commands) in [(3, 2, 1), (3, 2, 0), (4, 1, 0), (3, 1, 2), (3, 3, 0)] {
+        // Without no-op entries, logs can only conflict in commands.
+        let applies_no_ops = |it: &Report| {
+            it.bounds.commands == 0
+                && it.summary.properties_tested.contains(&Property::StateMachineSafety)
+        };
+        let (terms, commands) =
+            if terms == 3 && !held.iter().any(applies_no_ops) { (2, 2) } else { (terms, commands) };
+        let report = check(&Bounds { servers, terms, commands, ..usual.clone() })?;
+        if report.exit() != Exit::Fine {
+            return Ok((report, held));
+        }
+        held.push(report);
+    }
+    Ok((held.remove(0), held))
+}
+
+fn suite(report: &Report, others: &[Report], except: &[Property]) -> Suite {
+    let all = || std::iter::once(report).chain(others);
+    let case = |it: &Report| {
+        let message = it.summary.property.map_or(it.summary.verdict.name(), Property::name);
+        Case::new(&it.claim(), it.exit(), message, it.to_string())
+    };
+    let sampled = (report.bounds.recovery == Recovery::Sample).then(|| {
+        Case::skipped(Property::CanRecover.name(), "tried only from a sample of the states")
+    });
+    let left_out = except.iter().map(|it| Case::skipped(it.name(), "left out by --except"));
     Suite {
         command: "check".to_owned(),
-        seconds: report.summary.seconds,
-        cases,
+        seconds: all().map(|it| it.summary.seconds).sum(),
+        cases: all().map(case).chain(sampled).chain(left_out).collect(),
         ..Suite::default()
     }
 }
@@ -119,7 +161,7 @@ struct Json<'r> {
     exit_code: u8,
     properties_tested: &'r [Property],
     properties_not_tested: &'r [Property],
-    configs: [&'r check::Report; 1],
+    configs: Vec<&'r check::Report>,
     driver: &'r About,
     bounds: &'r Bounds,
     except: &'r [Property],
@@ -142,14 +184,14 @@ struct StepJson<'r> {
 }
 
 impl<'r> Json<'r> {
-    fn of(report: &'r Report, except: &'r [Property]) -> Json<'r> {
+    fn of(report: &'r Report, others: &'r [Report], except: &'r [Property]) -> Json<'r> {
         let summary = &report.summary;
         Json {
             verdict: summary.verdict,
             exit_code: report.exit().code(),
             properties_tested: &summary.properties_tested,
             properties_not_tested: &summary.properties_not_tested,
-            configs: [summary],
+            configs: std::iter::once(report).chain(others).map(|it| &it.summary).collect(),
             driver: &report.about,
             bounds: &report.bounds,
             except,

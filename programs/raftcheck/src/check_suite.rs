@@ -1,6 +1,7 @@
 //! The result of `raftcheck check` as a list of cases.
 
 use itertools::Itertools as _;
+use raft_checker::check::Checked;
 use raft_cli::options::shell_word;
 use raft_verify_clusters::queries;
 use raft_verify_clusters::verdict::{Total, exit};
@@ -11,7 +12,7 @@ use raft_view::verdict::Report;
 use crate::suite::{Case, Suite};
 
 /// Returns a case for each configuration, and one for a difference from the baseline.
-pub(crate) fn suite(total: &Total<'_>) -> Suite {
+pub(crate) fn suite(total: &Total<'_>, skipped: &[Case]) -> Suite {
     let probable = total.only_with_probability_one();
     let case = |report: &Report| {
         let reason = report.property.map(Property::name).or(report.incomplete_because);
@@ -41,6 +42,25 @@ pub(crate) fn suite(total: &Total<'_>) -> Suite {
             .first()
             .map(|_| other("baseline", Exit::Changed, "results differ from the baseline")),
     );
+    cases.extend_from_slice(skipped);
     let seconds = total.reports.iter().map(|report| report.seconds).sum();
     Suite { command: "check".to_owned(), seconds, cases, ..Suite::default() }
+}
+
+/// Returns a skipped case for each part of a check that its verdict does not cover.
+pub(crate) fn skipped(
+    checked: &Checked,
+    except: &[Property],
+    script_warning: Option<&str>,
+) -> Vec<Case> {
+    let case =
+        |what: &str, why: &str| Case::skipped(&format!("{}: {what}", checked.report.name), why);
+    let in_part = checked.merged.iter().flat_map(|it| &it.unchecked);
+    let why = "not checked in every state; it needs whole states, which --strategy exact has";
+    let of_mutant = (checked.lines_skipped_by_mutant > 0)
+        .then_some("the mutant makes some of its lines impossible");
+    (in_part.map(|it| case(it.name(), why)))
+        .chain(except.iter().map(|it| case(it.name(), "left out by --except")))
+        .chain(script_warning.or(of_mutant).map(|why| case("script", why)))
+        .collect()
 }

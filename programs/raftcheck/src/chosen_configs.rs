@@ -15,20 +15,25 @@ use crate::failure::{Failure, refuse_without_effect};
 const CUSTOM: &str = "custom";
 
 pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedConfig>, Failure> {
-    let named = || catalog.choose_with_queries(&args.names, args.tier.map(Tier::from));
+    let is_custom = args.has_overrides() && args.names.is_empty() && args.tier.is_none();
+    let mut all = if is_custom {
+        vec![QueriedConfig::named(CUSTOM)]
+    } else {
+        catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?
+    };
+    if let Some(network) = chosen_network(args) {
+        for it in &mut all {
+            it.default_crashes_for(network);
+        }
+    }
     if !args.has_overrides() {
-        return Ok(named()?);
+        return Ok(all);
     }
     refuse_without_effect(
         args.baseline.is_some(),
         "--baseline",
         "with bounds, queries or fairness as flags",
     )?;
-    let mut all = if args.names.is_empty() && args.tier.is_none() {
-        vec![QueriedConfig::named(CUSTOM)]
-    } else {
-        named()?
-    };
     for it in &mut all {
         // The strategy of a built-in configuration suits only its own bounds.
         if it.engine.is_some() && Catalog::embedded()?.all().contains(&it.config) {
@@ -100,20 +105,22 @@ pub(crate) fn save(configs: &[QueriedConfig], args: &CheckArgs) -> Result<(), Fa
     Ok(Destination::new(path, false)?.write(configs[0].to_toml().as_bytes())?)
 }
 
+fn bounds_network(args: &CheckArgs) -> bool {
+    args.own.heartbeats.or(args.own.duplicates).is_some() || args.own.in_flight.is_some()
+}
+
+fn chosen_network(args: &CheckArgs) -> Option<Network> {
+    args.network.map(Network::from).or(bounds_network(args).then_some(Network::Bounded))
+}
+
 fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), Failure> {
     let own = &args.own;
-    let bounds_network = own.heartbeats.or(own.duplicates).is_some() || own.in_flight.is_some();
     refuse_without_effect(
-        bounds_network && args.network == Some(NetworkArg::Any),
+        bounds_network(args) && args.network == Some(NetworkArg::Any),
         "--in-flight, --heartbeats or --duplicates",
         "with --network any",
     )?;
-    let network = args.network.map(Network::from).or(bounds_network.then_some(Network::Bounded));
-    if let Some(network) = network.filter(|it| *it != config.network) {
-        // As without other flags, the bounded network takes the "any" of the file as once.
-        if network == Network::Bounded {
-            config.bounds.limit_free_actions(1);
-        }
+    if let Some(network) = chosen_network(args).filter(|it| *it != config.network) {
         (config.network, config.any_network_in) = (network, None);
     }
     let (before, flags) = (config.clone(), args.bounds.bounds(as_flags(config))?);
@@ -152,11 +159,11 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
     settings.stability.check_quorum = flags.check_quorum;
     settings.stability.pre_vote |= own.pre_vote;
     config.recover = flags.recovery == Recovery::All;
-    // What the file says it tests and omits was true of its own bounds.
+    // What the file says it omits was true of its own bounds. Narrower ones may not exercise its properties.
     if *config != before {
-        let BoundedConfig { about, leaves_out, properties, .. } =
-            QueriedConfig::named(CUSTOM).config;
-        (config.about, config.leaves_out, config.properties) = (about, leaves_out, properties);
+        let BoundedConfig { about, leaves_out, .. } = QueriedConfig::named(CUSTOM).config;
+        config.properties = config.properties.filter(|_| config.widens(&before));
+        (config.about, config.leaves_out) = (about, leaves_out);
     }
     Ok(())
 }

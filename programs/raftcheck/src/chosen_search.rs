@@ -24,6 +24,7 @@ impl ChosenSearch<'_> {
     pub(crate) fn task<'q>(&self, queried: &'q QueriedConfig) -> Task<'q> {
         let mut task = Task::new(queried);
         task.skipped = self.args.bounds.except.iter().copied().collect();
+        task.reports_idle_actions |= self.args.bounds.sets_a_bound();
         task.counts_actions = self.args.coverage;
         task.engine = match self.args.engine().or(queried.engine) {
             // The baseline leaves out the built-in configurations that are too large for the exact search.

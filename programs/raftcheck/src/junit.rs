@@ -79,6 +79,7 @@ impl JunitFile {
 
 fn test_case(case: &Case, command: &str) -> TestCase {
     let mut status = match case.exit {
+        Exit::Fine if case.is_skipped => TestCaseStatus::skipped(),
         Exit::Fine => TestCaseStatus::success(),
         Exit::Violated | Exit::Diverged | Exit::Vacuous | Exit::Changed => {
             TestCaseStatus::non_success(NonSuccessKind::Failure)

@@ -162,8 +162,11 @@ mod tests {
     }
 
     fn assert_reproduces(factors: &Numbers, times: &[(&str, f64)]) {
-        let quantities =
-            |line: &str| with_line(line, |search, chosen| quantities(search, &chosen[0]));
+        // A measurement has crashes only if it says so.
+        let quantities = |line: &str| {
+            let crashes = if line.contains("--crashes") { "" } else { " --crashes=0" };
+            with_line(&format!("{line}{crashes}"), |search, chosen| quantities(search, &chosen[0]))
+        };
         let rows = times.iter().map(|&(line, seconds)| (quantities(line), seconds)).collect_vec();
         for ((line, _), (quantities, seconds)) in times.iter().zip(&rows) {
             let estimate = product(factors, quantities);

@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_suggestion_names_the_features_that_it_leaves_out() {
-        let text = said("--terms 10 --commands 3", 1.0);
+        let text = said("--terms 10 --commands 3 --crashes 0", 1.0);
         let line = text.lines().find(|it| it.contains("--commands=0"));
         assert!(line.is_some_and(|it| it.ends_with("# without commands")), "{text}");
     }

@@ -34,6 +34,9 @@ pub(crate) struct Case {
     pub(crate) message: String,
     /// The report of a case that does not pass.
     pub(crate) details: String,
+    /// Whether it applies, but was not checked in full.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_skipped: bool,
 }
 
 /// The field `shard` in the JSON of a shard.
@@ -66,7 +69,18 @@ impl Suite {
 
 impl Case {
     pub(crate) fn new(name: &str, exit: Exit, message: &str, details: String) -> Case {
-        Case { name: name.to_owned(), exit, rank: 0, message: message.to_owned(), details }
+        Case {
+            name: name.to_owned(),
+            exit,
+            rank: 0,
+            message: message.to_owned(),
+            details,
+            is_skipped: false,
+        }
+    }
+
+    pub(crate) fn skipped(name: &str, reason: &str) -> Case {
+        Case { is_skipped: true, ..Case::new(name, Exit::Fine, reason, String::new()) }
     }
 }
 

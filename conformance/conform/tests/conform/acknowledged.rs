@@ -1,21 +1,17 @@
-use raft_proptest::raft_core::{Index, Payload};
 use raft_proptest::{Property, label, prop_assert};
 use std::collections::BTreeSet;
 
 fn acknowledged_commands_survive() -> Property {
-    let property = Property::with_history(BTreeSet::new(), |acknowledged, _, _, after| {
-        for leader in after.nodes().filter(|node| node.is_leader()) {
-            let (log, base, term) = (&leader.log, leader.log.base().index, leader.current_term);
-            for (index, entry) in (base.0 + 1..=leader.last_applied.0).zip(log.entries()) {
-                if entry.term == term && matches!(entry.payload, Payload::Command(_)) {
-                    acknowledged.insert((Index(index), entry.clone(), leader.id()));
-                }
+    let property = Property::of_clients(|clients, cluster| {
+        for leader in cluster.nodes().filter(|node| node.is_leader()) {
+            let (log, mut former_leaders) = (&leader.log, BTreeSet::new());
+            for it in clients.acknowledged.iter().filter(|it| it.term < leader.current_term) {
+                let has_it = log.entry(it.index) == Some(&it.entry);
+                prop_assert!(has_it || it.index <= log.base().index, "it is lost");
+                former_leaders.insert(it.server);
             }
-            for (index, entry, by) in acknowledged.iter().filter(|it| it.1.term < term) {
-                prop_assert!(*index <= base || log.entry(*index) == Some(entry), "it is lost");
-                if *by != leader.id() {
-                    label("the leader changed");
-                }
+            if former_leaders.iter().any(|server| *server != leader.id()) {
+                label("the leader changed");
             }
         }
         Ok(())

@@ -2,24 +2,20 @@
 
 use raft_conform::{FaultVariant, show};
 use raft_core::NodeId;
-use raft_trace::{Action, ClusterTrace};
+use raft_trace::Action;
 use raft_view::notation::describe_action;
 
-use crate::support::{replayed, too_many_reads};
+use crate::support::{large_probe, replayed};
 
 #[test]
 fn a_difference_is_found_and_what_does_not_matter_is_left_out() {
-    let trace = too_many_reads();
+    let trace = large_probe();
     let (_, found) = replayed(&trace).expect("the model can do it");
-    let found = found.expect("production makes the fifth read wait");
+    let found = found.expect("production sends an empty probe");
     assert_eq!(found.server, NodeId(1));
-    let reads = |trace: &ClusterTrace| {
-        trace.actions.iter().filter(|action| matches!(action, Action::Read { .. })).count()
-    };
-    assert_eq!(reads(&found.trace), 5);
-    let heartbeat = |action: &Action| matches!(action, Action::Heartbeat { .. });
+    let read = |action: &Action| matches!(action, Action::Read { .. });
     let steps: Vec<String> = found.trace.actions.iter().map(describe_action).collect();
-    assert!(!found.trace.actions.iter().any(heartbeat), "{steps:#?}");
+    assert!(!found.trace.actions.iter().any(read), "{steps:#?}");
     // The short trace alone leads to the difference.
     let (_, again) = replayed(&found.trace).expect("the model can do it");
     assert_eq!(again.map(|again| again.divergence.field), Some(found.divergence.field));
@@ -27,8 +23,8 @@ fn a_difference_is_found_and_what_does_not_matter_is_left_out() {
 
 #[test]
 fn what_is_shown_is_short_and_names_field_step_and_both_values() {
-    let (_, found) = replayed(&too_many_reads()).expect("the model can do it");
-    let mut found = found.expect("production makes the fifth read wait");
+    let (_, found) = replayed(&large_probe()).expect("the model can do it");
+    let mut found = found.expect("production sends an empty probe");
     let text = show::divergence("reads", &found, "Again: do it again");
     for part in ["reads DIVERGED on n1", "\nX ", "X differs: ", "  model   ", "  node    "] {
         assert!(text.contains(part), "{part} is missing:\n{text}");

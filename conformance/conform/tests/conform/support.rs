@@ -79,17 +79,17 @@ impl Author {
     }
 }
 
-/// Returns a trace with more reads than production begins at once. The other reads wait in
-/// production, but not in the model. This limit is outside of the scope of conformance.
-pub(crate) fn too_many_reads() -> ClusterTrace {
+/// Returns a trace in which a leader probes with a large command. Production leaves that out of a probe, and the model does
+/// not. Commands of that size are outside of the scope of conformance.
+pub(crate) fn large_probe() -> ClusterTrace {
     let mut author = Author::of(settings(3, DiskMode::Atomic, ApplyMode::AtOnce));
     author.elect();
     let server = NodeId(1);
-    for number in 1..=5 {
-        author.act(Action::Heartbeat { server });
-        author.lose_all();
-        author.act(Action::Read { server, id: raft_core::ReadId(number) });
-        author.lose_all();
-    }
+    author.act(Action::Read { server, id: raft_core::ReadId(1) });
+    author.lose_all();
+    author.act(Action::Propose { server, command: vec![b'x'; 1 << 17].into() });
+    author.lose_all();
+    author.act(Action::Heartbeat { server });
+    author.deliver_all();
     author.trace
 }

@@ -24,6 +24,8 @@ pub struct Bounds {
     pub log_bytes: u64,
     /// Commands are refused when this many are under way.
     pub unanswered: usize,
+    /// How many proofs of leadership may be open at a time. Later reads wait, and share the next one.
+    pub read_groups: usize,
     /// How long a client waits for its answer at most; then it is told that the outcome of its command
     /// is unknown, or that its read was not served.
     pub request_timeout: Duration,
@@ -86,6 +88,7 @@ impl Default for Bounds {
             snapshot_rate: 16 << 20,
             log_bytes: 1 << 30,
             unanswered: 8192,
+            read_groups: 4,
             request_timeout: Duration::from_secs(5),
             apply_backlog: 65_536,
             disk_timeout: Duration::from_secs(1),

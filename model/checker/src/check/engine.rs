@@ -32,6 +32,9 @@ use crate::search::simulation::{Aim, Simulated};
 /// The number of random steps after which the search for witnesses ends, if the verdict needs no further one.
 const MAX_STEPS_FOR_OPTIONAL_WITNESSES: u64 = 100_000;
 
+/// The number of states after which the merged search takes over, if it checks all that the exact search would.
+const EARLY_SWITCH: u64 = 20_000;
+
 /// The exact search that tries to confirm a suspicion expands this many times the states of the one before the switch.
 const CONFIRMATION_FACTOR: u64 = 20;
 
@@ -125,14 +128,10 @@ impl Merging<'_> {
         // The witnesses of real runs.
         let mut witnessed = 0;
         if task.engine == Engine::Automatic {
-            let exact = over_any_network(
-                task,
-                options,
-                &Scale::default(),
-                task.max_exact_states,
-                control,
-                look,
-            )?;
+            let loses_nothing = task.queries.is_empty() && self.unchecked().is_empty();
+            let states =
+                task.max_exact_states.min(if loses_nothing { EARLY_SWITCH } else { u64::MAX });
+            let exact = over_any_network(task, options, &Scale::default(), states, control, look)?;
             if exact.complete
                 || exact.findings.broken != 0
                 || exact.growing_counter.is_some()
@@ -140,9 +139,11 @@ impl Merging<'_> {
             {
                 return Ok((exact, None));
             }
+            // The cells contain these states.
+            task.symmetry.forget();
             // Which optional witnesses these states have depends on the threads.
             (report.switched_after, witnessed) =
-                (Some(task.max_exact_states), exact.findings.witnessed & self.needed());
+                (Some(states), exact.findings.witnessed & self.needed());
         }
         let steps = task.max_random_steps;
         for attempt in [(Detail::Disks, steps / 5), (Detail::Volatile, steps)] {
@@ -150,7 +151,7 @@ impl Merging<'_> {
             let (explored, suspicion) = self.attempt(attempt, &mut witnessed, look);
             let is_decided = explored.complete || explored.violated;
             report.suspicion = suspicion.or(report.suspicion).filter(|_| !is_decided);
-            if is_decided || control.stopped().is_some() {
+            if is_decided || task.symmetry.asymmetry().is_some() || control.stopped().is_some() {
                 let unchecked = self.unchecked().iter().collect();
                 return Ok((
                     explored,
@@ -228,7 +229,8 @@ impl Merging<'_> {
             local_transitions: outcome.local_transitions,
             ..Explored::nothing(Network::Any)
         };
-        if !outcome.complete && outcome.findings.broken == 0 && !system.is_endless() {
+        let is_stopped = !outcome.complete && outcome.findings.broken == 0 && !system.is_endless();
+        if is_stopped || !task.symmetry.holds(control) {
             return (of_cells, None);
         }
         control.progress.enter(Phase::RandomRuns);
@@ -284,7 +286,7 @@ impl Merging<'_> {
     fn idle_actions(&self, transitions: &[(&Server, Action)]) -> usize {
         let (config, protocol) = (self.task.config, &*self.task.protocol());
         let coverage = ActionCoverage { config, network: Network::Any, protocol, transitions };
-        if self.task.reports_idle_actions() { coverage.idle_actions().len() } else { 0 }
+        if self.task.reports_idle_actions { coverage.idle_actions().len() } else { 0 }
     }
 
     fn describe_alarm(&self, cells: &Cells<'_>, partition: &RaftPartition) -> String {

@@ -58,6 +58,8 @@ pub(super) struct Explored {
     /// Further runs that may decide a query.
     pub(super) other_runs: Vec<Vec<Action>>,
     pub(super) complete: bool,
+    /// Whether a step of one of several processes depends on the names of the servers.
+    pub(super) is_asymmetric: bool,
     /// The field of a server that grows without bound, if the search detected one.
     pub(super) growing_counter: Option<String>,
     /// What other processes, or this search before its checkpoint, have found in the fair runs of any property.
@@ -79,6 +81,7 @@ impl Explored {
             run: None,
             other_runs: Vec::new(),
             complete: false,
+            is_asymmetric: false,
             growing_counter: None,
             outcome_elsewhere: Outcome::REACHED,
         }
@@ -94,10 +97,8 @@ pub(super) fn by_simulation(
     control: &Control,
 ) -> (Explored, Simulated) {
     let mut config = task.config.clone();
-    match (network, config.network) {
-        (Network::Any, _) => config.bounds = config.bounds.for_any_network(),
-        (Network::Bounded, Network::Any) => config.bounds.limit_free_actions(1),
-        (Network::Bounded, Network::Bounded) => {}
+    if network == Network::Any {
+        config.bounds = config.bounds.for_any_network();
     }
     // The simulation must produce a run for every query, so reachability queries are targets too. The invariants come
     // first, so that they have the same bits as in the other searches.
@@ -111,7 +112,8 @@ pub(super) fn by_simulation(
     let goals = goals.with_liveness(Query::all_liveness(task.queries));
     let examples = goals.targets() & !Query::goals(task.queries).targets();
     let within = Task { config: &config, ..task.clone() };
-    let system = &within.system_with_goals(Network::Bounded, task.protocol(), goals);
+    let system = within.system_with_goals(Network::Bounded, task.protocol(), goals);
+    let system = &system.watched_by(&task.symmetry, false);
     let mut simulated = Simulation { system, examples, aim, control }.run(seed, threads);
     let (steps, mut findings, runs) =
         (simulated.steps, simulated.findings, std::mem::take(&mut simulated.runs));
@@ -156,12 +158,18 @@ pub(super) fn over_any_network(
         ..any_network::Options::default()
     };
     let mut explored = any_network::explore_at_scale(&system(), how, &scale, control)?;
-    if !explored.outcome.removals_hold {
+    if explored.outcome.is_symmetric
+        && !explored.outcome.removals_hold
+        && task.symmetry.holds(control)
+    {
         // Pruning dead messages proved unsound for this protocol, so search again and keep all messages. The
         // checkpoints belong to the pruned search and cannot be reused.
         let all = any_network::Options { prune: false, ..how };
         let scale = Scale { checkpoints: None, ..scale.clone() };
         explored = any_network::explore_at_scale(&system(), all, &scale, control)?;
+    }
+    if !explored.outcome.is_symmetric {
+        return Ok(Explored { is_asymmetric: true, ..Explored::nothing(Network::Any) });
     }
     if explored.outcome.complete {
         let transitions = explored.local_transitions();
@@ -184,7 +192,8 @@ pub(super) fn over_any_network(
     if is_first && !broken.is_empty() {
         // If the violation also occurs over the bounded network, a level-order search there gives a shortest run.
         let level = Options { strategy: Strategy::Level, ..options };
-        run = over_bounded_network(task, level, control, &mut |_| {}).run.or(run);
+        let shorter = Task { config: &task.config.for_shortest_runs(), ..task.clone() };
+        run = over_bounded_network(&shorter, level, control, &mut |_| {}).run.or(run);
     }
     // This process does not know which rules were consulted in other processes, or before a checkpoint.
     let rules_asked = (!is_partial(&scale)).then(|| rules.asked());

@@ -1,7 +1,7 @@
 //! Derives the answer to a liveness property from a search, and adds the lasso that shows it.
 
 use raft_explore::any_network::Scale;
-use raft_explore::control::Control;
+use raft_explore::control::{Control, StopReason};
 use raft_trace::ClusterTrace;
 use raft_view::properties::Property;
 use serde::Serialize;
@@ -93,24 +93,33 @@ impl LivenessReport {
         task: &Task<'_>,
         query: Option<&Query>,
         stem: &ClusterTrace,
+        control: &Control,
     ) {
-        let lasso = Lasso::find(stem, query, &*task.protocol(), task.fairness);
+        let liveness = query.and_then(|it| it.liveness.as_ref());
+        let runs = liveness.map_or(&task.graphs.recoveries.0, |it| task.graphs.of(it));
+        let lasso = task
+            .cancellation
+            .during(control, || Lasso::find_in(runs, stem, query, &*task.protocol()));
         self.lasso = lasso.filter(|it| it.marks.is_violation == (self.answer == Answer::Violated));
         if self.lasso.is_none() && self.answer == Answer::Violated {
-            self.leave_undecided(UNCONFIRMED);
+            self.leave_undecided(control.stopped().map_or(UNCONFIRMED, StopReason::sentence));
         }
     }
 }
 
 /// Returns the answer to `can-recover`, if the task checks it.
-pub(super) fn of_recovery(task: &Task<'_>, explored: &Explored) -> Option<LivenessReport> {
+pub(super) fn of_recovery(
+    task: &Task<'_>,
+    explored: &Explored,
+    control: &Control,
+) -> Option<LivenessReport> {
     (task.config.recover && !task.skipped.contains(Property::CanRecover)).then_some(())?;
     let stem = stem_of_recovery(task, explored);
     let is_violated = stem.is_some()
         || broken_properties(explored.findings.broken).contains(Property::CanRecover);
     let mut report = LivenessReport::new(task, &task.graphs.recoveries.0, explored, is_violated);
     if let Some(stem) = stem {
-        report.add_lasso(task, None, &stem);
+        report.add_lasso(task, None, &stem, control);
     }
     Some(report)
 }
@@ -126,7 +135,7 @@ pub(super) fn add_loop_of_recovery(
     let explored = explore(&strict, options, &Scale::default(), control, &mut |_| {});
     if let Some(mut stem) = explored.ok().and_then(|(it, _)| stem_of_recovery(task, &it)) {
         stem.about = format!("{} has a fair loop that does not recover", task.config.name);
-        report.add_lasso(task, None, &stem);
+        report.add_lasso(task, None, &stem, control);
     }
 }
 

@@ -95,7 +95,6 @@ pub(super) fn reports(
                 .iter()
                 .map(|it| format!("With these settings, {}. Try {}.", it.what, it.flag))
                 .chain(query.footprint.blind_spots.iter().cloned())
-                .chain(note_on_later_faults(query, explored))
                 .collect(),
         };
         let (config, query, values) =
@@ -103,13 +102,6 @@ pub(super) fn reports(
         QueryReport { config, query, verdict, reason, notes, values, trace: None, liveness, run }
     };
     task.queries.iter().map(report).collect()
-}
-
-fn note_on_later_faults(query: &Query, explored: &Explored) -> Option<String> {
-    (leads_to::needs_search(query) && explored.complete && explored.network == Network::Any).then(|| {
-        "Faults between its trigger and its response were explored over the bounded network only."
-            .to_owned()
-    })
 }
 
 /// Returns a likely reason why correct servers violate an invariant.
@@ -167,14 +159,14 @@ pub(super) fn add_loop(
     if let Some((mut stem, _)) = deciding_run(&strict, query, &explored) {
         stem.about =
             format!("{} has a fair loop in which `{}` fails", task.config.name, query.text);
-        report.add_lasso(task, Some(query), &stem);
+        report.add_lasso(task, Some(query), &stem, control);
     }
 }
 
 /// Adds the lasso to a violated liveness query, or withdraws the verdict if there is none.
-pub(super) fn add_lasso(report: &mut QueryReport, task: &Task<'_>) {
+pub(super) fn add_lasso(report: &mut QueryReport, task: &Task<'_>, control: &Control) {
     let (Some(liveness), Some(stem)) = (&mut report.liveness, &report.run) else { return };
-    liveness.add_lasso(task, Some(&report.query), stem);
+    liveness.add_lasso(task, Some(&report.query), stem, control);
     if liveness.answer == Answer::Undecided {
         (report.verdict, report.run, report.values) = (Verdict::Incomplete, None, Vec::new());
     }

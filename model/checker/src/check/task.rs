@@ -9,6 +9,7 @@ use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 use raft_view::verdict::Network;
 
+use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::config::{BoundedConfig, Engine, QueriedConfig};
 use crate::node_properties::cancellation::Cancellation;
 use crate::node_properties::fair_runs::Fairness;
@@ -83,6 +84,12 @@ pub struct Task<'a> {
     /// The number of random steps that may confirm a suspicion of the merged search. The coarse key gets a fifth.
     #[doc(hidden)]
     pub max_random_steps: u64,
+    /// Whether an action that the bounds permit must take effect. A configuration that lists its required properties
+    /// already states what it must exercise.
+    pub reports_idle_actions: bool,
+    /// Whether the search keeps the pending obligations of the one query.
+    pub(super) tracks_pending: bool,
+    pub(super) symmetry: Arc<SymmetryCheck>,
     pub(super) cancellation: Arc<Cancellation>,
     pub(super) graphs: Arc<FairGraphs>,
 }
@@ -94,6 +101,8 @@ impl<'a> Task<'a> {
         Task {
             queries: &queried.queries,
             fairness: queried.fairness,
+            reports_idle_actions: queried.config.properties.is_none()
+                || !queried.queries.is_empty(),
             engine: queried.engine.unwrap_or(Engine::Exact),
             ..Task::without_queries(&queried.config)
         }
@@ -112,13 +121,16 @@ impl<'a> Task<'a> {
             engine: Engine::Exact,
             max_exact_states: MAX_EXACT_STATES,
             max_random_steps: MAX_RANDOM_STEPS,
+            reports_idle_actions: config.properties.is_none(),
+            tracks_pending: false,
+            symmetry: SymmetryCheck::new(Arc::new(Paper), config.settings.founders(), &[], 1),
             cancellation,
             graphs,
         }
     }
 
     /// Returns a copy for one check, which shares no state with other checks of this task.
-    pub(super) fn for_check(&self, symmetry: bool) -> Task<'a> {
+    pub(super) fn for_check(&self, Options { symmetry, threads, .. }: Options) -> Task<'a> {
         let cancellation = Arc::default();
         let graphs = Arc::new(FairGraphs::new(
             self.config,
@@ -126,7 +138,11 @@ impl<'a> Task<'a> {
             (self.fairness, symmetry),
             &cancellation,
         ));
-        Task { cancellation, graphs, ..self.clone() }
+        // The graphs of fair runs use the renamings that their own query allows, so all of them are checked.
+        let group = if symmetry { self.config.renamings() } else { Vec::new() };
+        let symmetry =
+            SymmetryCheck::new(self.protocol(), self.config.settings.founders(), &group, threads);
+        Task { symmetry, cancellation, graphs, ..self.clone() }
     }
 
     /// Returns a copy for which every fair loop is a violation.
@@ -136,16 +152,13 @@ impl<'a> Task<'a> {
 
     /// Returns the evidence for the first step of a run that decides one of the queries.
     pub(super) fn first_evidence(&self, query: &Query, run: &ClusterTrace) -> Option<Evidence> {
-        let protocol = &*self.protocol();
-        let Some(liveness) = &query.liveness else { return query.first_evidence(run, protocol) };
-        let (runs, every_run) = (self.graphs.of(liveness), self.fairness.every_run);
+        let Some(liveness) = &query.liveness else {
+            return query.first_evidence(run, &*self.protocol());
+        };
+        let protocol = &*self.symmetry.watch(self.protocol());
+        let (runs, every_run) =
+            (self.graphs.of(liveness), self.fairness.demands_every_run_of_queries());
         query.first_evidence_in(run, Future { settings: &run.settings, protocol, runs, every_run })
-    }
-
-    /// Returns whether an action that the bounds permit must take effect. A configuration that lists its required
-    /// properties already states what it must exercise.
-    pub(super) fn reports_idle_actions(&self) -> bool {
-        self.config.properties.is_none() || !self.queries.is_empty()
     }
 
     pub(super) fn protocol(&self) -> SharedProtocol {
@@ -155,8 +168,10 @@ impl<'a> Task<'a> {
     /// Builds the system to search. Its servers run the task's mutant if there is one, and otherwise `rules`.
     pub(super) fn system(&self, network: Network, rules: SharedProtocol) -> BoundedCluster {
         self.system_with_goals(network, rules, Query::goals(self.queries))
+            .watched_by(&self.symmetry, true)
     }
 
+    /// Builds a system whose steps the symmetry check does not see yet.
     pub(super) fn system_with_goals(
         &self,
         network: Network,
@@ -170,7 +185,8 @@ impl<'a> Task<'a> {
         );
         let goals = goals.cancelled_by(&self.cancellation);
         let system = system.with_queries(self.queries, goals).skipping(self.skipped);
-        let system = system.with_fair_graphs(Arc::clone(&self.graphs), self.fairness.every_run);
+        let system = system.with_fair_graphs(Arc::clone(&self.graphs), self.fairness);
+        let system = if self.tracks_pending { system.tracking_pending() } else { system };
         // A mutant may restart in a state that differs from its disk, so crashes and restarts must not be fused.
         if self.mutant.is_some() { system.with_restarts_apart() } else { system }
     }

@@ -21,8 +21,10 @@ use raft_view::verdict::Network;
 
 use crate::check::trace;
 use crate::cluster::Cluster;
+use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::config::BoundedConfig;
 use crate::evidence::mutants::Mutant;
+use crate::node_properties::fair_runs::Fairness;
 use crate::runs::replay::{Replay, ReplayError};
 use crate::search::bounded_cluster::{BoundedCluster, model_of};
 use crate::search::fair_graphs::FairGraphs;
@@ -200,10 +202,20 @@ impl<'a> Search<'a> {
 
     /// Finds a shortest run over the bounded network, in the levels that begin among the first `max_states` states.
     pub fn in_level_order(&self, max_states: u64, threads: usize) -> Option<ClusterTrace> {
-        let (goal, model) =
-            (Goal::Breaks(self.properties.bits()), || model_of(self.system(), true));
-        let depth =
-            level_bfs::search_within(&model(), goal, max_states, threads, self.control).found_at?;
+        let check = SymmetryCheck::new(
+            self.protocol(),
+            self.config.settings.founders(),
+            &self.config.renamings(),
+            threads,
+        );
+        let goal = Goal::Breaks(self.properties.bits());
+        let search = |model| {
+            level_bfs::search_within(&model, goal, max_states, threads, self.control).found_at
+        };
+        let found = search(model_of(self.system(true).watched_by(&check, true), true));
+        let symmetry = check.holds(self.control);
+        let model = || model_of(self.system(symmetry), symmetry);
+        let depth = if symmetry { found } else { search(model()) }?;
         let steps = path::shortest(&model(), goal, depth, self.control)?.steps;
         Some(self.trace(actions(self.config, protocol(self.mutant), steps)))
     }
@@ -212,17 +224,24 @@ impl<'a> Search<'a> {
     pub fn at_random(&self, max_steps: u64) -> Option<ClusterTrace> {
         let aim = Some(Aim { max_steps, is_enough: &|_| false });
         let simulation =
-            Simulation { system: &self.system(), examples: 0, aim, control: self.control };
+            Simulation { system: &self.system(true), examples: 0, aim, control: self.control };
         // With several threads, the clock would decide which of them finds a run.
         let (_, run) = simulation.run(0, 1).runs.into_iter().next()?;
         Some(self.trace(run))
     }
 
-    fn system(&self) -> BoundedCluster {
-        let protocol =
-            self.mutant.map_or(Arc::new(Paper) as SharedProtocol, |it| Arc::new(it.clone()));
-        let system = BoundedCluster::running(self.config.clone(), Network::Bounded, protocol);
-        let system = system.with_fair_graphs(FairGraphs::of_attempt(self.config), false);
+    fn protocol(&self) -> SharedProtocol {
+        self.mutant.map_or(Arc::new(Paper) as SharedProtocol, |it| Arc::new(it.clone()))
+    }
+
+    fn system(&self, symmetry: bool) -> BoundedCluster {
+        let system = BoundedCluster::running(
+            self.config.for_shortest_runs(),
+            Network::Bounded,
+            self.protocol(),
+        );
+        let system = system
+            .with_fair_graphs(FairGraphs::of_attempt(self.config, symmetry), Fairness::default());
         let system = system.skipping(PropertySet::all().without(self.properties));
         if self.properties.contains(Property::CanRecover) {
             system

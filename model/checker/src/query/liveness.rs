@@ -23,11 +23,15 @@ use super::precision::precision;
 use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
+use crate::node_properties::cancellation::Cancellation;
 use crate::node_properties::fair_runs::{
     Case, FairRuns, Fairness, Goal, Outcome, Precision, Question, Seen, Servers, Start,
     may_be_in_force,
 };
 use crate::node_properties::viewed_server::ViewedServer;
+
+/// The number of assignments between two checks for cancellation. A property with many variables has millions.
+const ASSIGNMENTS_AT_ONCE: usize = 1 << 10;
 
 /// The variable assignments whose trigger was true, and whose response has not been true since.
 pub(crate) type Pending = BTreeSet<Vec<usize>>;
@@ -44,16 +48,19 @@ pub(crate) struct Future<'a> {
 
 impl Liveness {
     /// Updates `pending` when a run enters a state: adds the assignments that satisfy the trigger, and then removes all
-    /// that satisfy the response.
+    /// that satisfy the response. Leaves none if it is cancelled.
     pub(crate) fn enter(
         &self,
         pending: &mut Pending,
-        servers: &[&ViewedServer],
-        history: &History,
+        (servers, history): (&[&ViewedServer], &History),
+        cancellation: &Cancellation,
     ) {
-        let mut state = State::new(servers, history, Reads::of(history));
+        let mut state = State::new(servers, history, Reads::of(history)).cancelled_by(cancellation);
         let ranges = self.variables.iter().map(|it| state.domain(it.domain)).collect_vec();
-        for values in ranges.into_iter().multi_cartesian_product() {
+        for (count, values) in (1_usize..).zip(ranges.into_iter().multi_cartesian_product()) {
+            if count.is_multiple_of(ASSIGNMENTS_AT_ONCE) && cancellation.ends_evaluation() {
+                return pending.clear();
+            }
             state.variables = slots(&values);
             if self.trigger.as_ref().is_none_or(|it| state.satisfies(it)) {
                 pending.insert(values);
@@ -63,6 +70,9 @@ impl Liveness {
             state.variables = slots(values);
             !state.satisfies(&self.response)
         });
+        if state.is_cancelled() {
+            pending.clear();
+        }
     }
 
     /// Returns a case for each pending assignment and each majority that it permits, the largest majorities first.
@@ -111,10 +121,19 @@ impl Liveness {
             in_flight: &[],
             history,
         };
-        let mut cases = self.cases(pending, start, runs.fairness);
-        let outcome =
-            runs.judge(Question { settings, protocol, goal: self }, start, &cases, every_run);
-        outcome.map_err(|position| cases.swap_remove(position))
+        let (question, mut all) = (Question { settings, protocol, goal: self }, Outcome::REACHED);
+        for (number, some) in
+            pending.iter().cloned().chunks(ASSIGNMENTS_AT_ONCE).into_iter().enumerate()
+        {
+            if number > 0 && runs.cancellation().ends_evaluation() {
+                return Ok(Outcome::ABORTED);
+            }
+            let mut cases = self.cases(&some.collect(), start, runs.fairness);
+            all |= runs
+                .judge(question, start, &cases, every_run)
+                .map_err(|it| cases.swap_remove(it))?;
+        }
+        Ok(all)
     }
 
     /// Explains why the response is false for these values in `state`, the state after `step` in which the faults end.
@@ -154,6 +173,7 @@ impl Goal for Liveness {
             Reads::of_step(std::slice::from_ref(fact), broken).add_to(&mut history);
         }
         history.terms_won.clear();
+        history.pending.clear();
         history.decided.iter_mut().for_each(|it| it.committed_in = None);
         history
     }

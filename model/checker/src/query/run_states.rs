@@ -13,6 +13,7 @@ use super::goals::Goals;
 use super::liveness::{Future, Pending};
 use super::reads::Reads;
 use crate::cluster::Cluster;
+use crate::node_properties::cancellation::Cancellation;
 use crate::node_properties::viewed_server::ViewedServer;
 
 /// The states of a run: the servers and the history at the start and after each step. Each history includes the
@@ -73,10 +74,10 @@ impl RunStates {
     }
 
     /// Returns the variable assignments that still await a response at the end of the run.
-    pub(crate) fn pending(&self, liveness: &Liveness) -> Pending {
+    pub(crate) fn pending(&self, liveness: &Liveness, cancellation: &Cancellation) -> Pending {
         let mut pending = Pending::new();
         for (servers, history) in &self.0 {
-            liveness.enter(&mut pending, &servers.iter().collect_vec(), history);
+            liveness.enter(&mut pending, (&servers.iter().collect_vec(), history), cancellation);
         }
         pending
     }
@@ -86,7 +87,7 @@ impl RunStates {
         let mut pending = Pending::new();
         self.0.iter().enumerate().find_map(|(step, (servers, history))| {
             let servers = servers.iter().collect_vec();
-            liveness.enter(&mut pending, &servers, history);
+            liveness.enter(&mut pending, (&servers, history), future.runs.cancellation());
             let case = liveness.judge(future, &pending, &servers, history).err()?;
             Some(self.with_state(step, step, |it| liveness.evidence(&case.bindings, it, step)))
         })

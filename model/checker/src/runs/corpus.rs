@@ -8,7 +8,7 @@ use raft_explore::MAX_SERVERS;
 use raft_support::printable::printable_line;
 use raft_support::text;
 use raft_trace::{Action, ClusterTrace, LassoMarks, Subject, TraceError};
-use raft_view::properties::Property;
+use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 
 use super::lasso::Lasso;
@@ -95,7 +95,22 @@ impl Counterexample {
     /// first violation of a built-in property.
     pub fn run(&self, protocol: &dyn Protocol) -> ClusterTrace {
         let ClusterTrace { settings, about, actions } = &self.trace;
-        Test::of(protocol).run_actions(settings, actions).trace(about.clone())
+        self.test(protocol).run_actions(settings, actions).trace(about.clone())
+    }
+
+    /// Returns the test of the built-in properties. A configuration has to ask for those about recovery, so a trace that is
+    /// known to be about something else is not held to them.
+    fn test<'a>(&self, protocol: &'a dyn Protocol) -> Test<'a> {
+        let words = || self.trace.about.split([' ', ',']);
+        let is_named = |property: &Property| words().any(|word| word == property.name());
+        let named: PropertySet = Property::ALL.into_iter().filter(is_named).collect();
+        let is_known = !named.is_empty() || self.invariant.is_some();
+        let optional =
+            [Property::CanRecover, Property::RecoversOnAnyGraph].into_iter().filter(|_| is_known);
+        Test {
+            skipped_recoveries: optional.collect::<PropertySet>().without(named),
+            ..Test::of(protocol)
+        }
     }
 
     /// Searches the fair runs after the stem of a lasso again, under the weakest settings that show its kind of violation.
@@ -106,11 +121,16 @@ impl Counterexample {
     ) -> Option<Recurrence> {
         let ClusterTrace { settings, about, actions } = &self.trace;
         let stem = actions.get(..marks.faults_end)?;
-        let trace = Test::of(protocol).run_actions(settings, stem).trace(about.clone());
+        let trace = self.test(protocol).run_actions(settings, stem).trace(about.clone());
         let crashes = actions.iter().filter(|it| matches!(it, Action::Crash { .. })).count();
         let restarts = actions.iter().filter(|it| matches!(it, Action::Restart { .. })).count();
         let (all_up, every_run) = (crashes == restarts, marks.can_leave);
-        let fairness = Fairness { all_up, every_run, ..Fairness::for_one_run(settings) };
+        let fairness = Fairness {
+            all_up,
+            every_run,
+            probability_1: !every_run,
+            ..Fairness::for_one_run(settings)
+        };
         Lasso::find(&trace, self.invariant.as_ref(), protocol, fairness)
             .filter(|it| it.marks.is_violation)?;
         let violated = self
@@ -132,7 +152,7 @@ impl Counterexample {
         {
             return Some(recurrence);
         }
-        let run = Test::of(protocol).run_actions(&self.trace.settings, &self.trace.actions);
+        let run = self.test(protocol).run_actions(&self.trace.settings, &self.trace.actions);
         let trace = run.trace(self.trace.about.clone());
         let of_invariant =
             self.invariant.as_ref().filter(|_| self.subject.lasso.is_none()).and_then(

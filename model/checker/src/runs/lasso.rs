@@ -1,6 +1,8 @@
 //! The counterexample to a liveness property: a run up to the end of the faults, and a fair run from there into a loop
 //! that never reaches the goal.
 
+use std::sync::Arc;
+
 use itertools::Itertools as _;
 use raft_support::text_width::wrap_to;
 use raft_trace::{Action, ClusterTrace, LassoMarks, Subject};
@@ -12,6 +14,7 @@ use super::replay::Replay;
 use super::trace_file;
 use crate::cluster::Cluster;
 use crate::node_properties::can_recover::{self, Recovery};
+use crate::node_properties::cancellation::Cancellation;
 pub use crate::node_properties::fair_runs::LassoError;
 use crate::node_properties::fair_runs::{
     Case, Deliveries, FairRuns, Fairness, Goal, Outcome, Question, Servers, Start, Validated,
@@ -52,6 +55,7 @@ impl<'a> Stem<'a> {
         steps: usize,
         query: Option<&'a Query>,
         protocol: &'a dyn Protocol,
+        cancellation: &Cancellation,
     ) -> Result<Stem<'a>, LassoError> {
         let (settings, actions) =
             (&trace.settings, trace.actions.get(..steps).ok_or(LassoError::Marks)?);
@@ -63,7 +67,7 @@ impl<'a> Stem<'a> {
         cluster.history = states.last_history().clone();
         let liveness =
             query.map(|it| it.liveness.as_ref().ok_or(LassoError::Reached)).transpose()?;
-        let query = liveness.map(|it| (it, states.pending(it)));
+        let query = liveness.map(|it| (it, states.pending(it, cancellation)));
         Ok(Stem { trace, protocol, cluster, recovery: Recovery::of(settings), query })
     }
 
@@ -77,7 +81,7 @@ impl<'a> Stem<'a> {
     fn cases(&self, start: Start<'_>, fairness: Fairness) -> (Vec<Case>, bool) {
         match &self.query {
             Some((liveness, pending)) => {
-                (liveness.cases(pending, start, fairness), fairness.every_run)
+                (liveness.cases(pending, start, fairness), fairness.demands_every_run_of_queries())
             }
             None => can_recover::cases(start, fairness),
         }
@@ -104,8 +108,14 @@ impl<'a> Stem<'a> {
             Some((liveness, _)) => Some(run.look(bindings, |it| liveness.waiting(it))),
             None => run.look(bindings, |it| self.recovery.waiting(it)).map(|it| it.to_string()),
         };
-        let sentences = sentences(&trace, marks, &run, waiting);
+        let mut sentences = sentences(&trace, marks, &run, waiting);
         let is_of_recovery = self.query.is_none();
+        if marks.can_leave && marks.is_violation && !is_of_recovery {
+            sentences.push(
+                "To accept a property that holds with probability 1, add --probability-1."
+                    .to_owned(),
+            );
+        }
         Ok((Lasso { trace, marks, is_of_recovery, sentences, resets: run.resets }, run.live))
     }
 
@@ -135,10 +145,20 @@ impl Lasso {
         protocol: &dyn Protocol,
         fairness: Fairness,
     ) -> Option<Lasso> {
-        let end = Stem::of(stem, stem.actions.len(), query, protocol).ok()?;
+        Lasso::find_in(&FairRuns::new(fairness, Vec::new(), Arc::default()), stem, query, protocol)
+    }
+
+    /// Does the work of [`find`](Lasso::find) with what a graph knows already, unless that graph is cancelled.
+    pub(crate) fn find_in(
+        runs: &FairRuns,
+        stem: &ClusterTrace,
+        query: Option<&Query>,
+        protocol: &dyn Protocol,
+    ) -> Option<Lasso> {
+        let (fairness, cancellation) = (runs.fairness, runs.cancellation());
+        let end = Stem::of(stem, stem.actions.len(), query, protocol, cancellation).ok()?;
         let (servers, in_flight) =
             (end.cluster.servers.iter().collect_vec(), end.cluster.in_flight().collect_vec());
-        let runs = FairRuns::new(fairness, Vec::new(), std::sync::Arc::default());
         // A query loses the messages in flight. For `can-recover` they may also arrive.
         let arriving = [&in_flight[..], &[]].into_iter().skip(usize::from(query.is_some()));
         [false, true].into_iter().cartesian_product(arriving).find_map(
@@ -149,20 +169,26 @@ impl Lasso {
                 let case = &cases[runs.judge(end.question(), start, &cases, accepts_loop).err()?];
                 let lost = in_flight[arriving.len()..].iter().map(|it| Action::Drop((*it).clone()));
                 let before = stem.actions.iter().cloned().chain(lost).collect_vec();
-                FairRuns::counterexamples(fairness.deliveries, end.question(), start, case)
-                    .into_iter()
-                    .find_map(|it| {
-                        let mut marks = LassoMarks::default();
-                        (marks.faults_end, marks.loop_start) =
-                            (stem.actions.len(), it.loop_start.map(|it| before.len() + it));
-                        (marks.can_leave, marks.is_violation) =
-                            (it.can_leave, !it.can_leave || demands_every_run);
-                        let trace = ClusterTrace {
-                            actions: [&before[..], &it.actions].concat(),
-                            ..stem.clone()
-                        };
-                        end.lasso(trace, marks, &case.bindings).ok().map(|(lasso, _)| lasso)
-                    })
+                FairRuns::counterexamples(
+                    fairness.deliveries,
+                    end.question(),
+                    start,
+                    case,
+                    cancellation,
+                )
+                .into_iter()
+                .find_map(|it| {
+                    let mut marks = LassoMarks::default();
+                    (marks.faults_end, marks.loop_start) =
+                        (stem.actions.len(), it.loop_start.map(|it| before.len() + it));
+                    (marks.can_leave, marks.is_violation) =
+                        (it.can_leave, !it.can_leave || demands_every_run);
+                    let trace = ClusterTrace {
+                        actions: [&before[..], &it.actions].concat(),
+                        ..stem.clone()
+                    };
+                    end.lasso(trace, marks, &case.bindings).ok().map(|(lasso, _)| lasso)
+                })
             },
         )
     }
@@ -179,7 +205,7 @@ impl Lasso {
         query: Option<&Query>,
         protocol: &dyn Protocol,
     ) -> Result<Lasso, LassoError> {
-        let end = Stem::of(&trace, marks.faults_end, query, protocol)?;
+        let end = Stem::of(&trace, marks.faults_end, query, protocol, &Cancellation::default())?;
         let assignments =
             end.query.as_ref().map_or_else(|| Pending::from([Vec::new()]), |(_, it)| it.clone());
         let mut error = LassoError::Reached;

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::mem::discriminant;
 
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
-use raft_view::properties::{Property, WitnessSet};
+use raft_view::properties::{Property, PropertySet, WitnessSet};
 use raft_view::protocol::Protocol;
 
 use super::choice::Kinds;
@@ -31,6 +31,8 @@ pub struct Test<'a> {
     pub invariants: &'a [Query],
     /// Whether a violation of a built-in property ends a run.
     pub checks_built_in: bool,
+    /// Those of `can-recover` and `recovers-on-any-graph` that are not checked at the end of a run.
+    pub skipped_recoveries: PropertySet,
 }
 
 /// The result of a [`Condition`]. An error describes the violation.
@@ -43,9 +45,9 @@ pub type Variable = Option<Box<dyn Any>>;
 #[derive(Clone, Copy)]
 pub enum Condition<'a> {
     OfStates(&'a dyn Fn(&Cluster) -> Judgement),
-    /// A property of steps. Its arguments are its history variable, the cluster before an action, the action, and the
-    /// cluster after it.
-    OfSteps(&'a dyn Fn(&mut Variable, &Cluster, &Action, &Cluster) -> Judgement),
+    /// A property of steps. Its arguments are its history variable, the settings, the cluster before an action, the
+    /// action, and the cluster after it.
+    OfSteps(&'a dyn Fn(&mut Variable, &Settings, &Cluster, &Action, &Cluster) -> Judgement),
 }
 
 /// The violation that ended a run.
@@ -75,7 +77,13 @@ impl<'a> Test<'a> {
     /// Creates a test of the built-in properties only.
     pub fn of(protocol: &'a dyn Protocol) -> Test<'a> {
         let condition = Condition::OfStates(&|_| Ok(()));
-        Test { protocol, condition, invariants: &[], checks_built_in: true }
+        Test {
+            protocol,
+            condition,
+            invariants: &[],
+            checks_built_in: true,
+            skipped_recoveries: PropertySet::default(),
+        }
     }
 
     /// Generates a random run. `swarm` selects its kinds of action, and each seed determines one
@@ -171,7 +179,8 @@ impl LenientRun<'_> {
         let mut judge = || match condition {
             Condition::OfStates(holds) => holds(&self.cluster).err(),
             Condition::OfSteps(holds) => {
-                holds(&mut self.variable, before.as_ref()?, action, &self.cluster).err()
+                holds(&mut self.variable, &self.settings, before.as_ref()?, action, &self.cluster)
+                    .err()
             }
         };
         let broken = seen.broken.iter().next().filter(|_| checks_built_in).map(Violation::Property);
@@ -197,10 +206,12 @@ impl LenientRun<'_> {
             return self;
         }
         let (settings, protocol, cluster) = (&self.settings, self.test.protocol, &self.cluster);
-        let claims_graphs = recovers_on_any_graph::is_claimed(settings);
+        let checks = |property| !self.test.skipped_recoveries.contains(property);
+        let claims_graphs =
+            checks(Property::RecoversOnAnyGraph) && recovers_on_any_graph::is_claimed(settings);
         let results = [
             Some(check_stability(settings, protocol, cluster)),
-            Some(sample_recovery(settings, protocol, cluster)),
+            checks(Property::CanRecover).then(|| sample_recovery(settings, protocol, cluster)),
             claims_graphs.then(|| check_graphs(settings, protocol, cluster)),
         ];
         for (broken, witnessed) in results.into_iter().flatten() {

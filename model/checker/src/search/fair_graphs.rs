@@ -45,8 +45,9 @@ impl FairGraphs {
     }
 
     /// Like [`without_queries`](FairGraphs::without_queries), but gives up much sooner.
-    pub(crate) fn of_attempt(config: &BoundedConfig) -> Arc<FairGraphs> {
-        let recoveries = KnownRecoveries(FairRuns::of_attempt(config.renamings()));
+    pub(crate) fn of_attempt(config: &BoundedConfig, symmetry: bool) -> Arc<FairGraphs> {
+        let renamings = if symmetry { config.renamings() } else { Vec::new() };
+        let recoveries = KnownRecoveries(FairRuns::of_attempt(renamings));
         Arc::new(FairGraphs { recoveries, queries: Vec::new() })
     }
 

@@ -10,8 +10,6 @@ mod runs;
 
 mod uncounted;
 
-use std::path::Path;
-
 use raft_checker::config::BoundedConfig;
 
 /// Returns the configuration of a small cluster. `bounds` are the lines of the table `[bounds]`,
@@ -22,5 +20,5 @@ fn small(servers: u64, disk: &str, apply: &str, bounds: &str) -> BoundedConfig {
          servers = {servers}\nbatch = 1\nwindow = 2\ndisk = \"{disk}\"\napply = \"{apply}\"\n\
          [bounds]\n{bounds}\n"
     );
-    BoundedConfig::parse(Path::new("small.toml"), &text).expect("a configuration")
+    crate::invariants::config(&text).config
 }

@@ -1,7 +1,6 @@
 //! Tiny configurations, and how the checker and the oracle are asked about them.
 
 use std::fmt;
-use std::path::Path;
 use std::sync::Arc;
 
 use itertools::Itertools as _;
@@ -44,7 +43,10 @@ impl Case {
     /// Takes the top-level keys of a configuration file, and the inside of its table of bounds.
     pub(super) fn new(keys: &str, bounds: &str) -> Case {
         let file = format!("{keys}\nbounds = {{ heartbeats = 0, in_flight = 2, {bounds} }}");
-        Case { file, mutant: None, fairness: Fairness::default() }
+        // The oracle tells probability 1 from a violation.
+        let mut fairness = Fairness::default();
+        fairness.probability_1 = true;
+        Case { file, mutant: None, fairness }
     }
 
     /// Turns on pre-vote and check quorum.
@@ -68,7 +70,7 @@ impl Case {
     }
 
     fn config(&self) -> QueriedConfig {
-        QueriedConfig::parse(Path::new("test.toml"), &self.file).unwrap()
+        crate::invariants::config(&self.file)
     }
 
     fn protocol(&self) -> SharedProtocol {

@@ -35,7 +35,11 @@ fn a_non_breaking_space_is_a_space() {
 
 #[test]
 fn a_saved_configuration_is_read_back_unchanged() {
-    let mut queried = with_query("invariants = ['never n1 leads']", Kind::Reachable, "n1 leads");
+    let mut queried = with_query(
+        "invariants = ['never n1 leads']\nbounds.crashes = 0",
+        Kind::Reachable,
+        "n1 leads",
+    );
     for built_in in Catalog::embedded().unwrap().all() {
         queried.config = built_in.clone();
         assert_eq!(

@@ -72,8 +72,10 @@ fn a_bug_that_only_costs_an_election_violates_no_query() {
 
 #[test]
 fn a_candidate_that_resets_the_timer_of_a_better_one_leaves_only_probability_1() {
-    let answer = with_mutant(TWO, "eventually anybody leads", "LV-01");
-    assert_eq!(answer, Answer::ProbabilityOne);
+    let answers = ["", "\nfairness.probability-1 = true"].map(|request| {
+        with_mutant(&format!("{TWO}{request}"), "eventually anybody leads", "LV-01")
+    });
+    assert_eq!(answers, [Answer::Violated, Answer::ProbabilityOne]);
 }
 
 #[test]
@@ -114,6 +116,7 @@ fn the_known_loops_of_raft_core_are_those_of_the_manual() {
         let bounds =
             format!("terms = 1, commands = 0, crashes = 1, members = [{{ voters = {members} }}]");
         let file = format!("{servers}\nstability = {{ {stability} }}\nbounds = {{ {bounds} }}");
+        let file = file + "\nfairness.probability-1 = true";
         assert_eq!(answer(&file, text), expected, "{file}");
     }
 }

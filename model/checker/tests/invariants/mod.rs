@@ -2,6 +2,7 @@
 
 mod empty_passes;
 mod files;
+mod law;
 mod liveness;
 mod public;
 pub(crate) mod random;
@@ -27,8 +28,11 @@ const ENGINES: [Engine; 4] = [
     (Network::Bounded, Strategy::Level),
 ];
 
+/// Reads a configuration. To keep the searches small, it has no crashes unless it says so.
 pub(crate) fn config(file: &str) -> QueriedConfig {
-    QueriedConfig::parse(Path::new("test.toml"), file).unwrap()
+    let mut queried = QueriedConfig::parse(Path::new("test.toml"), file).unwrap();
+    queried.default_crashes_for(Network::Bounded);
+    queried
 }
 
 pub(crate) fn with_query(file: &str, kind: Kind, text: &str) -> QueriedConfig {

@@ -6,16 +6,19 @@
 //! messages, and then removes the steps that are not needed.
 
 use std::collections::HashSet;
-use std::convert::Infallible;
 
 use raft_support::shrink::sweep;
 
 use super::inbox::Inboxes;
 use super::state::{EnabledStep, State, Tuple};
 use super::symmetry_reduction::Canonical;
+use crate::control::Control;
 use crate::message_set::MessageId;
 use crate::system::{Findings, Input, MAX_SERVERS, RunStep, System};
 use crate::transition_cache::{Cache, HistoryId, Label, ServerId, UsedId};
+
+/// The attempts to shorten a run after the search was stopped. They suffice for a run of usual length.
+const REPLAYS_AFTER_A_STOP: u32 = 300;
 
 /// An input, with the place of the server that takes it.
 type Move = (usize, Label);
@@ -29,11 +32,14 @@ pub(crate) fn find<S: System>(
     inboxes: &Inboxes<S>,
     chain: &[State],
     broken: u64,
+    control: &Control,
 ) -> Option<Vec<RunStep<S>>> {
     let cache = &inboxes.cache;
-    let (run, state) = along(inboxes, chain)?;
+    // The initial state can be costly, for example after a script.
+    let start = Run::new(cache);
+    let (run, state) = along(inboxes, start.clone(), chain)?;
     let breaking = |steps: &[Move]| {
-        (0..cache.renamings.len()).find_map(|by| replay(cache, &renamed(cache, by, steps), broken))
+        (0..cache.renamings.len()).find_map(|by| replay(&start, &renamed(cache, by, steps), broken))
     };
     let steps = breaking(&run.taken).or_else(|| {
         inboxes.step_sequences(&state).iter().find_map(|(steps, _)| {
@@ -46,13 +52,16 @@ pub(crate) fn find<S: System>(
         Input::Receive(message) => RunStep::Receive(message.clone()),
         Input::Act(action) => RunStep::Act(place, action),
     };
-    Some(minimal(cache, steps, broken).into_iter().map(step).collect())
+    Some(minimal(&start, steps, broken, control).into_iter().map(step).collect())
 }
 
 /// Returns a run along a chain of canonical states, including idle steps, and the state at its end.
-fn along<'a, S: System>(inboxes: &'a Inboxes<S>, chain: &[State]) -> Option<(Run<'a, S>, State)> {
+fn along<'a, S: System>(
+    inboxes: &Inboxes<S>,
+    mut run: Run<'a, S>,
+    chain: &[State],
+) -> Option<(Run<'a, S>, State)> {
     let mut state = inboxes.initial(&mut Findings::default());
-    let mut run = Run::new(&inboxes.cache);
     run.take_idle_steps();
     for wanted in chain.iter().skip(1) {
         let wanted = inboxes.canonical(wanted);
@@ -77,10 +86,19 @@ fn renamed<S: System>(cache: &Cache<S>, renaming: usize, steps: &[Move]) -> Vec<
 }
 
 /// Shrinks a run: removes steps one by one, as long as the remaining steps still break the property.
-fn minimal<S: System>(cache: &Cache<S>, mut steps: Vec<Move>, broken: u64) -> Vec<Move> {
-    while let Ok(Some(_)) = sweep::<Infallible>(steps.len(), 1, 1, |range| {
+fn minimal<S: System>(
+    start: &Run<'_, S>,
+    mut steps: Vec<Move>,
+    broken: u64,
+    control: &Control,
+) -> Vec<Move> {
+    let mut grace = REPLAYS_AFTER_A_STOP;
+    while let Ok(Some(_)) = sweep(steps.len(), 1, 1, |range| {
+        if control.stopped().is_some() {
+            grace = grace.checked_sub(1).ok_or(())?;
+        }
         let fewer = [&steps[..range.start], &steps[range.end..]].concat();
-        Ok(replay(cache, &fewer, broken).map(|shorter| {
+        Ok::<_, ()>(replay(start, &fewer, broken).map(|shorter| {
             steps = shorter;
             steps.len()
         }))
@@ -90,8 +108,8 @@ fn minimal<S: System>(cache: &Cache<S>, mut steps: Vec<Move>, broken: u64) -> Ve
 
 /// Takes the possible ones of the steps, up to the first that breaks the property. Returns the
 /// steps taken, which are none if the initial state breaks it; `None` if the property is not broken.
-fn replay<S: System>(cache: &Cache<S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
-    let mut run = Run::new(cache);
+fn replay<S: System>(start: &Run<'_, S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
+    let mut run = start.clone();
     if run.findings.broken & broken != 0 {
         return Some(Vec::new());
     }
@@ -179,6 +197,7 @@ impl<'a, S: System> Run<'a, S> {
             || used != self.tuple.used;
         let before = (self.tuple.servers, self.tuple.history);
         self.tuple.servers[place] = server;
+        let history = self.cache.observe(|| self.tuple.servers, history);
         self.tuple.history = history;
         self.tuple.used = used;
         self.findings.extend(findings);

@@ -71,6 +71,9 @@ pub struct Outcome<S: System> {
     /// Whether the messages that were removed make no difference to this system, as far as the search came.
     /// Otherwise the result can be wrong, and the search has to be repeated without removing messages.
     pub removals_hold: bool,
+    /// False if there are several processes, and one of them is not [symmetric](System::is_symmetric). Then the result can be
+    /// wrong, and the search has to be repeated without symmetry.
+    pub is_symmetric: bool,
     /// A run that breaks a property, and the property's bit. No step can be left out of it.
     pub violation: Option<(Vec<RunStep<S>>, u64)>,
 }
@@ -100,7 +103,7 @@ impl<S: System> Exploration<S> {
         let chain =
             merge_results::chain(&self.inboxes, &self.antichains, &mut Peers::alone(), parent)
                 .ok()??;
-        counterexample::find(&self.inboxes, &chain, 1 << bit)
+        counterexample::find(&self.inboxes, &chain, 1 << bit, &Control::default())
     }
 
     /// Calls `look` with every tuple of servers, budgets and history that was reached. With
@@ -222,14 +225,14 @@ pub fn explore_at_scale<S: System>(
         process: place,
     };
     let complete = in_pool(&pool, || SearchLoop::new(&mut expansion, &mut peers, folder).run())?;
-    in_pool(&pool, || sum_up(options, expansion, complete, &mut peers))
+    in_pool(&pool, || sum_up(options, expansion, (complete, place.1 == 1), &mut peers))
 }
 
 /// Puts the results of all processes together.
 fn sum_up<S: System>(
     options: Options,
     expansion: Expansion<'_, S>,
-    complete: bool,
+    (complete, is_alone): (bool, bool),
     peers: &mut Peers,
 ) -> Result<Exploration<S>, SearchError> {
     let Expansion { inboxes, antichains, control, expanded, steps, observed, .. } = expansion;
@@ -255,12 +258,14 @@ fn sum_up<S: System>(
         control.progress.enter(Phase::Counterexample);
         let chain = merge_results::chain(&inboxes, &antichains, peers, *parent)?;
         let chain = chain.filter(|_| peers.process == 0);
-        violation = chain
-            .and_then(|chain| Some((counterexample::find(&inboxes, &chain, 1 << bit)?, 1 << bit)));
+        violation = chain.and_then(|chain| {
+            Some((counterexample::find(&inboxes, &chain, 1 << bit, control)?, 1 << bit))
+        });
         // If no run breaks the property, a message did that replaces others and was never sent.
         let is_real = violation.is_some() || peers.process != 0;
         removals_hold &= peers.all(is_real)?;
     }
+    let is_symmetric = is_alone || peers.all(system.is_symmetric())?;
     control.progress.enter(Phase::States);
     let outcome = Outcome {
         kept,
@@ -269,6 +274,7 @@ fn sum_up<S: System>(
         findings: observed.findings,
         complete,
         removals_hold,
+        is_symmetric,
         violation,
     };
     Ok(Exploration { outcome, inboxes, antichains, local_transitions, first: observed.first })

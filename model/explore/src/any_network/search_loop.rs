@@ -208,6 +208,10 @@ impl<'a, 's, S: System> SearchLoop<'a, 's, S> {
         let Some(folder) = &self.checkpoints else {
             return Ok(true);
         };
+        // A search that resumes does not take the earlier steps again.
+        if !self.peers.all(self.expansion.inboxes.cache.system.is_symmetric())? {
+            return Ok(false);
+        }
         let round = Round { number: self.round, run: self.run };
         let observed = lock(&self.expansion.observed).clone();
         let position = Position {

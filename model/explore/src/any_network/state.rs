@@ -183,6 +183,7 @@ impl<S: System> Inboxes<S> {
         findings.extend(by_history);
         let mut after = State { used, history, ..*state };
         after.inboxes[place] = next;
+        after.history = self.cache.observe(|| after.inboxes.map(|id| self.get(id).server), history);
         findings.extend(self.cache.check_step(|| {
             [state, &after].map(|it| (it.inboxes.map(|id| self.get(id).server), it.history))
         }));

@@ -276,6 +276,7 @@ impl<S: System> Model<S> {
             next.history = history;
             findings.extend(by_history);
         }
+        next.history = self.cache.observe(|| next.servers, next.history);
         if transition.affects_check {
             findings.extend(self.check(next));
         }

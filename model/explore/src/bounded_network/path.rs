@@ -52,7 +52,7 @@ pub fn shortest<S: System>(
                 let broken =
                     if new { model.examine(&successor, &mut findings) } else { successor.broken };
                 if goal.reached_by(findings, broken) {
-                    let (mut steps, from) = retrace(model, &init, &parents, state);
+                    let (mut steps, from) = retrace(model, &init, &parents, state)?;
                     let last = last_step(model, &from, &successor, findings).unwrap_or(action);
                     steps.push(model.step(last));
                     return Some(Path { steps, broken: broken | findings.broken });
@@ -69,13 +69,13 @@ pub fn shortest<S: System>(
 }
 
 /// Returns the steps from the start to a state that is equivalent to `state`, and that state.
-/// Under symmetry the run may end in another state of the same orbit.
+/// Under symmetry the run may end in another state of the same orbit, and there is none if the system is not symmetric.
 fn retrace<S: System>(
     model: &Model<S>,
     init: &State,
     parents: &Parents,
     state: &State,
-) -> (Vec<RunStep<S>>, State) {
+) -> Option<(Vec<RunStep<S>>, State)> {
     let mut fingerprints = Vec::new();
     let mut at = state.fingerprint;
     while at != init.fingerprint {
@@ -85,12 +85,11 @@ fn retrace<S: System>(
     let mut steps = Vec::new();
     let mut current = init.clone();
     for fingerprint in fingerprints.into_iter().rev() {
-        let (action, next) = step_to(model, &current, |state, _| state.fingerprint == fingerprint)
-            .expect("a state on the path has its successor");
+        let (action, next) = step_to(model, &current, |state, _| state.fingerprint == fingerprint)?;
         steps.push(model.step(action));
         current = next;
     }
-    (steps, current)
+    Some((steps, current))
 }
 
 /// Finds the last step again, starting from the state that the retraced run actually reached, which may be a renaming

@@ -287,7 +287,13 @@ fn supervise<S: System + 'static>(
     };
     model.note_blocked(counters.sum(|c| &c.blocked));
     counters.stop.store(false, Ordering::Relaxed);
-    let discoveries = checker.discoveries().into_iter();
+    // Stateright panics if it cannot rebuild a path.
+    let is_broken =
+        model.findings().broken & model.system().ends_search() | model.init().broken != 0;
+    let discoveries = (is_broken && model.system().is_symmetric())
+        .then(|| checker.discoveries())
+        .into_iter()
+        .flatten();
     let found = discoveries
         .filter(|(condition, _)| *condition != GOES_ON)
         .min_by_key(|(condition, path)| (path.clone().into_vec().len(), *condition));
@@ -297,6 +303,6 @@ fn supervise<S: System + 'static>(
         let steps = steps.filter_map(|(_, action)| Some(model.step(action?)));
         Path { steps: steps.collect(), broken }
     });
-    let complete = exhaustive && control.stopped().is_none() && violation.is_none();
+    let complete = exhaustive && control.stopped().is_none() && !is_broken;
     Outcome { counts, violation, complete }
 }

@@ -3,7 +3,7 @@
 //! The states that differ only by a renaming form a *class*, of which one member is stored. A [`State`] is a class and
 //! a renaming of that member. So the system's `step` runs once for each class and input, and renaming a state is a lookup.
 
-use std::hash::BuildHasher as _;
+use std::hash::{BuildHasher as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard};
 
@@ -179,9 +179,12 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         }
         let (mut hashes, mut symmetries) = (Vec::new(), Vec::new());
         for renaming in self.group.all() {
-            let renamed = self.system.rename_server(renaming.into(), server);
-            hashes.push(FxBuildHasher.hash_one(&renamed));
-            symmetries.extend((renamed == *server).then_some(usize::from(renaming)));
+            let mut renamed = FxBuildHasher.build_hasher();
+            self.system.hash_renamed(renaming.into(), server, &mut renamed);
+            hashes.push(renamed.finish());
+            let is_same = renamed.finish() == hash
+                && self.system.rename_server(renaming.into(), server) == *server;
+            symmetries.extend(is_same.then_some(usize::from(renaming)));
         }
         let least =
             |renaming| symmetries.iter().map(|it| self.group.followed_by(renaming)[*it]).min();

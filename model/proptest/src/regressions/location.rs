@@ -87,6 +87,6 @@ fn source(directory: &Path, parts: &[&str]) -> Option<PathBuf> {
 /// Returns whether a source file may still create a property. Its tests can be in another program, so only its text
 /// can tell.
 fn has_property(file: &Path) -> bool {
-    let calls = ["check_runs", "of_states", "of_steps", "with_history"];
+    let calls = ["check_runs", "of_states", "of_steps", "of_clients", "with_history"];
     raft_support::text::read(file).is_ok_and(|text| calls.iter().any(|it| text.contains(it)))
 }

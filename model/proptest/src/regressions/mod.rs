@@ -48,14 +48,18 @@ impl Regressions {
     }
 
     /// Tries the stored runs that a check admits, and warns of all others. Returns the runs, or the report of the first
-    /// that fails.
+    /// that fails, or of a directory that no test tries.
     pub(crate) fn replay(
         &self,
         test: Test<'_>,
         admits: Admits<'_>,
     ) -> Result<Vec<ClusterTrace>, String> {
-        for orphan in self.0.iter().flat_map(|it| &it.orphans) {
-            warn(orphan, ORPHAN);
+        if let Some(orphan) = self.0.iter().flat_map(|it| &it.orphans).next() {
+            return Err(format!(
+                "{}\n{}",
+                printable_line(&orphan.to_string_lossy()),
+                wrap(ORPHAN, "    ")
+            ));
         }
         let mut passed = Vec::new();
         for (path, stored) in self.read()? {

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::cluster::conventions::Conventions;
 use crate::fuzz_target::Topology;
-use crate::script::Trigger;
+use crate::script::{Script, Trigger};
 
 /// An optional feature of a Raft or of its driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -161,6 +161,8 @@ pub(crate) struct Capabilities {
     pub(crate) taken: BTreeSet<Optional>,
     /// The optional inputs that made the driver fail at once.
     pub(crate) refused: Vec<Optional>,
+    /// The runs without faults in which a server halted or stalled.
+    pub(crate) failures: Vec<Script>,
     /// Explanations of skipped sizes and features, for the report.
     pub(crate) notes: Vec<String>,
 }

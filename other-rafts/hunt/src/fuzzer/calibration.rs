@@ -1,4 +1,5 @@
-//! Finds out what a driver supports, by trying each input once in a cluster without faults.
+//! Finds out what a driver supports, by trying each input once in a cluster without faults. An error of the driver means
+//! that it lacks something. A server that panics or stalls has a bug, so that run is kept for the hunt.
 
 use raft_core::NodeId;
 use raft_driver::{DriverError, Input};
@@ -22,7 +23,7 @@ const GROWING: [(u64, u64); 5] = [(4, 3), (3, 2), (5, 3), (2, 1), (3, 1)];
 /// The maximum number of attempts. Calibration is retried if a multithreaded server behaves differently on replay.
 const TRIES: usize = 3;
 
-/// Detects the driver's features and which of `sizes` work. A failing size is dropped, unless it is 3 or the user chose it.
+/// Detects the driver's features and which of `sizes` work. One that the driver cannot run is dropped, unless it is 3 or the user chose it.
 pub(crate) fn calibrate(
     target: &mut Target<'_>,
     sizes: &[u64],
@@ -132,23 +133,27 @@ impl Calibration<'_, '_> {
         all.growing = growing.map(|&(servers, initial)| Topology { servers, initial }).collect();
     }
 
-    /// Accepts a cluster size if it works without faults or `is_required`. Many drivers support only three servers.
+    /// Accepts a cluster size if it `is_required`, or if the driver can run it. Many drivers support only three servers.
     fn try_size(&mut self, size: u64, is_required: bool) {
         let healthy =
             Cluster::start(self.target, Topology::all_members(size), self.capabilities.conventions)
                 .and_then(|new| self.healthy(new));
-        let reason = match &healthy {
-            Err(error) => Some(&error.problem),
-            Ok(healthy) => {
-                let fails = |harm| matches!(harm, Harm::Stall | Harm::Halt);
-                healthy.violations.all.iter().find(|it| fails(it.harm())).map(|it| &it.detail)
+        match healthy {
+            Err(error) if !is_required => {
+                return self
+                    .note(&format!("Clusters of {size} make the driver fail"), &error.problem);
             }
-        };
-        match reason.filter(|_| !is_required) {
-            Some(reason) => {
-                self.note(&format!("Clusters of {size} fail even without faults"), reason);
-            }
-            None => self.capabilities.sizes.push(size),
+            Err(_) => {}
+            Ok(healthy) => self.keep_if_it_fails(&healthy, 0),
+        }
+        self.capabilities.sizes.push(size);
+    }
+
+    /// Keeps a run in which a server has halted or stalled, after `known` earlier violations.
+    fn keep_if_it_fails(&mut self, cluster: &Cluster, known: usize) {
+        let mut new = cluster.violations.all[known..].iter();
+        if new.any(|it| matches!(it.harm(), Harm::Stall | Harm::Halt)) {
+            self.capabilities.failures.push(cluster.script());
         }
     }
 
@@ -235,6 +240,7 @@ impl Calibration<'_, '_> {
         self.give(&mut cluster, server, Input::Read { id: 1 })?;
         let was_asked = cluster.steps > healthy.steps;
         self.settle(&mut cluster)?;
+        self.keep_if_it_fails(&cluster, healthy.violations.all.len());
         Ok(was_asked && cluster.open_reads.is_empty())
     }
 
@@ -263,6 +269,7 @@ impl Calibration<'_, '_> {
         self.try_input(healthy, leader, Input::EndTransfer);
         let (mut silent, mut alone) = (healthy.clone(), healthy.clone());
         self.give(&mut silent, other, Input::LeaderSilent)?;
+        self.keep_if_it_fails(&silent, healthy.violations.all.len());
         self.try_input(healthy, leader, Input::CheckQuorum);
         for _ in 0..3 {
             self.give(&mut alone, leader, Input::CheckQuorum)?;
@@ -284,22 +291,17 @@ impl Calibration<'_, '_> {
     fn try_input(&mut self, cluster: &Cluster, server: u64, input: Input) -> Option<Cluster> {
         let (mut cluster, optional) = (cluster.clone(), Optional::of(&input)?);
         let known = cluster.violations.all.len();
-        let failure = match self.give(&mut cluster, server, input) {
-            Err(error) => Some(error.problem),
-            Ok(()) => cluster.violations.all[known..]
-                .iter()
-                .find(|it| it.harm() == Harm::Halt)
-                .map(|it| it.detail.clone()),
-        };
-        if let Some(reason) = failure {
+        if let Err(error) = self.give(&mut cluster, server, input) {
             self.capabilities.refused.push(optional);
             let what = format!("`{}` inputs make the driver fail immediately", optional.0);
-            self.note(&what, &reason);
+            self.note(&what, &error.problem);
             return None;
         }
         self.capabilities.taken.insert(optional);
         // Errors are ignored here: the random runs will find and report them.
-        self.settle(&mut cluster).ok().map(|()| cluster)
+        let settled = self.settle(&mut cluster);
+        self.keep_if_it_fails(&cluster, known);
+        settled.ok().map(|()| cluster)
     }
 
     fn give(&mut self, cluster: &mut Cluster, to: u64, input: Input) -> Result<(), DriverError> {

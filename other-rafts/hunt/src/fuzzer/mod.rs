@@ -219,10 +219,14 @@ fn hunt_on<'h>(
     })
 }
 
-/// Replays [`Options::from`] and the stored regression runs. Returns notes for the report.
+/// Replays [`Options::from`], the failures of the calibration, and the stored regression runs. Returns notes for the report.
 fn take_stored(worker: &mut Worker<'_>) -> Result<Vec<String>, DriverError> {
     let (capabilities, options) = (worker.capabilities, worker.shared.options);
-    options.from.iter().try_for_each(|script| worker.examine(script).map(drop))?;
+    options
+        .from
+        .iter()
+        .chain(&capabilities.failures)
+        .try_for_each(|script| worker.examine(script).map(drop))?;
     let is_possible = |it: &&Script| {
         capabilities.sizes.contains(&it.topology.servers)
             && (capabilities.offers.joining || !it.topology.has_new_members())

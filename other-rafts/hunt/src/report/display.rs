@@ -17,9 +17,6 @@ use crate::fuzz_target::{Tally, Topology, place};
 use crate::report::{End, MIN_STEPS, Replay, Report, Search};
 use crate::shrink::Finding;
 
-/// A hunt with fewer steps is flagged as short: it may miss even an unpersisted vote (`docs/hunt.md`, "Limits").
-const SHORT: u64 = 50_000;
-
 impl Finding {
     /// Returns one line with the finding's name and its effect.
     pub fn headline(&self) -> String {
@@ -251,11 +248,6 @@ impl Report {
             Exit::Violated => {
                 format!("FOUND {} {hunt}:", counted(self.new_findings().count() as u64, "cause"))
             }
-            Exit::Fine if self.reach.steps < SHORT => format!(
-                "{nothing} {hunt}. A hunt this short can miss even a vote that is not persisted: \
-                 allow time for {} steps or more.",
-                count(SHORT)
-            ),
             Exit::Fine => format!(
                 "{nothing} {hunt}. Random runs are not a proof; a longer hunt may find more."
             ),

@@ -13,8 +13,8 @@ use crate::coverage::Reach;
 use crate::fuzz_target::Tally;
 use crate::shrink::Finding;
 
-/// A hunt with fewer random steps is reported as incomplete.
-pub(crate) const MIN_STEPS: u64 = 1000;
+/// A hunt with fewer random steps is reported as incomplete: it may miss even a vote that is not persisted.
+pub(crate) const MIN_STEPS: u64 = 50_000;
 
 /// The result of a hunt. `raftcheck hunt` prints its [`Display`](std::fmt::Display) output.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub struct Report {
     pub error: Option<DriverError>,
     /// Whether the hunt tested nothing: no leader was ever elected, or the prefix script already violated a check.
     pub is_vacuous: bool,
-    /// Whether time ran out before 1,000 random steps (or [`Options::most_steps`](crate::Options::most_steps), if
+    /// Whether time ran out before 50,000 random steps (or [`Options::most_steps`](crate::Options::most_steps), if
     /// less), or while a violation was being reproduced.
     pub is_too_short: bool,
     /// Whether the caller stopped the hunt early.

@@ -76,13 +76,16 @@ fn a_view_with_nothing_but_the_state_machine_raises_no_alarm() {
 }
 
 #[test]
-fn an_input_that_the_driver_does_not_know_is_left_out_and_named() {
+fn a_panic_at_every_input_of_a_kind_is_a_finding() {
     let input = |it: &mut Hosted, input: &Input, out: &mut Output| {
         assert!(!matches!(input, Input::Transfer { .. }), "unknown input");
         it.server.input(input, out);
     };
     let report = hunt(&Host { input, ..Host::plain() }, &steps(2_000));
-    assert!(report.found_nothing() && report.notes[0].contains("`transfer`"), "{report}");
+    assert!(
+        !report.found_nothing() && report.to_string().contains("nobody-halts: unknown input"),
+        "{report}"
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ import (
 // A longer hunt goes further: RAFTCHECK_TIME=5m go test
 func TestAHuntFindsNothing(t *testing.T) {
 	run(t, "go", "build", "-buildvcs=false", "-o", "driver")
-	run(t, "raftcheck", "hunt", "./driver", "--first", "--time", cmp.Or(os.Getenv("RAFTCHECK_TIME"), "10s"))
+	run(t, "raftcheck", "hunt", "./driver", "--first", "--time", cmp.Or(os.Getenv("RAFTCHECK_TIME"), "30s"))
 }
 
 func run(t *testing.T, program string, arguments ...string) {

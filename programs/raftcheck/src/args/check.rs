@@ -171,9 +171,13 @@ pub(crate) struct FairnessArgs {
     #[arg(long)]
     all_up: bool,
 
-    /// For liveness and recovery: demand every fair run, so that holding only with probability 1 is a violation
+    /// For recovery: demand every fair run, also after a membership change
     #[arg(long)]
     every_run: bool,
+
+    /// For liveness: accept a property that holds only with probability 1, because random timers leave its fair loops
+    #[arg(long = "probability-1", conflicts_with = "every_run")]
+    probability_1: bool,
 }
 
 impl FairnessArgs {
@@ -183,6 +187,7 @@ impl FairnessArgs {
             ("--deliveries", self.deliveries.is_some()),
             ("--all-up", self.all_up),
             ("--every-run", self.every_run),
+            ("--probability-1", self.probability_1),
         ];
         all.into_iter().find(|(_, is_given)| *is_given).map(|(option, _)| option)
     }
@@ -191,7 +196,9 @@ impl FairnessArgs {
     pub(crate) fn apply(&self, fairness: &mut Fairness) {
         fairness.deliveries = self.deliveries.map_or(fairness.deliveries, Into::into);
         fairness.all_up |= self.all_up;
-        fairness.every_run |= self.every_run;
+        if self.every_run || self.probability_1 {
+            (fairness.every_run, fairness.probability_1) = (self.every_run, self.probability_1);
+        }
     }
 }
 

@@ -61,7 +61,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = number)]
     commands: Option<u8>,
 
-    /// Maximum number of crashes with restart [default: 0; any for a driver]
+    /// Maximum number of crashes with restart [default: any; 0 over a bounded network]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     crashes: Option<u8>,
 
@@ -115,6 +115,20 @@ enum RecoveryArg {
 }
 
 impl BoundsArgs {
+    /// Returns whether an option says how much may happen, and not only what is checked.
+    pub(crate) fn sets_a_bound(&self) -> bool {
+        let BoundsArgs { no_failing_calls, recovery, compare_all, .. } = *self;
+        let except = self.except.clone();
+        *self
+            != BoundsArgs {
+                no_failing_calls,
+                recovery,
+                except,
+                compare_all,
+                ..BoundsArgs::default()
+            }
+    }
+
     /// Returns the bounds: those of the options, or else of the file, or else the defaults.
     pub(crate) fn bounds(&self, defaults: Bounds) -> Result<Bounds, Failure> {
         let file = self.bounds.as_deref().map(read_bounds).transpose()?.unwrap_or(defaults);

@@ -101,12 +101,13 @@ fn a_property_of_every_fair_run_holds_without_a_lasso() {
 }
 
 #[test]
-fn a_loop_that_random_timers_leave_is_shown_and_is_no_violation() {
+fn a_loop_that_random_timers_leave_is_shown_and_is_no_violation_on_request() {
     let folder = Folder::new();
-    let output = folder.check(&format!("{WITH_LEARNER} --junit report.xml"), SOME_LEADER);
+    let output =
+        folder.check(&format!("{WITH_LEARNER} --probability-1 --junit report.xml"), SOME_LEADER);
     let headline = "HOLDS with probability 1, but not in every fair run.";
     let ending = "; only with probability 1: `eventually anybody leads`.";
-    assert_says(&output, 0, &[headline, "Fairness: ", "raftcheck replay", ending]);
+    assert_says(&output, 0, &[headline, "as --probability-1 requests", "raftcheck replay", ending]);
     assert_one_lasso(&output);
     assert!(!words(&output).contains("raftcheck keep"), "{}", stdout(&output));
     assert_eq!(folder.answer()["answer"], "probability-1");
@@ -132,9 +133,9 @@ fn a_violation_is_shown_as_one_lasso() {
 }
 
 #[test]
-fn with_every_run_probability_1_is_a_violation() {
+fn by_default_probability_1_is_a_violation() {
     let folder = Folder::new();
-    let output = folder.check(&format!("{WITH_LEARNER} --every-run"), SOME_LEADER);
+    let output = folder.check(WITH_LEARNER, SOME_LEADER);
     assert_says(
         &output,
         1,
@@ -259,7 +260,8 @@ fn wrong_marks_do_not_hide_a_violation() {
 
 #[test]
 fn only_a_lasso_that_is_a_violation_is_kept() {
-    for (flags, query, code) in [(TWO, N1_LEADS, 0), (WITH_LEARNER, SOME_LEADER, 2)] {
+    let on_request = format!("{WITH_LEARNER} --probability-1");
+    for (flags, query, code) in [(TWO, N1_LEADS, 0), (on_request.as_str(), SOME_LEADER, 2)] {
         let folder = Folder::new();
         std::fs::create_dir_all(folder.0.path().join(corpus::FOLDER)).unwrap();
         folder.check(flags, query);

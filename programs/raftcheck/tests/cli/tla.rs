@@ -22,7 +22,11 @@ const COUNTEREXAMPLE: &str = include_str!("../tlc/counterexample.txt");
 
 fn folder_with_servers(servers: u8) -> TempDir {
     let keys = format!("servers = {servers}\nnetwork = \"any\"");
-    folder_with("small.toml", &SMALL.replace("servers = 3", &keys)).0
+    folder_with(
+        "small.toml",
+        &SMALL.replace("servers = 3", &keys).replace("[bounds]", "[bounds]\ncrashes = 0"),
+    )
+    .0
 }
 
 /// Runs `raftcheck tla` with a TLC that prints this, and no Python.

@@ -12,7 +12,7 @@ use raft_core::Paper;
 use raft_testing::{corpus, json, stderr, stdout};
 use raft_trace::ClusterTrace;
 
-use super::conform_traces::too_many_reads;
+use super::conform_traces::large_probe;
 
 fn conform(arguments: &[&str]) -> Output {
     super::run(&[&["conform"], arguments].concat())
@@ -107,7 +107,7 @@ fn a_saved_lasso_replays_on_the_production_node() {
 fn a_difference_ends_with_3_and_what_is_saved_leads_to_it_again() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = |name: &str| directory.path().join(name);
-    let written = too_many_reads().write(File::create(file("reads.jsonl")).expect("a file"));
+    let written = large_probe().write(File::create(file("reads.jsonl")).expect("a file"));
     written.expect("it can be written");
     let (trace, saved) = (file("reads.jsonl"), file("short.jsonl"));
     let (trace, saved) = (trace.display().to_string(), saved.display().to_string());

@@ -148,6 +148,6 @@ fn lasso_of_query(stem: &ClusterTrace, subject: &Subject) -> Option<Lasso> {
     let query = Query::parse(Kind::Liveness, text, stem.settings.servers).ok()?;
     // A kept lasso that random timers leave was found with every fair run demanded.
     let mut fairness = Fairness::default();
-    fairness.every_run = subject.lasso.is_some_and(|marks| marks.can_leave);
+    fairness.probability_1 = !subject.lasso.is_some_and(|marks| marks.can_leave);
     Lasso::find(stem, Some(&query), &Paper, fairness).filter(|it| it.marks.is_violation)
 }

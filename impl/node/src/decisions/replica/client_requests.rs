@@ -66,7 +66,7 @@ impl Replica {
 
     pub(super) fn begin_reads(&mut self, now: Duration) {
         if (self.leads() || !self.is_handing_over())
-            && let Some(id) = self.requests.next_read_group()
+            && let Some(id) = self.requests.next_read_group(&self.cx)
         {
             self.input(now, Input::Read { id });
         }

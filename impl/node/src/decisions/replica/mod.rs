@@ -162,7 +162,7 @@ impl Replica {
     pub fn assert_invariants(&self) {
         self.restrictions.assert_invariants();
         self.elections.assert_invariants(&self.cx);
-        self.requests.assert_invariants();
+        self.requests.assert_invariants(&self.cx);
         self.commands.assert_invariants(&self.cx);
         self.member_changes.assert_invariants(&self.requests);
         self.transfers.assert_invariants(&self.cx);

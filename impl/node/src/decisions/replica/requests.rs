@@ -7,7 +7,7 @@
 //!
 //! - A request is answered once: only an open request is answered, and the answer closes it.
 //! - Ids are unique among all kinds of requests, and a higher id never has an earlier deadline.
-//! - Every read that waits for a group is open, and at most [`READ_GROUPS`] groups are in flight.
+//! - Every read that waits for a group is open, and at most [`cx.bounds.read_groups`] groups are in flight.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,10 +18,6 @@ use super::context::Context;
 use super::effect::{ReaderId, ReplicaEffect};
 use crate::decisions::node_stepper::{Answer, ProposalId};
 use crate::types::{ProposeError, QueueMap, ReadError};
-
-/// The number of groups of reads that may wait for a proof of leadership at the same time. Later reads wait and form one
-/// group.
-const READ_GROUPS: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -86,8 +82,8 @@ impl Requests {
 
     /// Combines all waiting reads into one read of raft-core, whose proof of leadership begins after all of them have
     /// arrived.
-    pub(super) fn next_read_group(&mut self) -> Option<ReadId> {
-        if self.waiting_reads.is_empty() || self.read_groups.len() >= READ_GROUPS {
+    pub(super) fn next_read_group(&mut self, cx: &Context) -> Option<ReadId> {
+        if self.waiting_reads.is_empty() || self.read_groups.len() >= cx.bounds.read_groups {
             return None;
         }
         let id = ReadId(self.next_id());
@@ -130,10 +126,10 @@ impl Requests {
         }
     }
 
-    pub(super) fn assert_invariants(&self) {
+    pub(super) fn assert_invariants(&self, cx: &Context) {
         assert!(self.deadline_of(self.last_id).is_none_or(|last| self.deadline() <= Some(last)));
         assert!(self.waiting_reads.iter().all(|reader| self.open.get(reader.0).is_some()));
-        assert!(self.read_groups.len() <= READ_GROUPS);
+        assert!(self.read_groups.len() <= cx.bounds.read_groups);
     }
 }
 

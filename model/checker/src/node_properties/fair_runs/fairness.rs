@@ -27,8 +27,11 @@ pub struct Fairness {
     pub deliveries: Deliveries,
     /// Whether every server restarts when the faults end. Otherwise a minority may stay down.
     pub all_up: bool,
-    /// Whether a property must hold in every fair run, so that probability 1 is a violation.
+    /// Whether `can-recover` must hold in every fair run also after a membership change.
     pub every_run: bool,
+    /// Whether a liveness query may hold only with probability 1. Otherwise it must hold in every fair run.
+    #[serde(rename = "probability-1")]
+    pub probability_1: bool,
 }
 
 /// The orders in which messages may arrive once the faults end.
@@ -80,6 +83,11 @@ impl Fairness {
         Fairness { deliveries, ..Fairness::default() }
     }
 
+    /// Returns whether a fair loop violates a liveness query even if random timers leave it.
+    pub(crate) fn demands_every_run_of_queries(self) -> bool {
+        self.every_run || !self.probability_1
+    }
+
     /// States the assumption under these settings, in whole sentences.
     pub fn assumption(self) -> String {
         let deliveries = match self.deliveries {
@@ -90,7 +98,12 @@ impl Fairness {
         };
         let minority =
             if self.all_up { "No server stays down." } else { "A minority may stay down." };
-        format!("{FAIRNESS} {deliveries} {minority}")
+        let request = if self.probability_1 {
+            " Probability 1 is accepted, as --probability-1 requests."
+        } else {
+            ""
+        };
+        format!("{FAIRNESS} {deliveries} {minority}{request}")
     }
 
     /// Returns the sets of servers that may be the live ones when the faults end, smallest first.

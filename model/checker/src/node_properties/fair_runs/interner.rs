@@ -8,8 +8,11 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use rustc_hash::FxBuildHasher;
 
+const CHUNK: usize = 1 << 16;
+
 pub(super) struct Interner<T> {
-    values: Vec<T>,
+    /// Chunks of [`CHUNK`] values. One vector would take twice its memory while it grows, and overshoot a limit.
+    values: Vec<Vec<T>>,
     /// Each number with 32 bits of its value's hash, so that the table can grow without reading the values.
     ids: HashTable<(u32, u32)>,
 }
@@ -30,14 +33,17 @@ impl<T> Interner<T> {
         let hash = (FxBuildHasher.hash_one(key) >> 32) as u32;
         // The table uses both the lowest and the highest bits.
         let spread = |hash: u32| u64::from(hash) << 32 | u64::from(hash);
-        let is_key =
-            |&(id, other): &(u32, u32)| other == hash && values[id as usize].borrow() == key;
+        let is_key = |&(id, other): &(u32, u32)| {
+            other == hash && values[id as usize / CHUNK][id as usize % CHUNK].borrow() == key
+        };
+        let count = ids.len();
         match ids.entry(spread(hash), is_key, |(_, hash)| spread(*hash)) {
             Entry::Occupied(known) => known.get().0,
             Entry::Vacant(free) => {
-                let id = u32::try_from(values.len()).expect("the limit on states is far lower");
+                let id = u32::try_from(count).expect("the limit on states is far lower");
                 free.insert((id, hash));
-                values.push(make());
+                values.resize_with(count / CHUNK + 1, Vec::new);
+                values[count / CHUNK].push(make());
                 id
             }
         }
@@ -52,7 +58,7 @@ impl<T> Interner<T> {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.values.len()
+        self.ids.len()
     }
 }
 
@@ -60,6 +66,6 @@ impl<T> Index<u32> for Interner<T> {
     type Output = T;
 
     fn index(&self, id: u32) -> &T {
-        &self.values[id as usize]
+        &self.values[id as usize / CHUNK][id as usize % CHUNK]
     }
 }

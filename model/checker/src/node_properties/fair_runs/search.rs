@@ -28,9 +28,8 @@ const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
 /// A server takes as much memory as this many states.
 const SERVER_WEIGHT: usize = 32;
 
-/// The number of new states between two checks for cancellation. Small graphs always finish, so that a stopped search
-/// can still build its counterexample.
-const CANCELLATION_INTERVAL: u32 = 1 << 14;
+/// A judgement that needs no more new states always finishes, so that a stopped search can still build its counterexample.
+const STATES_AFTER_A_STOP: u32 = 1 << 14;
 
 /// The graph of the fair runs towards one goal, for one protocol and one set of settings.
 pub(crate) struct FairRuns {
@@ -107,6 +106,10 @@ impl FairRuns {
         }
     }
 
+    pub(crate) fn cancellation(&self) -> &Arc<Cancellation> {
+        &self.cancellation
+    }
+
     /// Returns the union of the outcomes of all starts so far.
     pub(crate) fn seen(&self) -> Outcome {
         Outcome(self.seen.load(Relaxed))
@@ -125,6 +128,7 @@ impl FairRuns {
         demands_every_run: bool,
     ) -> Result<Outcome, usize> {
         let mut graph = self.graph.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut expanded = 0;
         let result = loop {
             let was_empty = matches!(*graph, Graph::Empty);
             if was_empty && start.servers.len() <= Servers::MAX {
@@ -140,7 +144,7 @@ impl FairRuns {
             let (scheduler, components) = &mut **built;
             let starts = scheduler.starts(question, start, cases).into_iter().enumerate();
             let result = { starts }.try_fold(Outcome::REACHED, |all, (position, first)| {
-                let outcome = self.search(question, scheduler, components, first);
+                let outcome = self.search(question, (scheduler, components), first, &mut expanded);
                 if outcome.violates(demands_every_run) { Err(position) } else { Ok(all | outcome) }
             });
             components.found.clear();
@@ -160,15 +164,14 @@ impl FairRuns {
     fn search(
         &self,
         question: Question<'_>,
-        scheduler: &mut Scheduler,
-        components: &mut Components,
+        (scheduler, components): (&mut Scheduler, &mut Components),
         first: u32,
+        expanded: &mut u32,
     ) -> Outcome {
-        let mut expanded = 0u32;
         components.outcome(first, |state, edges| {
-            expanded += 1;
-            let is_cancelled = expanded.is_multiple_of(CANCELLATION_INTERVAL)
-                && self.cancellation.ends_evaluation();
+            *expanded = expanded.saturating_add(1);
+            let is_cancelled =
+                *expanded > STATES_AFTER_A_STOP && self.cancellation.ends_evaluation();
             if is_cancelled || self.is_full(scheduler) {
                 return Some(Outcome::ABORTED);
             }
@@ -183,13 +186,17 @@ impl FairRuns {
         question: Question<'_>,
         start: Start<'_>,
         case: &Case,
+        cancellation: &Arc<Cancellation>,
     ) -> Vec<Continuation> {
         // Without symmetry reduction, the actions of the graph are those of the real servers.
-        let runs = FairRuns::new(Fairness::default(), Vec::new(), Arc::default());
+        let runs = FairRuns::new(Fairness::default(), Vec::new(), Arc::clone(cancellation));
         let mut scheduler = Scheduler::new(start.servers.len(), deliveries, Vec::new());
         let mut components = Components::default();
         let first = scheduler.starts(question, start, std::slice::from_ref(case))[0];
-        runs.search(question, &mut scheduler, &mut components, first);
+        let outcome = runs.search(question, (&mut scheduler, &mut components), first, &mut 0);
+        if outcome.has(Outcome::ABORTED) && cancellation.has_happened() {
+            return Vec::new();
+        }
         continuation(question, start, case, (&mut scheduler, &components), first)
             .unwrap_or_default()
     }

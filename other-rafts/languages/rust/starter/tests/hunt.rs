@@ -4,7 +4,7 @@ use std::process::Command;
 
 #[test]
 fn a_hunt_finds_nothing() {
-    let time = std::env::var("RAFTCHECK_TIME").unwrap_or_else(|_| "10s".to_owned());
+    let time = std::env::var("RAFTCHECK_TIME").unwrap_or_else(|_| "30s".to_owned());
     let driver = format!("'{}'", env!("CARGO_BIN_EXE_driver").replace('\'', r"'\''"));
     let hunt = Command::new("raftcheck")
         .args(["hunt", &driver, "--first", "--time", &time])

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 class RaftTest {
     @Test
     void aHuntFindsNothing() throws IOException, InterruptedException {
-        String time = System.getenv().getOrDefault("RAFTCHECK_TIME", "20s");
+        String time = System.getenv().getOrDefault("RAFTCHECK_TIME", "60s");
         List<String> command = new ArrayList<>(List.of("raftcheck", "hunt", driver(), "--first", "--time", time));
         if (Files.exists(Path.of("known.txt"))) {
             command.addAll(List.of("--known", "known.txt"));

@@ -1,0 +1,118 @@
+//! The law of verdicts: a wider bound, another engine, more threads or a reduction never turns VIOLATED into HOLDS.
+
+use std::sync::Arc;
+
+use fastrand::Rng;
+use raft_checker::any_network::Scale;
+use raft_checker::bounded_network::stateright::Strategy::{Bfs, Dfs};
+use raft_checker::check::{Options, Strategy, Task, Verdict, check_task};
+use raft_checker::config::{Engine, Network, QueriedConfig};
+use raft_checker::control::Control;
+use raft_checker::evidence::mutants;
+use raft_checker::query::{Kind, Query};
+use raft_testing::{at_night, seeds, size};
+use raft_view::bounds::ANY;
+use raft_view::properties::PropertySet;
+use raft_view::protocol::SharedProtocol;
+
+use super::config;
+
+const QUERIES: [(Kind, &str); 9] = [
+    (Kind::Liveness, "everybody at 2 is command leads to committed 2 is command"),
+    (Kind::Liveness, "anybody at 2 is command leads to committed 2 is command"),
+    (Kind::Liveness, "anybody leads leads to anybody commit > 0"),
+    (Kind::Liveness, "forall server s: s is candidate leads to anybody leads"),
+    (Kind::Liveness, "n1 applied > 0 leads to n2 applied > 0"),
+    (Kind::Liveness, "eventually everybody applied > 0"),
+    (Kind::Invariant, "forall server s, t: s leads and t leads and s term = t term implies s = t"),
+    (Kind::Invariant, "forall server s, t: s is down and t is down implies s = t"),
+    (Kind::Invariant, "forall server s: s is up implies s commit >= s applied"),
+];
+
+/// The searches that must agree. Each has the network of the configuration.
+const SEARCHES: [(Engine, Strategy, usize, bool); 4] = [
+    (Engine::Exact, Strategy::Level, 1, true),
+    (Engine::Exact, Strategy::Stateright(Dfs), 2, false),
+    (Engine::Merged, Strategy::Stateright(Bfs), 1, true),
+    (Engine::Automatic, Strategy::Level, 2, true),
+];
+
+struct Claim {
+    queried: QueriedConfig,
+    mutant: Option<SharedProtocol>,
+}
+
+impl Claim {
+    fn random((kind, query): (Kind, &str), random: &mut Rng) -> Claim {
+        let (disk, apply) =
+            if random.u8(..4) > 0 { ("queued", "at-once") } else { ("atomic", "separate") };
+        let (servers, commands) =
+            if kind == Kind::Invariant && random.bool() { (3, 0) } else { (2, 1) };
+        let mut queried = config(&format!(
+            "servers = {servers}\ndisk = '{disk}'\napply = '{apply}'\n\
+             bounds = {{ terms = 1, commands = {commands}, crashes = 0, heartbeats = 0 }}"
+        ));
+        queried.queries.push(Query::parse(kind, query, servers).expect(query));
+        let id =
+            random.choice(["EL-02", "PE-01", "LV-01", "EL-04"]).filter(|_| random.u8(..3) == 0);
+        let mutant = id.map(|id| mutants::all().into_iter().find(|it| it.id == id).expect(id));
+        Claim { queried, mutant: mutant.map(|it| Arc::new(it) as _) }
+    }
+
+    fn verdict(&self, network: Network, crashes: u8, random: &mut Rng) -> Verdict {
+        let (engine, strategy, threads, symmetry) = SEARCHES[random.usize(..SEARCHES.len())];
+        let mut queried = self.queried.clone();
+        (queried.config.network, queried.config.bounds.crashes) = (network, crashes);
+        let mut task = Task::new(&queried);
+        (task.engine, task.mutant, task.skipped) =
+            (engine, self.mutant.clone(), PropertySet::all());
+        let options = Options { strategy, threads, symmetry, network: None };
+        let checked =
+            check_task(&task, options, &Scale::default(), &Control::default(), &mut |_| {});
+        let query = checked.unwrap().queries.remove(0);
+        assert!(query.verdict != Verdict::Violated || query.run.is_some(), "a violation has a run");
+        query.verdict
+    }
+}
+
+#[test]
+fn what_is_violated_stays_violated_with_wider_bounds_and_in_every_search() {
+    let mut widened = 0;
+    for seed in seeds(size(2, at_night(4, 20))) {
+        let random = &mut Rng::with_seed(seed);
+        for query in QUERIES {
+            let claim = Claim::random(query, random);
+            let mut bounded_was_violated = false;
+            let mut any_was_violated = false;
+            for crashes in [0, 1, 2, ANY] {
+                for network in [Network::Bounded, Network::Any] {
+                    let must_be_violated = if network == Network::Any {
+                        any_was_violated
+                    } else {
+                        bounded_was_violated
+                    };
+                    let verdict = claim.verdict(network, crashes, random);
+                    assert!(
+                        !must_be_violated || verdict == Verdict::Violated,
+                        "seed {seed}: {verdict:?} over {network:?} with {crashes} crashes\n{}",
+                        claim.queried.to_toml()
+                    );
+                    widened += u32::from(must_be_violated);
+                    any_was_violated |= verdict == Verdict::Violated;
+                    bounded_was_violated |=
+                        verdict == Verdict::Violated && network == Network::Bounded;
+                }
+            }
+        }
+    }
+    assert!(widened > 10, "too few claims are violated");
+}
+
+#[test]
+fn a_response_that_two_crashes_prevent_is_missed_with_any_number_of_them() {
+    let mut queried = config("servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 1 }");
+    queried.queries.push(Query::parse(QUERIES[0].0, QUERIES[0].1, 2).unwrap());
+    let (claim, random) = (Claim { queried, mutant: None }, &mut Rng::with_seed(0));
+    let verdicts = [1, 2, ANY].map(|crashes| claim.verdict(Network::Any, crashes, random));
+    assert_eq!(verdicts, [Verdict::Holds, Verdict::Violated, Verdict::Violated]);
+}

@@ -1,0 +1,201 @@
+//! Code that depends on the ids of the servers: no search may rely on symmetry then.
+
+use std::sync::Arc;
+
+use raft_checker::any_network::Scale;
+use raft_checker::bounded_network::stateright::Strategy::{Bfs, Dfs};
+use raft_checker::check::{Checked, Options, Strategy, Task, Verdict, check_task};
+use raft_checker::config::{Engine, Network};
+use raft_checker::control::Control;
+use raft_checker::query::Kind;
+use raft_core::{
+    Config, Effect, HaltReason, Index, Input, Message, Node, NodeId, Paper, PersistentState, Role,
+    Rule, Rules,
+};
+use raft_steps::{Fault, Scale as Sizes, Watch, enumerate, slices};
+use raft_view::protocol::{Memory, Protocol, SharedProtocol};
+
+use crate::invariants::{config, with_query};
+
+/// A Raft that ignores a rule, if the server and the sender of its input are certain ones.
+#[derive(Clone, Copy)]
+struct Partial(Rule, fn(u64, u64) -> bool);
+
+struct Without(Rule);
+
+impl Rules for Without {
+    fn holds(&self, rule: Rule, answer: bool) -> bool {
+        answer || rule == self.0
+    }
+
+    fn value(&self, _: Rule, value: u64) -> u64 {
+        value
+    }
+}
+
+impl Protocol for Partial {
+    fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
+        match input {
+            Input::Receive { from, .. } if self.1(node.id().0, from.0) => {
+                Without(self.0).step(node, memory, input, effects);
+            }
+            _ => Paper.step(node, memory, input, effects),
+        }
+    }
+
+    fn restart(
+        &self,
+        config: Config,
+        disk: PersistentState,
+        applied: Index,
+    ) -> Result<Node, HaltReason> {
+        Paper.restart(config, disk, applied)
+    }
+}
+
+/// Changes of the paper's steps and restarts.
+#[derive(Clone, Copy)]
+enum Special {
+    /// n3 forgets its vote at a restart.
+    ForgetsVote,
+    /// A candidate counts a refusal by the highest id as a vote.
+    CountsRefusal,
+    /// n3 never starts an election. That is safe.
+    NeverCampaigns,
+    /// n2 starts none from the second term on, which only the fair runs reach.
+    Tires,
+    /// A follower remembers the last sender in a place that no renaming knows. That is safe.
+    HidesAnId,
+}
+
+impl Protocol for Special {
+    fn step(
+        &self,
+        node: &mut Node,
+        memory: &mut Memory,
+        mut input: Input,
+        effects: &mut Vec<Effect>,
+    ) {
+        match (self, &mut input) {
+            (Special::NeverCampaigns, Input::ElectionTimeout) if node.id() == NodeId(3) => return,
+            (Special::Tires, Input::ElectionTimeout)
+                if node.id() == NodeId(2) && node.current_term.0 > 0 =>
+            {
+                return;
+            }
+            (
+                Special::CountsRefusal,
+                Input::Receive { from: NodeId(3), message: Message::RequestVoteReply(it) },
+            ) => {
+                it.granted = true;
+            }
+            (Special::HidesAnId, Input::Receive { from, .. })
+                if matches!(node.role, Role::Follower { .. }) =>
+            {
+                memory.insert(node.id(), Index(from.0));
+            }
+            _ => {}
+        }
+        Paper.step(node, memory, input, effects);
+    }
+
+    fn restart(
+        &self,
+        config: Config,
+        mut disk: PersistentState,
+        applied: Index,
+    ) -> Result<Node, HaltReason> {
+        disk.voted_for.take_if(|_| matches!(self, Special::ForgetsVote) && config.id == NodeId(3));
+        Paper.restart(config, disk, applied)
+    }
+}
+
+const SEARCHES: [(Network, Engine, Strategy); 6] = [
+    (Network::Any, Engine::Exact, Strategy::Level),
+    (Network::Any, Engine::Merged, Strategy::Level),
+    (Network::Any, Engine::Automatic, Strategy::Level),
+    (Network::Bounded, Engine::Exact, Strategy::Level),
+    (Network::Bounded, Engine::Exact, Strategy::Stateright(Dfs)),
+    (Network::Bounded, Engine::Exact, Strategy::Stateright(Bfs)),
+];
+
+fn check(
+    mut task: Task<'_>,
+    protocol: &SharedProtocol,
+    (network, engine, strategy): (Network, Engine, Strategy),
+) -> Checked {
+    (task.mutant, task.engine) = (Some(Arc::clone(protocol)), engine);
+    let options = Options { strategy, threads: 1, symmetry: true, network: Some(network) };
+    check_task(&task, options, &Scale::default(), &Control::default(), &mut |_| {}).unwrap()
+}
+
+const ELECTION: &str =
+    "bounds = { terms = 1, commands = 0, crashes = 1, heartbeats = 0, in_flight = 4 }";
+const TWO_TERMS: &str = "bounds = { terms = 2, commands = 0, crashes = 0, heartbeats = 0 }";
+
+#[test]
+fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
+    let bugs: [(SharedProtocol, &str); 6] = [
+        (Arc::new(Partial(Rule::CandidateUpToDate, |own, from| from < own)), TWO_TERMS),
+        (Arc::new(Partial(Rule::CandidateUpToDate, |own, from| (own, from) == (2, 3))), TWO_TERMS),
+        (Arc::new(Partial(Rule::OneVotePerTerm, |own, _| own % 2 == 0)), ELECTION),
+        (Arc::new(Partial(Rule::OneVotePerTerm, |own, from| own + from == 5)), ELECTION),
+        (Arc::new(Special::ForgetsVote), ELECTION),
+        (Arc::new(Special::CountsRefusal), ELECTION),
+    ];
+    for (number, (bug, file)) in bugs.iter().enumerate() {
+        for search in SEARCHES {
+            let report = check(Task::new(&config(file)), bug, search).report;
+            assert_eq!(report.verdict, Verdict::Violated, "bug {number}, {search:?}");
+            assert!(
+                report.property.is_some() && report.violation.is_some(),
+                "bug {number}, {search:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetry() {
+    for right in [Special::NeverCampaigns, Special::HidesAnId] {
+        for search in SEARCHES {
+            let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
+            let checked = check(Task::new(&file), &(Arc::new(right) as _), search);
+            assert_eq!(
+                (checked.report.verdict, checked.report.symmetry),
+                (Verdict::Holds, None),
+                "{search:?}"
+            );
+            assert!(checked.asymmetry.unwrap().starts_with("Symmetry reduction is off, because"));
+        }
+    }
+}
+
+#[test]
+fn the_papers_rules_keep_their_symmetry() {
+    for search in SEARCHES {
+        let checked = check(Task::new(&config(ELECTION)), &(Arc::new(Paper) as _), search);
+        assert_eq!((checked.asymmetry, checked.report.symmetry), (None, Some("servers")));
+    }
+}
+
+#[test]
+fn steps_that_only_the_fair_runs_take_are_checked_too() {
+    let file = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1 }";
+    let queried = with_query(file, Kind::Liveness, "eventually anybody leads");
+    let checked = check(Task::new(&queried), &(Arc::new(Special::Tires) as _), SEARCHES[0]);
+    assert!(checked.asymmetry.is_some());
+}
+
+#[test]
+fn the_step_check_finds_a_bug_that_n1_does_not_have() {
+    let bugs: [fn(u64, u64) -> bool; 3] =
+        [|own, from| from < own, |own, _| own == 4, |_, from| from == 3];
+    for is_affected in bugs {
+        let bug = Partial(Rule::CandidateUpToDate, is_affected);
+        let failure = slices(Sizes::new(3, 2, 2))
+            .iter()
+            .find_map(|it| enumerate(&it.size, &bug, 1, &Watch::default()).failure);
+        assert!(matches!(failure.unwrap().fault, Fault::Broken(..)));
+    }
+}
