@@ -142,27 +142,3 @@ fn share(found: u64, runs: u64) -> (f64, f64) {
     let bound = |spread: f64| (hits + squared / 2.0 + spread) / (all + squared);
     (bound(-spread), if found >= runs { 1.0 } else { bound(spread) })
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns whether a demand of 15% is decided and whether it is met, if a label occurred in so many of so many runs.
-    fn judge(found: u64, runs: u64) -> (bool, bool) {
-        let demand = Demand { label: "it".to_owned(), percent: 15 };
-        let labels = [("it".to_owned(), Count { total: found, runs: found, before_run: 0 })].into();
-        let coverage = Coverage { runs, labels, ..Coverage::default() };
-        (coverage.decides(std::slice::from_ref(&demand)), coverage.shortfall(&demand).is_none())
-    }
-
-    #[test]
-    fn a_demand_is_decided_only_when_another_seed_would_agree() {
-        assert!(!judge(1, 16).0 && !judge(6, 16).0);
-        assert_eq!([judge(82, 256), judge(5, 256)], [(true, true), (true, false)]);
-    }
-
-    #[test]
-    fn a_share_near_the_demand_is_decided_after_the_most_runs() {
-        assert_eq!([judge(1400, MAX_RUNS), judge(1340, MAX_RUNS)], [(true, true), (true, false)]);
-    }
-}

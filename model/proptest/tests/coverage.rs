@@ -131,3 +131,28 @@ fn a_bound_that_no_run_can_use_fails() {
         .regressions(None)
         .check_runs_in("servers = 2\nbounds = { terms = 1, commands = 1, transfers = 1 }");
 }
+
+/// Returns a property whose label occurs in half of the runs: those in which n1 is the first to campaign.
+fn half_labelled(percent: u8) -> Property {
+    let property = Property::with_history(false, |has_begun, _, action, _| {
+        if let Action::ElectionTimeout { server } = action
+            && !std::mem::replace(has_begun, true)
+        {
+            label(if server.0 == 1 { "n1 first" } else { "n2 first" });
+        }
+        Ok(())
+    });
+    property.cover(percent, "n1 first").regressions(None)
+}
+
+#[test]
+fn further_runs_are_drawn_until_a_demand_is_sure_to_be_met() {
+    let runs = half_labelled(45).check_runs_in(TINY);
+    assert!(runs.count("n1 first") + runs.count("n2 first") > 256);
+}
+
+#[test]
+#[should_panic(expected = "but 60% are demanded")]
+fn a_demand_that_is_sure_to_be_missed_fails() {
+    half_labelled(60).check_runs_in(TINY);
+}

@@ -65,6 +65,9 @@ fn measure_here(
     engine: EngineArg,
     threads: usize,
 ) -> Result<Exit, Failure> {
+    // With any number of crashes, the bounded network would take minutes.
+    let config =
+        &if engine == EngineArg::Any { config.clone() } else { config.for_shortest_runs() };
     let limits = SearchArgs::default();
     let mut watch = Watch::new(&limits);
     let (report, peak_bytes) =
@@ -166,7 +169,7 @@ fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {
          exploration ran in a\nprocess of its own.\n\n\
          A state over any network stands for all states with fewer messages, so it needs fewer states and\n\
          more bytes for each. In the plot their number falls at the end: states that became part of \
-         others are not\ncounted. Over the bounded network, all engines visit the same states.\n"
+         others are not\ncounted. Over the bounded network, all engines visit the same states, and a bound of `any` is 1.\n"
     );
     let mut last = "";
     for measured in all {

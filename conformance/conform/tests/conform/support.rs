@@ -6,6 +6,7 @@ use raft_checker::control::Control;
 use raft_conform::trace_replay::{BadTrace, ReplayCounts, replay};
 use raft_conform::{Found, Progress};
 use raft_core::{LeaderStability, Limits, NodeId, Paper};
+use raft_kv_store::command::{Command, Operation};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 
 pub(crate) fn config(name: &str) -> BoundedConfig {
@@ -87,7 +88,9 @@ pub(crate) fn large_probe() -> ClusterTrace {
     let server = NodeId(1);
     author.act(Action::Read { server, id: raft_core::ReadId(1) });
     author.lose_all();
-    author.act(Action::Propose { server, command: vec![b'x'; 1 << 17].into() });
+    let operation = Operation::Put { key: "key".into(), value: vec![b'x'; 1 << 17].into() };
+    let command = Command { request: None, operation }.encode().expect("it is not too large");
+    author.act(Action::Propose { server, command: command.into() });
     author.lose_all();
     author.act(Action::Heartbeat { server });
     author.deliver_all();

@@ -32,7 +32,7 @@ fn forgetful() -> Python {
 /// Hunts in a Raft without a new mistake, for as long as this machine needs to try enough.
 fn hunt_enough(python: &Python, options: &str) -> Output {
     let mut hunts =
-        [3, 12, 48, 192].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
+        [30, 90, 270].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
     hunts.find(|output| output.status.code() != Some(6)).expect("the machine is fast enough")
 }
 

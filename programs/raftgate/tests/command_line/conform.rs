@@ -107,9 +107,9 @@ fn a_saved_lasso_replays_on_the_production_node() {
 fn a_difference_ends_with_3_and_what_is_saved_leads_to_it_again() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = |name: &str| directory.path().join(name);
-    let written = large_probe().write(File::create(file("reads.jsonl")).expect("a file"));
+    let written = large_probe().write(File::create(file("probe.jsonl")).expect("a file"));
     written.expect("it can be written");
-    let (trace, saved) = (file("reads.jsonl"), file("short.jsonl"));
+    let (trace, saved) = (file("probe.jsonl"), file("short.jsonl"));
     let (trace, saved) = (trace.display().to_string(), saved.display().to_string());
 
     let result = file("result.json").display().to_string();

@@ -36,6 +36,7 @@ pub(super) fn continuation(
     case: &Case,
     (scheduler, components): (&mut Scheduler, &Components),
     first: u32,
+    is_cancelled: &dyn Fn(usize) -> bool,
 ) -> Option<Vec<Continuation>> {
     let can_leave = components.found.iter().all(|it| it.has_exit);
     let found = components.found.iter().filter(|it| it.has_exit == can_leave);
@@ -50,7 +51,7 @@ pub(super) fn continuation(
                 .map(|it| (*it, component)),
         );
     }
-    let mut graph = Paths { question, scheduler };
+    let mut graph = Paths { question, scheduler, is_cancelled };
     let mut stem = Vec::new();
     if !entries.contains_key(&first) {
         stem = graph.shortest(
@@ -79,6 +80,8 @@ pub(super) fn continuation(
 
 struct Paths<'a> {
     question: Question<'a>,
+    /// Whether to give up after this many states.
+    is_cancelled: &'a dyn Fn(usize) -> bool,
     scheduler: &'a mut Scheduler,
 }
 
@@ -91,7 +94,7 @@ impl Paths<'_> {
         is_wanted: impl Fn(&Edge) -> bool,
     ) -> Option<Vec<Move>> {
         let (mut parents, mut queue) = (FxHashMap::<u32, Move>::default(), VecDeque::from([from]));
-        while let Some(state) = queue.pop_front() {
+        while let Some(state) = queue.pop_front().filter(|_| !(self.is_cancelled)(parents.len())) {
             let mut edges = Vec::new();
             self.scheduler.expand(self.question, state, &mut edges);
             for edge in edges.into_iter().filter(|it| permits(it.to)) {

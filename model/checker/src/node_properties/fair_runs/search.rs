@@ -29,7 +29,7 @@ const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
 const SERVER_WEIGHT: usize = 32;
 
 /// A judgement that needs no more new states always finishes, so that a stopped search can still build its counterexample.
-const STATES_AFTER_A_STOP: u32 = 1 << 14;
+const STATES_AFTER_A_STOP: usize = 1 << 14;
 
 /// The graph of the fair runs towards one goal, for one protocol and one set of settings.
 pub(crate) struct FairRuns {
@@ -166,10 +166,10 @@ impl FairRuns {
         question: Question<'_>,
         (scheduler, components): (&mut Scheduler, &mut Components),
         first: u32,
-        expanded: &mut u32,
+        expanded: &mut usize,
     ) -> Outcome {
         components.outcome(first, |state, edges| {
-            *expanded = expanded.saturating_add(1);
+            *expanded += 1;
             let is_cancelled =
                 *expanded > STATES_AFTER_A_STOP && self.cancellation.ends_evaluation();
             if is_cancelled || self.is_full(scheduler) {
@@ -197,7 +197,8 @@ impl FairRuns {
         if outcome.has(Outcome::ABORTED) && cancellation.has_happened() {
             return Vec::new();
         }
-        continuation(question, start, case, (&mut scheduler, &components), first)
+        let is_cancelled = |states| states > STATES_AFTER_A_STOP && cancellation.ends_evaluation();
+        continuation(question, start, case, (&mut scheduler, &components), first, &is_cancelled)
             .unwrap_or_default()
     }
 }
