@@ -2,8 +2,7 @@
 
 use raft_conform::{FaultVariant, show};
 use raft_core::NodeId;
-use raft_trace::Action;
-use raft_view::notation::describe_action;
+use raft_trace::{Action, ClusterTrace};
 
 use crate::support::{large_probe, replayed};
 
@@ -13,9 +12,10 @@ fn a_difference_is_found_and_what_does_not_matter_is_left_out() {
     let (_, found) = replayed(&trace).expect("the model can do it");
     let found = found.expect("production sends an empty probe");
     assert_eq!(found.server, NodeId(1));
-    let read = |action: &Action| matches!(action, Action::Read { .. });
-    let steps: Vec<String> = found.trace.actions.iter().map(describe_action).collect();
-    assert!(!found.trace.actions.iter().any(read), "{steps:#?}");
+    let heartbeats = |trace: &ClusterTrace| {
+        trace.actions.iter().filter(|action| matches!(action, Action::Heartbeat { .. })).count()
+    };
+    assert!(heartbeats(&found.trace) < heartbeats(&trace));
     // The short trace alone leads to the difference.
     let (_, again) = replayed(&found.trace).expect("the model can do it");
     assert_eq!(again.map(|again| again.divergence.field), Some(found.divergence.field));

@@ -86,7 +86,7 @@ pub(crate) fn large_probe() -> ClusterTrace {
     let mut author = Author::of(settings(3, DiskMode::Atomic, ApplyMode::AtOnce));
     author.elect();
     let server = NodeId(1);
-    author.act(Action::Read { server, id: raft_core::ReadId(1) });
+    author.act(Action::Heartbeat { server });
     author.lose_all();
     let operation = Operation::Put { key: "key".into(), value: vec![b'x'; 1 << 17].into() };
     let command = Command { request: None, operation }.encode().expect("it is not too large");

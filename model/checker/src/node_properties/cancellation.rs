@@ -23,9 +23,13 @@ impl Cancellation {
         watched(POLL_INTERVAL, look, search)
     }
 
+    pub(crate) fn is_requested(&self) -> bool {
+        self.is_requested.load(Relaxed)
+    }
+
     /// Returns whether the calling evaluation must abort, and if so records that an evaluation was aborted.
     pub(crate) fn ends_evaluation(&self) -> bool {
-        let is_requested = self.is_requested.load(Relaxed);
+        let is_requested = self.is_requested();
         if is_requested {
             self.has_happened.store(true, Relaxed);
         }

@@ -36,7 +36,7 @@ pub(super) fn continuation(
     case: &Case,
     (scheduler, components): (&mut Scheduler, &Components),
     first: u32,
-    is_cancelled: &dyn Fn(usize) -> bool,
+    is_cancelled: &dyn Fn() -> bool,
 ) -> Option<Vec<Continuation>> {
     let can_leave = components.found.iter().all(|it| it.has_exit);
     let found = components.found.iter().filter(|it| it.has_exit == can_leave);
@@ -80,8 +80,8 @@ pub(super) fn continuation(
 
 struct Paths<'a> {
     question: Question<'a>,
-    /// Whether to give up after this many states.
-    is_cancelled: &'a dyn Fn(usize) -> bool,
+    /// Whether to give up. It is asked for each state.
+    is_cancelled: &'a dyn Fn() -> bool,
     scheduler: &'a mut Scheduler,
 }
 
@@ -94,7 +94,7 @@ impl Paths<'_> {
         is_wanted: impl Fn(&Edge) -> bool,
     ) -> Option<Vec<Move>> {
         let (mut parents, mut queue) = (FxHashMap::<u32, Move>::default(), VecDeque::from([from]));
-        while let Some(state) = queue.pop_front().filter(|_| !(self.is_cancelled)(parents.len())) {
+        while let Some(state) = queue.pop_front().filter(|_| !(self.is_cancelled)()) {
             let mut edges = Vec::new();
             self.scheduler.expand(self.question, state, &mut edges);
             for edge in edges.into_iter().filter(|it| permits(it.to)) {

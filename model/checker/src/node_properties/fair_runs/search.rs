@@ -1,7 +1,7 @@
 //! The entry point: judges the fair runs from one state after another, in one graph that all threads share.
 
 use std::fmt;
-use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::components::{Components, Outcome};
@@ -28,7 +28,7 @@ const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
 /// A server takes as much memory as this many states.
 const SERVER_WEIGHT: usize = 32;
 
-/// A judgement that needs no more new states always finishes, so that a stopped search can still build its counterexample.
+/// The states that a graph may still add after a stop, so that a small counterexample can be built.
 const STATES_AFTER_A_STOP: usize = 1 << 14;
 
 /// The graph of the fair runs towards one goal, for one protocol and one set of settings.
@@ -40,6 +40,7 @@ pub(crate) struct FairRuns {
     /// Whether a full graph is given up, instead of cleared for the next start.
     is_attempt: bool,
     cancellation: Arc<Cancellation>,
+    states_after_a_stop: AtomicUsize,
     graph: Mutex<Graph>,
     /// The union of all outcomes so far.
     seen: AtomicU8,
@@ -74,6 +75,7 @@ impl FairRuns {
             is_sample: false,
             is_attempt: false,
             cancellation,
+            states_after_a_stop: AtomicUsize::new(0),
             graph,
             seen,
         }
@@ -128,7 +130,6 @@ impl FairRuns {
         demands_every_run: bool,
     ) -> Result<Outcome, usize> {
         let mut graph = self.graph.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut expanded = 0;
         let result = loop {
             let was_empty = matches!(*graph, Graph::Empty);
             if was_empty && start.servers.len() <= Servers::MAX {
@@ -144,7 +145,7 @@ impl FairRuns {
             let (scheduler, components) = &mut **built;
             let starts = scheduler.starts(question, start, cases).into_iter().enumerate();
             let result = { starts }.try_fold(Outcome::REACHED, |all, (position, first)| {
-                let outcome = self.search(question, (scheduler, components), first, &mut expanded);
+                let outcome = self.search(question, scheduler, components, first);
                 if outcome.violates(demands_every_run) { Err(position) } else { Ok(all | outcome) }
             });
             components.found.clear();
@@ -157,6 +158,13 @@ impl FairRuns {
         result
     }
 
+    /// Counts one more state, and returns whether it is beyond those that a stopped search may still add.
+    fn is_cancelled(&self) -> bool {
+        self.cancellation.is_requested()
+            && self.states_after_a_stop.fetch_add(1, Relaxed) > STATES_AFTER_A_STOP
+            && self.cancellation.ends_evaluation()
+    }
+
     fn is_full(&self, scheduler: &Scheduler) -> bool {
         scheduler.states.len() + SERVER_WEIGHT * scheduler.tables.servers.len() > self.max_states
     }
@@ -164,15 +172,12 @@ impl FairRuns {
     fn search(
         &self,
         question: Question<'_>,
-        (scheduler, components): (&mut Scheduler, &mut Components),
+        scheduler: &mut Scheduler,
+        components: &mut Components,
         first: u32,
-        expanded: &mut usize,
     ) -> Outcome {
         components.outcome(first, |state, edges| {
-            *expanded += 1;
-            let is_cancelled =
-                *expanded > STATES_AFTER_A_STOP && self.cancellation.ends_evaluation();
-            if is_cancelled || self.is_full(scheduler) {
+            if self.is_cancelled() || self.is_full(scheduler) {
                 return Some(Outcome::ABORTED);
             }
             scheduler.expand(question, state, edges)
@@ -193,11 +198,11 @@ impl FairRuns {
         let mut scheduler = Scheduler::new(start.servers.len(), deliveries, Vec::new());
         let mut components = Components::default();
         let first = scheduler.starts(question, start, std::slice::from_ref(case))[0];
-        let outcome = runs.search(question, (&mut scheduler, &mut components), first, &mut 0);
+        let outcome = runs.search(question, &mut scheduler, &mut components, first);
         if outcome.has(Outcome::ABORTED) && cancellation.has_happened() {
             return Vec::new();
         }
-        let is_cancelled = |states| states > STATES_AFTER_A_STOP && cancellation.ends_evaluation();
+        let is_cancelled = || runs.is_cancelled();
         continuation(question, start, case, (&mut scheduler, &components), first, &is_cancelled)
             .unwrap_or_default()
     }
