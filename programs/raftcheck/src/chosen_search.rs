@@ -155,6 +155,20 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn listed_properties_stay_required_unless_a_flag_narrows_the_bounds() {
+        let is_required = |line| with_line(line, |_, chosen| chosen[0].config.properties.is_some());
+        let lines = ["election-3 --terms 4", "election-3 --reads 1", "election-3 --crashes 1"];
+        assert_eq!(lines.map(is_required), [true, true, false]);
+    }
+
+    #[test]
+    fn crashes_are_unbounded_unless_the_user_bounds_them_or_only_the_network() {
+        let crashes = |line| with_line(line, |_, chosen| chosen[0].config.bounds.crashes);
+        let lines = ["--terms 1", "--in-flight 3", "election-3 --network bounded --terms 1"];
+        assert_eq!(lines.map(crashes), [u8::MAX, 0, u8::MAX]);
+    }
+
+    #[test]
     fn no_configuration_of_a_tier_switches() {
         for line in ["--tier smoke", "--tier nightly", "--tier deep"] {
             with_line(line, |search, chosen| {

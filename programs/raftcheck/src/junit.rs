@@ -129,6 +129,12 @@ mod tests {
     }
 
     #[test]
+    fn what_was_checked_only_in_part_is_skipped() {
+        let xml = xml(&Suite { cases: vec![Case::skipped("undisturbed", "")], ..Suite::default() });
+        assert!(xml.contains("tests=\"1\" skipped=\"1\""), "{xml}");
+    }
+
+    #[test]
     fn a_violation_is_a_failure_and_a_limit_an_error() {
         let exits = [Exit::Fine, Exit::Violated, Exit::Vacuous, Exit::Incomplete];
         let cases = exits.map(|exit| Case::new("", exit, "", String::new())).to_vec();

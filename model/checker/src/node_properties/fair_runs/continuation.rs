@@ -51,7 +51,7 @@ pub(super) fn continuation(
                 .map(|it| (*it, component)),
         );
     }
-    let mut graph = Paths { question, scheduler, is_cancelled };
+    let mut graph = Paths { question, is_cancelled, scheduler };
     let mut stem = Vec::new();
     if !entries.contains_key(&first) {
         stem = graph.shortest(
