@@ -19,11 +19,9 @@ pub(crate) fn map<T: Sync, R: Send + Sync>(items: &[T], result: impl Fn(&T) -> R
     results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
-/// Starts the threads of a search, or as many as the limits of the process allow.
+/// Starts the threads of a search.
 pub(crate) fn pool(threads: usize) -> ThreadPool {
-    std::iter::successors(Some(threads), |count| (*count > 1).then_some(count / 2))
-        .find_map(|count| rayon::ThreadPoolBuilder::new().num_threads(count).build().ok())
-        .expect("a thread can be started")
+    rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("threads can be started")
 }
 
 /// Does some work, whose loops use the threads of a pool.
