@@ -64,13 +64,6 @@ def commands(programs, words):
         yield from commands(programs, [*words, word])
 
 
-def hidden_commands(programs, facts):
-    """Yields the same for each command among the facts that still answers to -h. The help omits former names."""
-    for kind, *words in map(str.split, facts):
-        if kind == "command" and run(programs, [*words, "-h"]).returncode == 0:
-            yield from commands(programs, words)
-
-
 def fields(value, path):
     """Yields the path of each field in JSON, and its type unless it is null."""
     yield path
@@ -162,12 +155,12 @@ def schema(node, path):
 
 
 def declared(sources):
-    pages = [sources / "impl/METRICS.md", sources / "impl/checked-raft/METRICS.md"]
+    pages = [sources / "impl/kv/METRICS.md", sources / "impl/checked-raft/METRICS.md"]
     metrics = "".join(page.read_text() for page in pages if page.exists())
     for name, kind, labels in re.findall(r"\n\| `(\w+)` \| (\w+) \|.*?\|(.*?)\|", metrics):
         yield f"metric {name}: {kind}"
         yield from (f"label {name} {it}" for it in re.findall(r"\w+", labels))
-    for section in (sources / "impl/CONFIGURATION.md").read_text().split("\n## ")[1:]:
+    for section in (sources / "impl/kv/CONFIGURATION.md").read_text().split("\n## ")[1:]:
         table = "".join(re.findall(r"^`(.*)`", section))
         yield from (f"key {table}{it}" for it in re.findall(r"\n\| `(\w+)`", section))
     yield from schema(json.loads((sources / "specs/results.schema.json").read_text()), "schema results")
@@ -190,7 +183,6 @@ def check(programs):
     today, lists = surface(programs, HERE.parent), sorted(HERE.glob("surface/*.txt"))
     released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
     assert released, "release/surface has no list"
-    today.update(hidden_commands(pathlib.Path(programs).resolve(), {fact for _, fact in released} - today))
     if gone := [f"gone since {release}: {fact}" for release, fact in released if fact not in today]:
         sys.exit("\n".join(gone))
     print(f"all {len(released)} facts of {', '.join(path.stem for path in lists)} are kept")

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [crates, former, install, mpi, packages, upgrade, wheel]
+        step: [crates, install, mpi, packages, upgrade, wheel]
     env:
       STEP: ${{ matrix.step }}
       # A later Rust has new warnings, which are errors here, and another format of rustdoc's JSON.

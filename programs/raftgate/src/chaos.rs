@@ -10,8 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_chaos::Target;
-use raft_chaos::runs::{Feature, Features, Plan};
+use raft_chaos::{Feature, Features, Plan, Target};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{did_you_mean, duration, similar};
 use raft_cli::output::Output;

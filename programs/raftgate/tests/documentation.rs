@@ -17,8 +17,7 @@ struct Page {
 
 /// Returns every page of the repository by its path.
 fn pages() -> BTreeMap<PathBuf, Page> {
-    // A link is the former path of a page.
-    let paths = source_tree::with_extension("md").filter(|path| !repository(path).is_symlink());
+    let paths = source_tree::with_extension("md");
     paths.map(|path| (path.clone(), read(&repository(path)))).collect()
 }
 

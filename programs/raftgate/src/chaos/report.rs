@@ -1,8 +1,7 @@
 //! The verdict on some runs, and its text.
 
 use itertools::Itertools as _;
-use raft_chaos::runs::{Feature, Features, Plan, Report};
-use raft_chaos::{Kind, Stop, Target};
+use raft_chaos::{Feature, Features, Kind, Plan, Report, Stop, Target};
 use raft_cli::quantity::count;
 use raft_support::columns::Columns;
 use raft_view::exit_code::Exit;

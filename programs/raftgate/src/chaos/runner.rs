@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use raft_chaos::runs::{Plan, Report};
-use raft_chaos::{Programs, Stop, Violation};
+use raft_chaos::{Plan, Programs, Report, Stop, Violation};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{Progress, Share};
 use serde::Serialize;
@@ -48,7 +47,7 @@ impl Runner {
         let directory =
             directory.map_err(|source| Failure::Write { path: self.directory.clone(), source })?;
         let is_cancelled = || self.interrupt.requested() || is_cancelled();
-        let report = raft_chaos::runs::run(plan, &self.programs, directory.path(), &is_cancelled);
+        let report = raft_chaos::run(plan, &self.programs, directory.path(), &is_cancelled);
         let has_failed = matches!(report.stop, Some(Stop::Violated(_) | Stop::Incomplete(_)));
         Ok(Run { report, files: has_failed.then(|| directory.keep()) })
     }

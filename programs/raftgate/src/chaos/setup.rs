@@ -5,8 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use raft_chaos::runs::{Feature, Plan};
-use raft_chaos::{Programs, Target};
+use raft_chaos::{Feature, Plan, Programs, Target};
 use raft_cli::cargo::{build_like, executable, is_in_target_directory};
 use raft_support::process::output;
 

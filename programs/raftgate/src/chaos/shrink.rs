@@ -6,8 +6,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use raft_chaos::Kind;
-use raft_chaos::runs::{Feature, Plan, Report};
+use raft_chaos::{Feature, Kind, Plan, Report};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::Progress;
 

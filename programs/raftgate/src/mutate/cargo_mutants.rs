@@ -89,8 +89,7 @@ impl<'a> CargoMutants<'a> {
         if open.is_empty() {
             return Ok(());
         }
-        // The package with the former name has the same tests, and builds no library for benchmarks.
-        let of_core = ["--package=raft-core", "--tests"];
+        let of_core = ["--package=checked-raft-core", "--tests"];
         let recording = ["--package=raft-comparison-case", "--test=recording"];
         let (which, target, filter) = match tests {
             Tests::Golden => ("the golden scripts", of_core, Some("golden::")),
@@ -125,7 +124,9 @@ impl<'a> CargoMutants<'a> {
             Some(4) if matches!(tests, Tests::Comparison) => {
                 Err("needs a raftgate built from the current raft-core sources: rebuild raftgate")
             }
-            Some(4) => Err("needs passing tests before it mutates: run `cargo test -p raft-core`"),
+            Some(4) => Err(
+                "needs passing tests before it mutates: run `cargo test-crate checked-raft-core`",
+            ),
             _ => Err("did not finish; continue with --resume"),
         }
     }

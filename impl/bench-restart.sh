@@ -1,1 +1,0 @@
-kv/benchmark/restart.sh

@@ -1,3 +1,0 @@
-//! The crate in `other-rafts/driver`, at its former path.
-
-pub use raft_driver::*;
