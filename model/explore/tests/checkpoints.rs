@@ -9,12 +9,11 @@ use crate::doorbell::{DOORBELL, Doorbell};
 use crate::system::{CONSISTENT, TwoPhaseCommit};
 use Start::{Beginning, Checkpoint, Either};
 use raft_explore::any_network::{
-    CheckpointError, Checkpoints, Hosts, Options, Outcome, Scale, SearchError, Start, search,
+    CheckpointError, Checkpoints, Options, Outcome, Scale, SearchError, Start, search,
     search_at_scale,
 };
 use raft_explore::control::{Control, StopReason};
 use raft_explore::{Relevance, System};
-use raft_testing::Ports;
 
 const CORRECT: TwoPhaseCommit = TwoPhaseCommit { participants: 4, enough: 4 };
 
@@ -26,7 +25,7 @@ fn in_folder(folder: &Path, start: Start) -> Checkpoints {
 }
 
 fn run<S: System>(system: S, most_expanded: u64, checkpoints: Checkpoints) -> Result<S> {
-    let scale = Scale { identity: 1, hosts: None, checkpoints: Some(checkpoints) };
+    let scale = Scale { identity: 1, processes: None, checkpoints: Some(checkpoints) };
     let options = Options { most_expanded, ..Options::default() };
     search_at_scale(&Arc::new(system), options, &scale, &Control::default())
 }
@@ -117,8 +116,11 @@ fn a_checkpoint_with_a_flipped_or_a_missing_byte_is_refused() {
 fn a_checkpoint_of_another_search_is_refused() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = stopped(folder.path());
-    let scale =
-        Scale { identity: 2, hosts: None, checkpoints: Some(in_folder(folder.path(), Checkpoint)) };
+    let scale = Scale {
+        identity: 2,
+        processes: None,
+        checkpoints: Some(in_folder(folder.path(), Checkpoint)),
+    };
     let result =
         search_at_scale(&Arc::new(CORRECT), Options::default(), &scale, &Control::default());
     assert!(matches!(error(result), CheckpointError::Foreign { .. }));
@@ -180,7 +182,7 @@ fn a_limit_of_the_disk_stops_the_search_and_the_checkpoint_before_stays() {
     let limit = Some(before.len() as u64 + 100);
     let checkpoints =
         Checkpoints { every: Duration::ZERO, limit, ..in_folder(folder.path(), Checkpoint) };
-    let scale = Scale { identity: 1, hosts: None, checkpoints: Some(checkpoints) };
+    let scale = Scale { identity: 1, processes: None, checkpoints: Some(checkpoints) };
     let control = Control::default();
     let outcome = search_at_scale(&Arc::new(CORRECT), Options::default(), &scale, &control);
     assert!(!outcome.expect("nothing fails").complete);
@@ -195,18 +197,11 @@ fn a_limit_of_the_disk_stops_the_search_and_the_checkpoint_before_stays() {
 }
 
 fn together(most_expanded: u64, folder: &Path, start: Start) -> Vec<Result> {
-    let addresses = Ports::for_this_thread(2);
-    std::thread::scope(|scope| {
-        let start_process = |process| {
-            let hosts = Some(Hosts::new(addresses.clone(), process).expect("it exists"));
-            let checkpoints = Some(in_folder(folder, start));
-            let scale = Scale { identity: 1, hosts, checkpoints };
-            let options = Options { most_expanded, ..Options::default() };
-            let control = Control::default();
-            scope.spawn(move || search_at_scale(&Arc::new(CORRECT), options, &scale, &control))
-        };
-        let processes = [start_process(0), start_process(1)];
-        processes.into_iter().map(|process| process.join().expect("no panic")).collect()
+    crate::threads::job(2, |group| {
+        let checkpoints = Some(in_folder(folder, start));
+        let scale = Scale { identity: 1, processes: Some(group), checkpoints };
+        let options = Options { most_expanded, ..Options::default() };
+        search_at_scale(&Arc::new(CORRECT), options, &scale, &Control::default())
     })
 }
 

@@ -11,4 +11,6 @@ mod restaurant;
 mod same_servers;
 #[path = "../examples/two_phase_commit/system.rs"]
 mod system;
+#[path = "support/threads.rs"]
+mod threads;
 mod two_phase_commit;

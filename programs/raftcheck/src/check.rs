@@ -1,10 +1,11 @@
 //! `raftcheck check`: explores configurations and reports the verdict.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_checker::any_network::{Hosts, Scale};
+use raft_checker::any_network::{AllToAll, Scale};
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{
     Checked, LivenessReport, MergedReport, Options, QueryReport, Strategy, Task, check_task,
@@ -34,10 +35,10 @@ use serde::Serialize;
 
 use crate::action_coverage::{self, Coverage};
 use crate::args::{CheckArgs, SearchArgs, StrategyArg};
-use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::chosen_search::ChosenSearch;
 use crate::failure::{Failure, refuse_without_effect};
-use crate::mpi_job::Job;
+use crate::mpi_job;
+use crate::scale::{ReachedLimit, scale};
 use crate::suite::Case;
 use crate::{
     check_suite, chosen_configs, embedded_baseline, mutants, settings_as_flags, stopped_search,
@@ -51,13 +52,13 @@ const NEXT: &str =
 
 pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failure> {
     let search = limits(args);
-    let job = if args.scale.hosts.is_some() { None } else { Job::join()? };
+    let job = mpi_job::join()?;
     for (option, path) in [("--baseline", &args.baseline), ("--transitions", &args.transitions)] {
         refuse_without_effect(job.is_some() && path.is_some(), option, "under mpirun")?;
     }
-    let hosts = job.as_ref().map(|job| job.hosts.clone());
+    let processes = job.as_ref().map(|job| Arc::clone(&job.processes));
     let ending = |total: &Total<'_>, advice: &str| total.conclusion() + advice;
-    let exit = run_watched(folder, args, hosts, &mut Watch::new(&search), &ending)?;
+    let exit = run_watched(folder, args, processes, &mut Watch::new(&search), &ending)?;
     if let Some(job) = job {
         job.leave();
     }
@@ -78,12 +79,12 @@ fn limits(args: &CheckArgs) -> SearchArgs {
 pub(crate) fn run_watched(
     folder: Option<&Path>,
     args: &CheckArgs,
-    of_job: Option<Hosts>,
+    processes: Option<Arc<dyn AllToAll>>,
     watch: &mut Watch<'_>,
     ending: &dyn Fn(&Total<'_>, &str) -> String,
 ) -> Result<Exit, Failure> {
-    let is_alone = of_job.is_none();
-    let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
+    let is_alone = processes.is_none();
+    let is_silent = processes.as_ref().is_some_and(|it| it.place().0 > 0);
     let (catalog, registry) = (Catalog::open(folder)?, raft_checker::evidence::mutants::all());
     let mut chosen = chosen_configs::choose(&catalog, args)?;
     let tier = args.tier.map(Tier::from).or(args.names.is_empty().then_some(Tier::Smoke));
@@ -94,20 +95,14 @@ pub(crate) fn run_watched(
     let warnings = warnings.collect::<Result<Vec<_>, _>>()?;
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let options = options(args, &configs)?;
-    let scale = scale(&args.scale, of_job, &configs, options.network)?;
+    let scale = scale(&args.scale, processes, &configs, options.network)?;
     let built_in = if folder.is_none() { catalog.all() } else { &[] };
-    let search = ChosenSearch { args, mutant, built_in, is_at_scale: scale.is_some() };
+    let search = ChosenSearch { args, mutant, built_in, is_at_scale: !scale.is_plain() };
     search.refuse_useless_strategy(&chosen)?;
-    let reached_limit = match &scale {
-        Some(Scale { checkpoints, hosts, .. }) => {
-            ReachedLimit::open(checkpoints.as_ref(), hosts.as_ref(), &args.search)?
-        }
-        None => None,
-    };
+    let reached_limit = ReachedLimit::open(&scale, &args.search)?;
     if is_silent {
         let task = search.task(&chosen[0]);
-        let report =
-            explore(&task, &configs[0].name, options, (scale.as_ref(), None), watch)?.report;
+        let report = explore(&task, &configs[0].name, options, (Some(&scale), None), watch)?.report;
         reached_limit.map_or(Ok(()), |limit| limit.note(&report))?;
         return Ok(Total::new(&[report], &configs, &[]).exit());
     }
@@ -132,8 +127,8 @@ pub(crate) fn run_watched(
         let task = search.task(queried);
         watch.default_memory_limit = (!is_built_in).then(memory::default_limit);
         watch.growth_limit =
-            growth_limit(args, &task).filter(|_| folder.is_none() && scale.is_none());
-        let how = (scale.as_ref(), comparison.as_mut());
+            growth_limit(args, &task).filter(|_| folder.is_none() && scale.is_plain());
+        let how = (Some(&scale), comparison.as_mut());
         let checked = explore(&task, &place, options, how, watch)?;
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
         if !is_built_in
@@ -325,12 +320,8 @@ impl Results<'_> {
         for (place, note) in self.notes.iter().chain(&last).enumerate() {
             writeln!(out, "{}{}", if place == 0 { "\n" } else { "" }, wrap(note, ""));
         }
-        if args.scale.process.unwrap_or_default() == 0 {
-            let by_name = |name: &str| by_name(folder, args, name);
-            counterexample::print(out, &self.reports, &self.recovery, traces, &by_name);
-        } else if self.reports.iter().any(|it| it.verdict == Verdict::Violated) {
-            writeln!(out, "\nSee the output of process 0 for the counterexample.");
-        }
+        let by_name = |name: &str| by_name(folder, args, name);
+        counterexample::print(out, &self.reports, &self.recovery, traces, &by_name);
     }
 }
 
@@ -341,8 +332,8 @@ fn comparison(args: &CheckArgs) -> Result<Option<Comparison>, Failure> {
         return Ok(None);
     }
     let option = if baseline.is_some() { "--baseline" } else { "--transitions" };
-    let is_part = scale.hosts.is_some() || scale.resume.is_some() || scale.checkpoint.is_some();
-    refuse_without_effect(is_part, option, "with --hosts or checkpoints")?;
+    let is_part = scale.resume.is_some() || scale.checkpoint.is_some();
+    refuse_without_effect(is_part, option, "with checkpoints")?;
     refuse_without_effect(args.no_symmetry, option, "with --no-symmetry")?;
     let new = |path: &PathBuf| Destination::new(path, false);
     let read = |path: &PathBuf| Ok::<_, Failure>((path.clone(), Baseline::read(path)?));

@@ -17,9 +17,9 @@ use raft_view::verdict::Verdict;
 use serde::Serialize;
 
 use crate::args::CheckArgs;
-use crate::checkpoints_and_hosts::{ReachedLimit, checkpoints};
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job;
+use crate::scale::{ReachedLimit, checkpoints};
 use crate::suite::{Case, Suite};
 
 pub(crate) fn run(
@@ -29,7 +29,7 @@ pub(crate) fn run(
     pipe: &Pipe,
 ) -> Result<Exit, Failure> {
     refuse_options_of_configurations(folder, args)?;
-    if mpi_job::is_launched() {
+    if mpi_job::Launcher::of_process().is_some() {
         complain("MPI cannot distribute a --driver search, so each process runs the whole search.");
     }
     let bounds = args.bounds.bounds(Bounds::default())?;
@@ -145,7 +145,6 @@ fn refuse_options_of_configurations(
         ("--network", args.network.is_some()),
         ("--strategy", args.strategy.is_some()),
         ("--seed", args.seed.is_some()),
-        ("--hosts", args.scale.hosts.is_some()),
         ("--baseline", args.baseline.is_some()),
         ("--transitions", args.transitions.is_some()),
     ];

@@ -141,9 +141,7 @@ impl Failure {
     /// Returns the exit code of a program that ends with this failure.
     pub(crate) fn exit(&self) -> Exit {
         match self {
-            Failure::Search(SearchError::Peer(
-                PeerError::Lost { .. } | PeerError::Stopped { .. },
-            ))
+            Failure::Search(SearchError::Peer(PeerError::Lost { .. }))
             | Failure::Lab(raft_course::Error::Interrupted)
             | Failure::Tla(raft_tla::Error::Stopped(_)) => Exit::Incomplete,
             _ => Exit::Usage,
@@ -266,14 +264,10 @@ fn help_with_search(error: &SearchError) -> &'static str {
             PeerError::Lost { .. } => {
                 "INCOMPLETE: restart all processes, with --resume if they wrote checkpoints"
             }
-            PeerError::Stopped { .. } => "INCOMPLETE: nothing was explored",
-            PeerError::Foreign { .. } => {
-                "start all processes with the same binary, configuration, options and hosts file"
+            PeerError::Foreign(_) => {
+                "start all processes with the same binary, configuration and options"
             }
-            PeerError::Listen { .. } => {
-                "this process's address in the hosts file must resolve to this machine; if it cannot, use \
-                 0.0.0.0:PORT on that line"
-            }
+            PeerError::TooMany(_) => "start one process per machine; each uses all of its cores",
         },
     }
 }

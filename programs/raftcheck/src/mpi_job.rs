@@ -1,11 +1,50 @@
-//! The processes that `mpirun` has started. They share one search; without the feature `mpi`, each runs alone.
+//! The processes that `mpirun` or `srun` has started. They share one search, or say why each runs alone.
+
+use raft_cli::output::complain;
 
 pub(crate) use job::Job;
 
-/// Returns whether a launcher of MPI has started this process beside others. Open MPI and MPICH say so.
-pub(crate) fn is_launched() -> bool {
-    let has_others = |name| std::env::var(name).is_ok_and(|size| size != "1");
-    ["OMPI_COMM_WORLD_SIZE", "PMI_SIZE"].into_iter().any(has_others)
+/// How this process was started beside others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Launcher {
+    /// By Open MPI or MPICH, or by Slurm with a process manager interface such as `PMIx`.
+    Mpi,
+    /// As one of several tasks of Slurm, which MPI cannot connect.
+    SlurmWithoutMpi,
+}
+
+impl Launcher {
+    pub(crate) fn of_process() -> Option<Launcher> {
+        Launcher::of(&|name| std::env::var(name).ok())
+    }
+
+    fn of(variable: &dyn Fn(&str) -> Option<String>) -> Option<Launcher> {
+        let of_mpi = variable("OMPI_COMM_WORLD_SIZE").or_else(|| variable("PMI_SIZE"));
+        // PMIx exports a rank, but no size.
+        let has_mpi = of_mpi.is_some() || variable("PMIX_RANK").is_some();
+        match of_mpi.or_else(|| variable("SLURM_STEP_NUM_TASKS")).as_deref() {
+            Some("1") => None,
+            _ if has_mpi => Some(Launcher::Mpi),
+            size => size.map(|_| Launcher::SlurmWithoutMpi),
+        }
+    }
+}
+
+/// Joins the MPI job that has started this process. If there are other processes that it cannot join, it says so.
+pub(crate) fn join() -> Result<Option<Job>, crate::failure::Failure> {
+    let reason = match Launcher::of_process() {
+        None => return Ok(None),
+        Some(_) if cfg!(not(feature = "mpi")) => {
+            "This raftcheck was built without `--features mpi`"
+        }
+        Some(Launcher::SlurmWithoutMpi) => "srun was started without `--mpi=pmix`",
+        Some(Launcher::Mpi) => match Job::join()? {
+            None => "The MPI library does not see the other processes of this job",
+            job => return Ok(job),
+        },
+    };
+    complain(format!("{reason}, so each process does the whole search."));
+    Ok(None)
 }
 
 #[cfg(feature = "mpi")]
@@ -19,23 +58,24 @@ mod job {
     use mpi::topology::SimpleCommunicator;
     use mpi::traits::{Communicator as _, CommunicatorCollectives as _};
     use mpi::{Count, Threading};
-    use raft_checker::any_network::{AllToAll, Hosts};
+    use raft_checker::any_network::AllToAll;
 
     use crate::failure::Failure;
 
     /// The part of this process in a job. A process that fails must not [leave](Job::leave): it would wait for the
     /// others, and they for its next block. When it ends without, `mpirun` ends them all.
     pub(crate) struct Job {
-        pub(crate) hosts: Hosts,
+        pub(crate) processes: Arc<dyn AllToAll>,
         universe: ManuallyDrop<Universe>,
     }
 
     impl Job {
-        /// Joins the job that has started this process, if one has.
-        pub(crate) fn join() -> Result<Option<Job>, Failure> {
+        /// Starts MPI. Returns `None` if this process is alone in it.
+        pub(super) fn join() -> Result<Option<Job>, Failure> {
             // The rounds of a search run on any thread of its pool.
-            let join = || mpi::initialize_with_threading(Threading::Serialized);
-            let Some((universe, threading)) = super::is_launched().then(join).flatten() else {
+            let Some((universe, threading)) = mpi::initialize_with_threading(Threading::Serialized)
+                .filter(|_| World.place().1 > 1)
+            else {
                 return Ok(None);
             };
             let universe = ManuallyDrop::new(universe);
@@ -45,8 +85,7 @@ mod job {
                     &"the MPI library does not support MPI_THREAD_SERIALIZED",
                 ));
             }
-            let hosts = Hosts::connected(Arc::new(World));
-            Ok(Some(Job { hosts: hosts.map_err(|it| Failure::unusable("MPI", &it))?, universe }))
+            Ok(Some(Job { processes: Arc::new(World), universe }))
         }
 
         /// Waits for the other processes, and ends MPI.
@@ -99,35 +138,57 @@ mod job {
 
     fn too_large() -> io::Error {
         io::Error::other(
-            "the data exchanged in one search round exceeds MPI's limit of 2 GiB; if this happens again, \
-             connect the processes over TCP with --hosts",
+            "the data exchanged in one search round exceeds MPI's limit of 2 GiB; start more \
+             processes, or only one",
         )
     }
 }
 
 #[cfg(not(feature = "mpi"))]
 mod job {
-    use raft_checker::any_network::Hosts;
+    use std::sync::Arc;
+
+    use raft_checker::any_network::AllToAll;
 
     use crate::failure::Failure;
 
     pub(crate) struct Job {
-        pub(crate) hosts: Hosts,
+        pub(crate) processes: Arc<dyn AllToAll>,
     }
 
     impl Job {
         #[expect(clippy::unnecessary_wraps, reason = "with the feature it can fail")]
-        pub(crate) fn join() -> Result<Option<Job>, Failure> {
-            if super::is_launched() {
-                raft_cli::output::complain(
-                    "This raftcheck was built without `--features mpi`, so each process does the whole search.",
-                );
-            }
+        pub(super) fn join() -> Result<Option<Job>, Failure> {
             Ok(None)
         }
 
         pub(crate) fn leave(self) {
-            drop(self.hosts);
+            drop(self.processes);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_launcher_of_several_processes_is_recognised() {
+        for (variables, launcher) in [
+            ("", None),
+            ("OMPI_COMM_WORLD_SIZE=2 PMIX_RANK=0", Some(Launcher::Mpi)),
+            ("OMPI_COMM_WORLD_SIZE=1 PMIX_RANK=0 SLURM_STEP_NUM_TASKS=4", None),
+            ("PMI_SIZE=2", Some(Launcher::Mpi)),
+            ("PMIX_RANK=0", Some(Launcher::Mpi)),
+            ("PMIX_RANK=1 SLURM_STEP_NUM_TASKS=2", Some(Launcher::Mpi)),
+            ("PMIX_RANK=0 SLURM_STEP_NUM_TASKS=1", None),
+            ("SLURM_STEP_NUM_TASKS=2", Some(Launcher::SlurmWithoutMpi)),
+        ] {
+            let value = |name: &str| {
+                let mut all = variables.split(' ').filter_map(|it| it.split_once('='));
+                all.find(|it| it.0 == name).map(|it| it.1.to_owned())
+            };
+            assert_eq!(Launcher::of(&value), launcher, "{variables}");
         }
     }
 }

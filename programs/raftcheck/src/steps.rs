@@ -20,8 +20,8 @@ use raft_view::verdict::Verdict;
 use serde_json::json;
 
 use crate::args::StepsArgs;
-use crate::checkpoints_and_hosts::program;
 use crate::failure::Failure;
+use crate::scale::program;
 use crate::suite::{Case, Suite};
 
 pub(crate) fn run(folder: Option<&Path>, args: &StepsArgs) -> Result<Exit, Failure> {

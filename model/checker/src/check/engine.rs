@@ -69,7 +69,7 @@ pub(super) fn explore(
     look: &mut Look<'_>,
 ) -> Result<(Explored, Option<MergedReport>), SearchError> {
     let network = options.network.unwrap_or(task.config.network);
-    let is_alone = scale.checkpoints.is_none() && scale.hosts.is_none();
+    let is_alone = scale.is_plain();
     let may_merge = task.engine != Engine::Exact && is_alone && obstacle_to_merging(task).is_none();
     let mut search = || match (options.strategy.simulation_seed(), network) {
         (Some(seed), _) => {

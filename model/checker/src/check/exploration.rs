@@ -188,7 +188,7 @@ pub(super) fn over_any_network(
         broken,
         shortest: false,
     });
-    let is_first = scale.hosts.as_ref().is_none_or(|hosts| hosts.place().0 == 0);
+    let is_first = scale.place().0 == 0;
     if is_first && !broken.is_empty() {
         // If the violation also occurs over the bounded network, a level-order search there gives a shortest run.
         let level = Options { strategy: Strategy::Level, ..options };
@@ -227,7 +227,7 @@ pub(super) fn over_any_network(
 pub(super) fn is_partial(scale: &Scale) -> bool {
     let resumes =
         scale.checkpoints.as_ref().is_some_and(|it| it.start != any_network::Start::Beginning);
-    scale.hosts.is_some() || resumes
+    scale.processes.is_some() || resumes
 }
 
 pub(super) fn over_bounded_network(

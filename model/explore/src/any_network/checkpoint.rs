@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use super::antichains::{Antichains, SHARDS, ShardContent};
 use super::expansion::{Observed, Parent};
 use super::id_translation::{Defined, Definitions, Translation};
-use super::peers::read_exactly;
 use crate::system::System;
 use crate::transition_cache::Cache;
 
@@ -426,4 +425,13 @@ fn read_frame<T: DeserializeOwned>(file: &mut impl Read) -> io::Result<T> {
         return Err(invalid("checksum mismatch"));
     }
     postcard::from_bytes(&bytes).map_err(|error| invalid(&error.to_string()))
+}
+
+/// Reads `length` bytes. The buffer grows as they arrive, so a corrupt length allocates no memory.
+fn read_exactly(reader: &mut dyn Read, length: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if (reader.take(length).read_to_end(&mut bytes)? as u64) < length {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    Ok(bytes)
 }

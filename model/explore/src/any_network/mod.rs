@@ -41,7 +41,7 @@ mod symmetry_reduction;
 pub use antichains::Kept;
 pub use checkpoint::{CheckpointError, Checkpoints, Start};
 pub use expansion::Order;
-pub use peers::{AllToAll, Hosts, HostsError, MOST_PROCESSES, PeerError};
+pub use peers::{AllToAll, MAX_PROCESSES, PeerError};
 pub use search::{
     Exploration, Options, Outcome, Scale, explore, explore_at_scale, search, search_at_scale,
 };

@@ -13,7 +13,7 @@ use super::checkpoint::{CheckpointFolder, Checkpoints};
 use super::dead_message_check::removals_hold;
 use super::expansion::{Expansion, Observed, Order};
 use super::inbox::Inboxes;
-use super::peers::{Hosts, Peers};
+use super::peers::{AllToAll, Peers};
 use super::recent_states::RecentStates;
 use super::search_loop::{SearchError, SearchLoop};
 use super::state::Tuple;
@@ -158,9 +158,21 @@ pub struct Scale {
     /// do not explore together, and do not go on from each other's checkpoints.
     pub identity: u64,
     /// The processes that explore together.
-    pub hosts: Option<Hosts>,
+    pub processes: Option<Arc<dyn AllToAll>>,
     /// Where the search is saved.
     pub checkpoints: Option<Checkpoints>,
+}
+
+impl Scale {
+    /// Returns the rank of this process, and the number of processes.
+    pub fn place(&self) -> (usize, usize) {
+        self.processes.as_ref().map_or((0, 1), |it| it.place())
+    }
+
+    /// Returns whether the search has neither other processes nor checkpoints.
+    pub fn is_plain(&self) -> bool {
+        self.processes.is_none() && self.checkpoints.is_none()
+    }
 }
 
 /// Explores like [`search`], with other processes or with checkpoints. The outcome is the same for each
@@ -202,12 +214,12 @@ pub fn explore_at_scale<S: System>(
     // Searches with different reductions keep different states. Processes write checkpoints together.
     let identity = mix(scale.identity
         ^ content_hash(&(options.symmetry, options.prune, scale.checkpoints.is_some())));
-    let place = scale.hosts.as_ref().map_or((0, 1), Hosts::place);
+    let place = scale.place();
     // The own folder is checked before the other processes are waited for.
     let checkpoints = scale.checkpoints.as_ref();
     let folder = checkpoints.map(|c| CheckpointFolder::open(c, identity, place)).transpose()?;
-    let mut peers = match &scale.hosts {
-        Some(hosts) => Peers::connect(hosts, identity, control)?,
+    let mut peers = match &scale.processes {
+        Some(transport) => Peers::join(transport, identity)?,
         None => Peers::alone(),
     };
     let cache = Cache::new(Arc::clone(system), options.symmetry, options.prune);

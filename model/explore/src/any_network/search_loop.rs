@@ -196,7 +196,7 @@ impl<'a, 's, S: System> SearchLoop<'a, 's, S> {
         let mut statuses = Vec::new();
         for (from, mut block) in self.peers.exchange(blocks)?.into_iter().enumerate() {
             let translated = block.translate(cache, &mut self.translations[from]);
-            translated.ok_or_else(|| self.peers.invalid_block(from))?;
+            translated.ok_or_else(|| PeerError::invalid_block(from))?;
             self.queue.extend(self.expansion.keep_all(&block.states));
             statuses.push(block.status);
         }

@@ -62,7 +62,7 @@ impl Folder {
     pub(crate) fn scale(&self) -> Scale {
         let folder = self.checkpoints.folder.join(SEARCH);
         let checkpoints = Checkpoints { folder, start: Start::Either, ..self.checkpoints.clone() };
-        Scale { identity: self.identity, hosts: None, checkpoints: Some(checkpoints) }
+        Scale { identity: self.identity, processes: None, checkpoints: Some(checkpoints) }
     }
 
     /// Removes the saved search, because it was made with another table or with other guesses.

@@ -66,7 +66,7 @@ pub(crate) struct CheckArgs {
     pub(crate) verbose: bool,
 
     /// Show how often each kind of action took effect
-    #[arg(long, conflicts_with_all = ["driver", "checkpoint", "resume", "hosts"], help_heading = ONLY_CONFIGURATIONS)]
+    #[arg(long, conflicts_with_all = ["driver", "checkpoint", "resume"], help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) coverage: bool,
 
     /// Check all configurations in this tier; smoke selects the default configurations
@@ -152,7 +152,7 @@ pub(crate) struct OwnArgs {
     pub(crate) duplicates: Option<u8>,
 
     /// Inject a bug of `raftcheck mutants --list`, and check only your own queries
-    #[arg(long, value_name = "ID", conflicts_with_all = ["checkpoint", "resume", "hosts"])]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["checkpoint", "resume"])]
     pub(crate) mutant: Option<String>,
 
     /// Write the bounds and queries to a new configuration file, then check them
@@ -225,7 +225,7 @@ impl CheckArgs {
     }
 }
 
-/// The options for a search that is long, or too large for one machine.
+/// The options for a search that is long.
 #[derive(Debug, Default, Clone, clap::Args)]
 #[command(next_help_heading = "Long searches: a driver, or one configuration over any network")]
 pub(crate) struct ScaleArgs {
@@ -248,14 +248,6 @@ pub(crate) struct ScaleArgs {
     /// Stop when this process's checkpoints exceed this size, for example 20GB
     #[arg(long, value_name = "SIZE")]
     pub(crate) disk_limit: Option<ByteSize>,
-
-    /// Distribute the search of one configuration; the file lists one host:port per process
-    #[arg(long, value_name = "FILE", requires = "process")]
-    pub(crate) hosts: Option<PathBuf>,
-
-    /// Zero-based position of this process in the --hosts file
-    #[arg(long, value_name = "I", requires = "hosts")]
-    pub(crate) process: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -226,7 +226,6 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
         ("--members 1,x", "1,2+3"),
         ("--except safety", "election-safety"),
         ("--network any", "--network has no effect with --driver"),
-        ("--hosts h --process 0", "--hosts has no effect with --driver"),
         ("--disk-limit 1GB", "--disk-limit has no effect"),
         ("driver.py", "put the whole command in quotes"),
     ] {

@@ -13,7 +13,6 @@ mod hunt;
 mod init;
 mod invariants;
 mod keep;
-mod kubernetes;
 mod liveness;
 mod merged;
 mod obligations;
@@ -22,7 +21,6 @@ mod output;
 #[cfg(unix)]
 mod pipes;
 #[cfg(unix)]
-mod processes;
 mod python;
 mod readme;
 mod saved_files;

@@ -2,49 +2,44 @@
 
 use std::hash::{DefaultHasher, Hasher};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytesize::ByteSize;
-use raft_checker::any_network::{Checkpoints, Hosts, Scale, Start};
+use raft_checker::any_network::{AllToAll, Checkpoints, Scale, Start};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_cli::file::FileError;
 use raft_view::verdict::{Network, Report};
 
 use crate::args::{ScaleArgs, SearchArgs};
-use crate::failure::{Failure, read, refuse_without_effect};
+use crate::failure::{Failure, refuse_without_effect};
 
 /// The time between two checkpoints, if the user gives none.
 const EVERY: Duration = Duration::from_mins(10);
 
-/// Returns the scale that the arguments ask for, or the processes of a job; none if this one is alone.
+/// Returns the scale that the arguments ask for, with the processes of an MPI job.
 pub(crate) fn scale(
     args: &ScaleArgs,
-    of_job: Option<Hosts>,
+    processes: Option<Arc<dyn AllToAll>>,
     configs: &[BoundedConfig],
     network: Option<Network>,
-) -> Result<Option<Scale>, Failure> {
-    let ScaleArgs { checkpoint, resume, hosts, process, .. } = args;
+) -> Result<Scale, Failure> {
+    let ScaleArgs { checkpoint, resume, .. } = args;
     let checkpoints = checkpoints(args)?;
-    if checkpoints.is_none() && hosts.is_none() && of_job.is_none() {
-        return Ok(None);
+    if checkpoints.is_none() && processes.is_none() {
+        return Ok(Scale::default());
     }
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
     if !matches!(configs, [config] if is_any(config)) {
         let option = match (resume, checkpoint) {
             (Some(_), _) => "--resume",
             (_, Some(_)) => "--checkpoint",
-            _ if of_job.is_some() => "mpirun",
-            _ => "--hosts",
+            _ => "mpirun",
         };
         return Err(Failure::NotForAll { option });
     }
-    let hosts = hosts.as_ref().map(|path| {
-        let text = read(path)?;
-        Hosts::new(addresses(&text), process.unwrap_or_default())
-            .map_err(|source| Failure::unusable(path, &source))
-    });
-    Ok(Some(Scale { identity: program()?, hosts: hosts.transpose()?.or(of_job), checkpoints }))
+    Ok(Scale { identity: program()?, processes, checkpoints })
 }
 
 /// Returns the checkpoints that the arguments ask for.
@@ -65,13 +60,6 @@ pub(crate) fn checkpoints(args: &ScaleArgs) -> Result<Option<Checkpoints>, Failu
             None => Start::Beginning,
         },
     }))
-}
-
-/// Returns the addresses of a list. Lines may have comments, and commas between addresses.
-fn addresses(text: &str) -> Vec<String> {
-    let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
-    let words = lines.flat_map(|line| line.split([',', ';', ' ', '\t']));
-    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
 /// Returns a hash of this program. Another program may explore other states.
@@ -99,16 +87,15 @@ impl ReachedLimit {
     ///
     /// If this limit, or a larger one, was reached before.
     pub(crate) fn open(
-        checkpoints: Option<&Checkpoints>,
-        hosts: Option<&Hosts>,
+        scale: &Scale,
         search: &SearchArgs,
     ) -> Result<Option<ReachedLimit>, Failure> {
         let (Some(Checkpoints { folder, start: Start::Either, .. }), Some(limit)) =
-            (checkpoints, search.memory_limit)
+            (&scale.checkpoints, search.memory_limit)
         else {
             return Ok(None);
         };
-        let (process, processes) = hosts.map_or((0, 1), Hosts::place);
+        let (process, processes) = scale.place();
         let path = folder.join(format!("process-{process}-of-{processes}.memory-limit"));
         let reached = std::fs::read_to_string(&path).ok().and_then(|text| text.parse().ok());
         match reached {
