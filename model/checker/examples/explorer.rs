@@ -31,13 +31,13 @@ fn serve() -> Result<(), Box<dyn Error>> {
     let name = args.first().map_or("figure-3", String::as_str).to_owned();
     let port =
         args.get(1).map_or(Ok(3000), |it| it.parse()).map_err(|_| "the port is no number")?;
-    let mut queried = Catalog::embedded()?.choose_with_queries(&[name], None)?.remove(0);
+    let mut config = Catalog::embedded()?.choose(&[name], None)?.remove(0);
     if is_bounded {
-        queried.config.network = Network::Bounded;
+        config.network = Network::Bounded;
     }
-    queried.config.check_script()?;
-    let (name, in_flight) = (queried.config.name.clone(), queried.config.bounds.in_flight);
-    let model = StaterightModel::with_queries(queried)?;
+    config.check_script()?;
+    let (name, in_flight) = (config.name.clone(), config.bounds.in_flight);
+    let model = StaterightModel::with_queries(config)?;
     let model = if lists_all { model } else { model.naming_only_figure_3() };
     // Stateright panics if the port is taken, and does not say which one it got for 0.
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?.local_addr()?;

@@ -23,7 +23,7 @@ use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Used};
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::script::Start;
-use crate::config::{BoundedConfig, Network, QueriedConfig};
+use crate::config::{BoundedConfig, Network};
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::fair_runs::Fairness;
 use crate::node_properties::property_checks::{FIGURE_3, check_recovery};
@@ -93,14 +93,14 @@ impl StaterightModel {
         StaterightModel { config, witnesses, known_recoveries, queries, named: PropertySet::all() }
     }
 
-    /// Makes the model of a [valid](QueriedConfig::validate) configuration, with a condition for each of its queries.
+    /// Makes the model of a [valid](BoundedConfig::validate) configuration, with a condition for each of its queries.
     /// Stateright needs static names, so a short text is leaked for each query.
     ///
     /// # Errors
     ///
     /// The part of the configuration that the model would have to ignore.
-    pub fn with_queries(queried: QueriedConfig) -> Result<StaterightModel, Unsupported> {
-        let QueriedConfig { config, queries, fairness, .. } = queried;
+    pub fn with_queries(config: BoundedConfig) -> Result<StaterightModel, Unsupported> {
+        let (queries, fairness) = (config.queries.clone(), config.fairness);
         if fairness != Fairness::default() || queries.iter().any(|it| it.kind == Kind::Liveness) {
             return Err(Unsupported::Liveness);
         }

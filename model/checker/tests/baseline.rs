@@ -3,12 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use raft_checker::check::{Options, Strategy, check_and_look};
-use raft_checker::config::{Catalog, Engine, Tier};
+use std::sync::OnceLock;
+
+use raft_checker::check::{Options, check};
+use raft_checker::cluster::server::Server;
+use raft_checker::config::{Catalog, Strategy, Tier};
 use raft_checker::control::Control;
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Class, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
 use raft_checker::evidence::decisive_answers::RuleAnswers;
+use raft_trace::Action;
 use raft_view::verdict::Network;
 
 const ANSWERS: RuleAnswers = RuleAnswers { yes: 2, no: 1, decisive: 3 };
@@ -120,10 +124,8 @@ fn the_baseline_of_the_repository_has_every_configuration_of_the_smoke_tier() {
     let path = &raft_testing::repository("specs/baseline.toml");
     let baseline = Baseline::read(path).expect("it is one");
     let catalog = Catalog::embedded().expect("they are correct");
-    let defaults = catalog.choose_with_queries(&[], Some(Tier::Smoke)).expect("there are some");
-    for config in
-        defaults.into_iter().filter(|it| it.engine != Some(Engine::Merged)).map(|it| it.config)
-    {
+    let defaults = catalog.choose(&[], Some(Tier::Smoke)).expect("there are some");
+    for config in defaults.into_iter().filter(|it| it.strategy != Some(Strategy::Merged)) {
         assert!(baseline.get(&config.name, config.network).is_some(), "{}", config.name);
     }
     let text = std::fs::read_to_string(path).expect("it is there");
@@ -153,11 +155,17 @@ fn an_entry_of_an_earlier_release_is_compared_on_what_it_records() {
 fn first_difference_of(id: &str) -> (String, String, String) {
     let config = Catalog::embedded().unwrap().find("election-2").unwrap();
     let mutant = raft_checker::evidence::mutants::all().into_iter().find(|it| it.id == id).unwrap();
-    let options = Options { strategy: Strategy::Level, threads: 1, symmetry: true, network: None };
-    let mut all = Vec::new();
-    check_and_look(&config, options, &Control::default(), &mut |it| {
-        all.extend(it.map(|(a, b)| (a.clone(), b)));
-    });
+    let all = OnceLock::<Vec<_>>::new();
+    let note = |steps: &[(&Server, Action)]| {
+        all.get_or_init(|| steps.iter().map(|(a, b)| ((*a).clone(), b.clone())).collect());
+    };
+    check(
+        &config,
+        &Options { on_transitions: Some(&note), ..Options::default() },
+        &Control::default(),
+    )
+    .unwrap();
+    let all = all.into_inner().unwrap();
     let behaviour = Behaviour::of(&config, all.iter().map(|(a, b)| (a, b.clone())), 1, &|_| false);
     let classes: Vec<&str> = behaviour.classes.keys().map(String::as_str).collect();
     let (before, now) = first_difference(&config, &all, &classes, &mutant, &|| true).expect(id);

@@ -81,7 +81,7 @@ const SNAPSHOTS: &str = r#"
 "#;
 
 fn config(text: &str) -> BoundedConfig {
-    crate::invariants::config(text).config
+    crate::invariants::config(text)
 }
 
 /// A state of the plain cluster within bounds, with the part of each budget that it has used.

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use raft_checker::any_network::Scale;
-use raft_checker::bounded_network::stateright::Strategy::{Bfs, Dfs};
-use raft_checker::check::{Checked, Options, Strategy, Task, Verdict, check_task};
-use raft_checker::config::{Engine, Network};
+use raft_checker::check::{self, Options, Report, Verdict};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::control::Control;
 use raft_checker::query::Kind;
 use raft_core::{
@@ -110,23 +108,23 @@ impl Protocol for Special {
     }
 }
 
-const SEARCHES: [(Network, Engine, Strategy); 6] = [
-    (Network::Any, Engine::Exact, Strategy::Level),
-    (Network::Any, Engine::Merged, Strategy::Level),
-    (Network::Any, Engine::Automatic, Strategy::Level),
-    (Network::Bounded, Engine::Exact, Strategy::Level),
-    (Network::Bounded, Engine::Exact, Strategy::Stateright(Dfs)),
-    (Network::Bounded, Engine::Exact, Strategy::Stateright(Bfs)),
+const SEARCHES: [(Network, Strategy); 6] = [
+    (Network::Any, Strategy::Exact),
+    (Network::Any, Strategy::Merged),
+    (Network::Any, Strategy::Automatic),
+    (Network::Bounded, Strategy::Level),
+    (Network::Bounded, Strategy::Dfs),
+    (Network::Bounded, Strategy::Bfs),
 ];
 
 fn check(
-    mut task: Task<'_>,
+    config: &BoundedConfig,
     protocol: &SharedProtocol,
-    (network, engine, strategy): (Network, Engine, Strategy),
-) -> Checked {
-    (task.mutant, task.engine) = (Some(Arc::clone(protocol)), engine);
-    let options = Options { strategy, threads: 1, symmetry: true, network: Some(network) };
-    check_task(&task, options, &Scale::default(), &Control::default(), &mut |_| {}).unwrap()
+    (network, strategy): (Network, Strategy),
+) -> Report {
+    let (mutant, network) = (Some(Arc::clone(protocol)), Some(network));
+    let options = Options { strategy: Some(strategy), network, mutant, ..Options::default() };
+    check::check(config, &options, &Control::default()).unwrap()
 }
 
 const ELECTION: &str =
@@ -145,7 +143,7 @@ fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
     ];
     for (number, (bug, file)) in bugs.iter().enumerate() {
         for search in SEARCHES {
-            let report = check(Task::new(&config(file)), bug, search).report;
+            let report = check(&config(file), bug, search).summary;
             assert_eq!(report.verdict, Verdict::Violated, "bug {number}, {search:?}");
             assert!(
                 report.property.is_some() && report.violation.is_some(),
@@ -160,9 +158,9 @@ fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetr
     for right in [Special::NeverCampaigns, Special::HidesAnId] {
         for search in SEARCHES {
             let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
-            let checked = check(Task::new(&file), &(Arc::new(right) as _), search);
+            let checked = check(&file, &(Arc::new(right) as _), search);
             assert_eq!(
-                (checked.report.verdict, checked.report.symmetry),
+                (checked.summary.verdict, checked.summary.symmetry),
                 (Verdict::Holds, None),
                 "{search:?}"
             );
@@ -174,16 +172,16 @@ fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetr
 #[test]
 fn the_papers_rules_keep_their_symmetry() {
     for search in SEARCHES {
-        let checked = check(Task::new(&config(ELECTION)), &(Arc::new(Paper) as _), search);
-        assert_eq!((checked.asymmetry, checked.report.symmetry), (None, Some("servers")));
+        let checked = check(&config(ELECTION), &(Arc::new(Paper) as _), search);
+        assert_eq!((checked.asymmetry, checked.summary.symmetry), (None, Some("servers")));
     }
 }
 
 #[test]
 fn steps_that_only_the_fair_runs_take_are_checked_too() {
     let file = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1 }";
-    let queried = with_query(file, Kind::Liveness, "eventually anybody leads");
-    let checked = check(Task::new(&queried), &(Arc::new(Special::Tires) as _), SEARCHES[0]);
+    let asked = with_query(file, Kind::Liveness, "eventually anybody leads");
+    let checked = check(&asked, &(Arc::new(Special::Tires) as _), SEARCHES[0]);
     assert!(checked.asymmetry.is_some());
 }
 

@@ -1,6 +1,6 @@
 //! The plain model, as users of stateright see it.
 
-use raft_checker::check::{Options, Strategy, check};
+use raft_checker::check::{Options, check};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_checker::stateright_model::{StaterightModel, Unsupported};
@@ -8,7 +8,7 @@ use raft_view::properties::{Property, Witness};
 use stateright::{Checker as _, Expectation, Model as _};
 
 fn model(file: &str) -> StaterightModel {
-    StaterightModel::new(crate::invariants::config(file).config)
+    StaterightModel::new(crate::invariants::config(file))
 }
 
 #[test]
@@ -49,8 +49,8 @@ fn the_witness_of_a_required_property_has_an_example_only_if_the_bounds_allow_it
 fn it_finds_the_witnesses_of_our_own_search() {
     let file = "servers = 2\nrecover = true\nbounds = { terms = 1, reads = 1, crashes = 1, in_flight = 2 }";
     let config = BoundedConfig::parse("test.toml".as_ref(), file).unwrap();
-    let options = Options { strategy: Strategy::Level, threads: 1, symmetry: false, network: None };
-    let ours = check(&config, options, &Control::default()).witnesses;
+    let options = Options { symmetry: false, ..Options::default() };
+    let ours = check(&config, &options, &Control::default()).unwrap().summary.witnesses;
     let checker = model(file).with_witnesses(Witness::ALL).checker().spawn_dfs().join();
     let found = Witness::ALL.into_iter().filter(|it| checker.discovery(it.name()).is_some());
     assert_eq!(found.collect::<Vec<_>>(), ours);

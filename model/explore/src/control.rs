@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock};
 
-use serde::{Deserialize, Serialize};
+pub use raft_support::stop_reason::StopReason;
 
 use crate::lock::lock;
 
@@ -14,33 +14,6 @@ pub struct Control {
     pub progress: Progress,
     stop: OnceLock<StopReason>,
     interrupted: AtomicBool,
-}
-
-/// The reason why a search was stopped before its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum StopReason {
-    /// The time limit was reached.
-    TimeLimit,
-    /// The memory limit was reached.
-    MemoryLimit,
-    /// A checkpoint would have passed the limit of what checkpoints may take on the disk, or the disk
-    /// is full.
-    DiskLimit,
-    /// The user interrupted the search.
-    Interrupted,
-}
-
-impl StopReason {
-    /// Returns the reason as it is printed after INCOMPLETE.
-    pub const fn sentence(self) -> &'static str {
-        match self {
-            StopReason::TimeLimit => "the time limit was reached",
-            StopReason::MemoryLimit => "the memory limit was reached",
-            StopReason::DiskLimit => "the checkpoint exceeds the free disk space or its size limit",
-            StopReason::Interrupted => "it was interrupted",
-        }
-    }
 }
 
 /// The progress of a search. The search writes it, and the display reads it.

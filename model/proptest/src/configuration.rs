@@ -2,9 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::config::{
-    BoundedConfig, Catalog, ConfigError, ConfigErrors, Network, QueriedConfig,
-};
+use raft_checker::config::{BoundedConfig, Catalog, ConfigError, ConfigErrors, Network};
 use raft_checker::runs::scope::Scope;
 use raft_checker::search::run_translation::actions;
 use raft_support::name::{Meant, did_you_mean, name_or_file};
@@ -12,7 +10,7 @@ use raft_support::text;
 use raft_view::protocol::Protocol;
 
 pub(crate) struct Configuration {
-    pub(crate) queried: QueriedConfig,
+    pub(crate) config: BoundedConfig,
     /// Whether its network was chosen, and is not merely the default. That is true of every built-in configuration.
     pub(crate) names_network: bool,
 }
@@ -26,9 +24,8 @@ impl Configuration {
         let catalog = Catalog::embedded().map_err(|it| it.to_string())?;
         match name_or_file(config, catalog.all().iter().map(|it| it.name.as_str())) {
             Meant::Known(name) => {
-                let found = catalog.choose_with_queries(&[name.to_owned()], None);
-                let queried = found.map_err(|it| it.to_string())?.remove(0);
-                Ok(Configuration { queried, names_network: true })
+                let config = catalog.find(name).map_err(|it| it.to_string())?;
+                Ok(Configuration { config, names_network: true })
             }
             Meant::File(path) => {
                 let unreadable = |source| ConfigError::Io { path: path.to_owned(), source };
@@ -43,13 +40,12 @@ impl Configuration {
     }
 
     fn parse(path: &Path, text: &str) -> Result<Configuration, String> {
-        let queried =
-            QueriedConfig::parse(path, text).map_err(|it: ConfigErrors| it.to_string())?;
+        let config = BoundedConfig::parse(path, text).map_err(|it: ConfigErrors| it.to_string())?;
         let keys = toml::de::DeTable::parse(text).map(toml::Spanned::into_inner);
         // A text that only the checker's more tolerant reader accepts is searched for the word instead.
         let names_network =
             keys.map_or_else(|_| text.contains("network"), |it| it.contains_key("network"));
-        Ok(Configuration { queried, names_network })
+        Ok(Configuration { config, names_network })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use raft_checker::config::{Network, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::runs::scope::Scope;
 use raft_checker::search;
 use raft_checker::search::bounded_cluster::{BoundedCluster, BoundedModel, model_of};
@@ -40,7 +40,8 @@ stop changing when the cluster does: record facts in a set, instead of counting 
 pub(crate) struct Search<'a> {
     claim: &'a Claim,
     regressions: &'a Regressions,
-    queried: QueriedConfig,
+    /// The configuration whose own claims are checked after the closure.
+    checked: BoundedConfig,
     /// The model of the configuration over a bounded network, without symmetry reduction.
     model: Arc<BoundedModel>,
     scope: Scope,
@@ -60,17 +61,17 @@ impl<'a> Search<'a> {
         claim: &'a Claim,
         regressions: &'a Regressions,
     ) -> Result<Search<'a>, String> {
-        let Configuration { mut queried, names_network } = Configuration::read(config)?;
-        if names_network && queried.config.network == Network::Any {
+        let Configuration { config: mut checked, names_network } = Configuration::read(config)?;
+        if names_network && checked.network == Network::Any {
             return Err(ANY_NETWORK.to_owned());
         }
-        let mut bounded = queried.clone();
+        let mut bounded = checked.clone();
         bounded.default_crashes_for(Network::Bounded);
-        bounded.config.network = Network::Bounded;
-        let config = bounded.config.clone();
+        bounded.network = Network::Bounded;
+        let config = bounded.clone();
         // Queries keep the network that `raftcheck check` gives them, so that both agree.
-        if queried.queries.is_empty() {
-            queried = bounded;
+        if checked.queries.is_empty() {
+            checked = bounded;
         }
         let scope = configuration::scope(&config, claim.protocol())?;
         let system = match claim.mutant.clone() {
@@ -81,7 +82,7 @@ impl<'a> Search<'a> {
         };
         // `verdict` checks the futures, with the configuration's fairness.
         let model = Arc::new(model_of(system.without_futures(), false));
-        Ok(Search { claim, regressions, queried, model, scope })
+        Ok(Search { claim, regressions, checked, model, scope })
     }
 
     /// Tries the stored runs, searches with the closure, and then checks the configuration's own claims.
@@ -111,7 +112,7 @@ impl<'a> Search<'a> {
                 "INCOMPLETE: the search has over {limit} states. Lower its bounds."
             ));
         }
-        let of_verdict = verdict::check(&self.queried, self.claim)?;
+        let of_verdict = verdict::check(&self.checked, self.claim)?;
         let coverage = monitor.tally.take();
         let unit =
             if matches!(self.claim.closure, Closure::OfStates(_)) { "states" } else { "steps" };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use itertools::Itertools as _;
 use proptest::strategy::{Just, Strategy as _};
 use proptest::test_runner::Config;
-use raft_checker::config::QueriedConfig;
+use raft_checker::config::BoundedConfig;
 use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lenient::{Condition, LenientRun, Test};
@@ -31,7 +31,7 @@ use crate::tally::Tally;
 pub(crate) enum Population {
     /// All runs of this many servers, with random settings.
     Servers(u64),
-    Within(Arc<Scope>, Box<QueriedConfig>),
+    Within(Arc<Scope>, Box<BoundedConfig>),
 }
 
 impl Population {
@@ -44,16 +44,16 @@ impl Population {
     }
 
     pub(crate) fn of_config(config: &str, protocol: &dyn Protocol) -> Result<Population, String> {
-        let queried = Configuration::read(config)?.queried;
-        if queried.fairness != Fairness::default()
-            || queried.queries.iter().any(|it| it.kind == Kind::Liveness)
+        let config = Configuration::read(config)?.config;
+        if config.fairness != Fairness::default()
+            || config.queries.iter().any(|it| it.kind == Kind::Liveness)
         {
             return Err("Random runs cannot check `liveness` or `[fairness]`.\n\
                         Remove those keys, or use Property::search or `raftcheck check`."
                 .to_owned());
         }
-        let scope = configuration::scope(&queried.config, protocol)?;
-        Ok(Population::Within(Arc::new(scope), Box::new(queried)))
+        let scope = configuration::scope(&config, protocol)?;
+        Ok(Population::Within(Arc::new(scope), Box::new(config)))
     }
 
     fn contains(&self, trace: &ClusterTrace, protocol: &dyn Protocol) -> bool {
@@ -66,16 +66,16 @@ impl Population {
     }
 
     fn queries(&self, kind: Kind) -> Vec<Query> {
-        let Population::Within(_, queried) = self else { return Vec::new() };
-        queried.queries.iter().filter(|it| it.kind == kind).cloned().collect()
+        let Population::Within(_, config) = self else { return Vec::new() };
+        config.queries.iter().filter(|it| it.kind == kind).cloned().collect()
     }
 
     /// Returns the number of servers, and a sentence about any bounds.
     fn describe(&self) -> (u64, Option<String>) {
         match self {
             Population::Servers(servers) => (*servers, None),
-            Population::Within(scope, queried) => {
-                let network = describe_network(&queried.config);
+            Population::Within(scope, config) => {
+                let network = describe_network(config);
                 (scope.settings.servers, Some(format!("Within bounds, over {network}.")))
             }
         }
@@ -96,8 +96,8 @@ struct Unexercised {
 
 impl Unexercised {
     fn new(population: &Population, test: Test<'_>) -> Unexercised {
-        let Population::Within(_, queried) = population else { return Unexercised::default() };
-        let (bounds, listed) = (&queried.config.bounds, queried.config.properties);
+        let Population::Within(_, config) = population else { return Unexercised::default() };
+        let (bounds, listed) = (&config.bounds, config.properties);
         let actions: [(u8, &str, IsOfKind); 5] = [
             (bounds.proposals, "commands", |it| matches!(it, Action::Propose { .. })),
             (bounds.reads, "reads", |it| matches!(it, Action::Read { .. })),

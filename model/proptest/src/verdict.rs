@@ -4,17 +4,15 @@
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_checker::check::{
-    Checked, LivenessReport, Options, QueryReport, Strategy, Task, Verdict, check_task,
-};
-use raft_checker::config::QueriedConfig;
+use raft_checker::check::{self, LivenessReport, Options, QueryReport, Report, Verdict};
+use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::node_properties::fair_runs::Answer;
 use raft_checker::query::Kind;
 use raft_checker::runs::lenient::Test;
-use raft_explore::any_network::Scale;
 use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
 use raft_view::properties::PropertySet;
+use raft_view::verdict::Incomplete;
 
 use crate::closure::Claim;
 use crate::configuration::describe_network;
@@ -26,33 +24,30 @@ use crate::report::{describe_end, describe_query};
 /// # Errors
 ///
 /// The report, unless the verdict is HOLDS.
-pub(crate) fn check(queried: &QueriedConfig, claim: &Claim) -> Result<Vec<String>, String> {
-    let mut task = Task::new(queried);
+pub(crate) fn check(config: &BoundedConfig, claim: &Claim) -> Result<Vec<String>, String> {
+    let mut options =
+        Options { strategy: Some(Strategy::Level), threads: threads(), ..Options::default() };
     if let Some(mutant) = &claim.mutant {
-        task.mutant = Some(Arc::new(mutant.clone()));
-        task.skipped = PropertySet::all();
+        (options.mutant, options.skipped) =
+            (Some(Arc::new(mutant.clone()) as _), PropertySet::all());
     }
-    let options =
-        Options { strategy: Strategy::Level, threads: threads(), symmetry: true, network: None };
-    let checked = supervised(MAX_STATES, |control| {
-        check_task(&task, options, &Scale::default(), control, &mut |_| {})
-    });
+    let checked = supervised(MAX_STATES, |control| check::check(config, &options, control));
     let checked = checked.map_err(|error| error.to_string())?;
-    match checked.report.verdict {
-        Verdict::Holds => Ok(describe_pass(queried, &checked)),
+    match checked.summary.verdict {
+        Verdict::Holds => Ok(describe_pass(config, &checked)),
         Verdict::Violated => Err(describe_violation(&checked, claim)),
         Verdict::Vacuous => Err(describe_vacuity(&checked)),
         Verdict::Incomplete => {
-            let reason = checked.report.incomplete_because.unwrap_or("the search did not finish");
+            let reason = checked.summary.incomplete_because.unwrap_or(Incomplete::Unfinished);
             Err(wrap(&format!("INCOMPLETE: {reason}. Lower the bounds."), ""))
         }
     }
 }
 
-fn describe_pass(queried: &QueriedConfig, checked: &Checked) -> Vec<String> {
+fn describe_pass(config: &BoundedConfig, checked: &Report) -> Vec<String> {
     let mut notes = Vec::new();
     if !checked.queries.is_empty() {
-        let network = describe_network(&queried.config);
+        let network = describe_network(config);
         notes.push(format!("The configuration's queries hold over {network}."));
     }
     let of_queries = checked.queries.iter().map(|it| (&*it.query.text, it.liveness.as_ref()));
@@ -75,7 +70,7 @@ fn describe_pass(queried: &QueriedConfig, checked: &Checked) -> Vec<String> {
     notes
 }
 
-fn describe_violation(checked: &Checked, claim: &Claim) -> String {
+fn describe_violation(checked: &Report, claim: &Claim) -> String {
     let show = |trace: Option<&ClusterTrace>, what: &str, details: &str| {
         let Some(ClusterTrace { settings, actions, .. }) = trace else {
             return format!("X {what}:\n    {details}");
@@ -93,7 +88,7 @@ fn describe_violation(checked: &Checked, claim: &Claim) -> String {
         };
         show(run.as_ref(), what, &describe_query(&query.text, values))
     } else {
-        let (property, violation) = (checked.report.property, checked.report.violation.as_ref());
+        let (property, violation) = (checked.summary.property, checked.summary.violation.as_ref());
         let details = property.map(|it| format!("{}: {}", it.name(), it.sentence()));
         let details = wrap(&details.unwrap_or_default(), "");
         show(violation.map(|it| &it.trace), "A built-in property is violated", &details)
@@ -103,9 +98,9 @@ fn describe_violation(checked: &Checked, claim: &Claim) -> String {
     )
 }
 
-fn describe_vacuity(checked: &Checked) -> String {
+fn describe_vacuity(checked: &Report) -> String {
     let of_query = |it: &QueryReport| Some(format!("`{}`: {}", it.query.text, it.reason.as_ref()?));
-    let missed = checked.report.properties_missed.iter();
+    let missed = checked.summary.properties_missed.iter();
     let reasons = (checked.idle_actions.iter().cloned())
         .chain(checked.queries.iter().filter_map(of_query))
         .chain(missed.map(|it| format!("the bounds never exercise the property {}", it.name())));

@@ -39,7 +39,7 @@ pub enum Error {
     #[error("the graph has more than {0} states")]
     TooLarge(usize),
     /// A limit or a signal has ended the work.
-    #[error("INCOMPLETE: {}", .0.sentence())]
+    #[error("INCOMPLETE: {0}")]
     Stopped(StopReason),
 }
 

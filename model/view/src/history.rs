@@ -48,15 +48,29 @@ pub struct History {
     /// response has not been true since.
     #[serde(default)]
     pub pending: BTreeSet<Vec<usize>>,
+    /// Whether a read has been served. It is recorded only for a query that asks, because it multiplies the states.
+    #[serde(default)]
+    pub read_served: bool,
+    /// The same for a stale read.
+    #[serde(default)]
+    pub stale_read_served: bool,
 }
 
-/// Baselines store hashes of states, which have nothing pending.
+/// Baselines store hashes of states, in which the variables for queries are unused.
 impl Hash for History {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let History { founders, decided, terms_won, reads, pending } = self;
+        let History {
+            founders,
+            decided,
+            terms_won,
+            reads,
+            pending,
+            read_served,
+            stale_read_served,
+        } = self;
         (founders, decided, terms_won, reads).hash(hasher);
-        if !pending.is_empty() {
-            pending.hash(hasher);
+        if !pending.is_empty() || *read_served {
+            (pending, stale_read_served).hash(hasher);
         }
     }
 }
@@ -140,6 +154,14 @@ impl History {
             }
         }
         finding
+    }
+
+    /// Records for queries whether a fact is a served read. `is_stale` says whether it violated the property of reads.
+    pub fn record_served_read(&mut self, fact: &Fact, is_stale: bool) {
+        if let Fact::ReadServed(..) = fact {
+            self.read_served = true;
+            self.stale_read_served |= is_stale;
+        }
     }
 
     /// Records the entry that is decided at an index. An index is decided once, by the commit of a

@@ -1,8 +1,11 @@
-//! The verdict of a check, and the report around it.
+//! The verdict of a check, and the summary of the search behind it.
+
+use std::fmt;
 
 use raft_core::Rule;
+use raft_support::stop_reason::StopReason;
 use raft_trace::ClusterTrace;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::properties::{Property, Witness};
 
@@ -33,16 +36,95 @@ impl Verdict {
     }
 }
 
-/// The result of a check. The names of the fields are those of the JSON report.
+/// The reason for [`Verdict::Incomplete`]. JSON reports have its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Incomplete {
+    /// A limit or an interrupt ended the search.
+    Stopped(StopReason),
+    /// The search ended early for another reason, such as the violation of another property.
+    Unfinished,
+    /// Only random runs were tried.
+    Simulation,
+    /// This field of a server grows without bound, so the search cannot end.
+    EndlessCounter(String),
+    /// The search saw a violation, of this property or of a query, but ended before it had built the run.
+    ViolationWithoutRun(Option<Property>, Option<StopReason>),
+    /// The graph of the fair runs exceeds its limit.
+    FairRunsTooLarge,
+    /// The graph of the fair runs is infinite.
+    FairRunsUnbounded,
+    /// A fair loop of the folded graph is not a loop of the real servers.
+    LoopUnconfirmed,
+    /// A driver died, hung or gave an invalid response.
+    DriverFailed,
+    /// Two servers of a driver with the same view behave differently.
+    ViewOmitsState,
+    /// A driver's view never repeats.
+    ViewGrows,
+}
+
+impl Incomplete {
+    /// Returns whether only a liveness property is undecided.
+    pub fn is_about_liveness(&self) -> bool {
+        matches!(self, Self::FairRunsTooLarge | Self::FairRunsUnbounded | Self::LoopUnconfirmed)
+    }
+}
+
+impl From<Option<StopReason>> for Incomplete {
+    fn from(stop: Option<StopReason>) -> Incomplete {
+        stop.map_or(Incomplete::Unfinished, Incomplete::Stopped)
+    }
+}
+
+impl fmt::Display for Incomplete {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Stopped(reason) => return reason.fmt(out),
+            Self::EndlessCounter(counter) => {
+                let advice = "bound the action that increases it, or use --network bounded";
+                return write!(out, "{counter} grows without bound; {advice}");
+            }
+            Self::ViolationWithoutRun(property, stop) => {
+                let what = property.map_or("a property", Property::name);
+                let why = stop.map_or("the search ended".to_owned(), |it| it.to_string());
+                return write!(out, "{what} seems violated, but {why} before a run was built");
+            }
+            Self::Unfinished => "not every state was visited",
+            Self::Simulation => "a simulation only samples the state space",
+            Self::FairRunsTooLarge => {
+                "the fair runs have too many states; restrict them with --deliveries rounds, or lower the bounds"
+            }
+            Self::FairRunsUnbounded => {
+                "terms, logs or messages grow without bound in the fair runs, in a way that the search cannot fold"
+            }
+            Self::LoopUnconfirmed => {
+                "the search found a loop, but could not repeat it with the real terms and indexes"
+            }
+            Self::DriverFailed => "the driver did not respond correctly",
+            Self::ViewOmitsState => "the view omits state",
+            Self::ViewGrows => "the view grows without bound",
+        })
+    }
+}
+
+impl Serialize for Incomplete {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// The verdict and the counts of a search, of raft-core or of a driver. The names of the fields are those of the JSON
+/// report.
 #[derive(Clone, Debug, Serialize)]
-pub struct Report {
+pub struct Summary {
     /// The configuration.
     pub name: String,
     /// The verdict.
     pub verdict: Verdict,
     /// The reason for INCOMPLETE.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub incomplete_because: Option<&'static str>,
+    pub incomplete_because: Option<Incomplete>,
     /// The network that was explored.
     pub network: Network,
     /// Whether servers could crash any number of times.
@@ -102,6 +184,16 @@ pub struct Report {
     /// The run that breaks the property.
     #[serde(skip)]
     pub violation: Option<Violation>,
+}
+
+impl Summary {
+    /// Returns the limit or the interrupt that made the verdict INCOMPLETE, if one did.
+    pub fn stop_reason(&self) -> Option<StopReason> {
+        match self.incomplete_because {
+            Some(Incomplete::Stopped(reason)) => Some(reason),
+            _ => None,
+        }
+    }
 }
 
 /// A run that breaks a property.

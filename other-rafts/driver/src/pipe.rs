@@ -9,7 +9,8 @@ use std::process::ExitStatus;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use raft_explore::control::{Control, StopReason};
+use raft_explore::control::Control;
+use raft_view::verdict::Incomplete;
 use serde::de::DeserializeOwned;
 
 use crate::bounds::Bounds;
@@ -72,7 +73,7 @@ impl Pipe {
             && error.problem.starts_with(STOPPED)
         {
             report.obstacle = None;
-            report.summary.incomplete_because = control.stopped().map(StopReason::sentence);
+            report.summary.incomplete_because = control.stopped().map(Incomplete::Stopped);
             report
                 .notes
                 .push("The search was waiting for the driver when it was stopped.".to_owned());

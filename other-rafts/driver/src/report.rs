@@ -15,7 +15,7 @@ pub struct Report {
     /// The bounds.
     pub bounds: Bounds,
     /// The verdict, the counts, and the properties that were tested, as for raft-core.
-    pub summary: verdict::Report,
+    pub summary: verdict::Summary,
     /// The run that breaks a property.
     pub run: Option<Run>,
     /// The reason why the search proves nothing. The verdict is INCOMPLETE then.

@@ -12,7 +12,7 @@ use raft_support::text_width::wrap_to;
 use raft_view::bounds::{Budget, claim};
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, Witness};
-use raft_view::verdict::Verdict;
+use raft_view::verdict::{Incomplete, Verdict};
 
 use crate::bounds::{Members, Recovery};
 use crate::report::{Obstacle, Report};
@@ -148,7 +148,7 @@ impl Report {
                 format!("VACUOUS: too little happens to prove anything, with {claim}.")
             }
             Verdict::Incomplete => {
-                let reason = summary.incomplete_because.unwrap_or("not every state was visited");
+                let reason = summary.incomplete_because.as_ref().unwrap_or(&Incomplete::Unfinished);
                 format!("INCOMPLETE: {reason}, so nothing is proven.")
             }
         }

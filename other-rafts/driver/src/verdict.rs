@@ -5,7 +5,7 @@ use raft_explore::any_network::Kept;
 use raft_explore::control::StopReason;
 use raft_support::quantity::count;
 use raft_view::properties::{Property, PropertySet, Witness};
-use raft_view::verdict::{self, Network, Verdict};
+use raft_view::verdict::{self, Incomplete, Network, Verdict};
 
 use crate::bounds::{ANY, Bounds, Recovery};
 use crate::interface::driver::About;
@@ -172,17 +172,17 @@ impl Evidence<'_> {
         CHECKED.into_iter().filter(|it| wanted.contains(*it)).filter(is_tested).collect()
     }
 
-    fn summary(&self, about: &About, verdict: Verdict) -> verdict::Report {
+    fn summary(&self, about: &About, verdict: Verdict) -> verdict::Summary {
         let Kept { tuples, states, unfolded, steps, .. } = self.reached.kept;
         let (table, tested) = (self.table, self.tested());
         let mut broken = self.reached.run.iter().flat_map(Run::broken);
         let reason = match self.obstacle {
-            Some(Obstacle::Driver(_)) => Some("the driver did not respond correctly"),
-            Some(Obstacle::Forgotten(_)) => Some("the view omits state"),
-            Some(Obstacle::Grows(_)) => Some("the view grows without bound"),
-            None => self.stopped.map(StopReason::sentence),
+            Some(Obstacle::Driver(_)) => Some(Incomplete::DriverFailed),
+            Some(Obstacle::Forgotten(_)) => Some(Incomplete::ViewOmitsState),
+            Some(Obstacle::Grows(_)) => Some(Incomplete::ViewGrows),
+            None => self.stopped.map(Incomplete::Stopped),
         };
-        verdict::Report {
+        verdict::Summary {
             name: if about.name.is_empty() { "driver".to_owned() } else { about.name.clone() },
             verdict,
             incomplete_because: reason.filter(|_| verdict == Verdict::Incomplete),

@@ -7,9 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use itertools::Itertools as _;
-use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Options, Strategy, check};
-use raft_checker::config::{BoundedConfig, Catalog};
+use raft_checker::check::Options;
+use raft_checker::config::{BoundedConfig, Catalog, Strategy};
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{Progress, Share};
@@ -70,8 +69,7 @@ fn measure_here(
         &if engine == EngineArg::Any { config.clone() } else { config.for_shortest_runs() };
     let limits = SearchArgs::default();
     let mut watch = Watch::new(&limits);
-    let (report, peak_bytes) =
-        watch.run(&config.name, |control| check(config, options(engine, threads), control));
+    let report = watch.check(&config.name, config, &options(engine, threads))?.summary;
     let measurement = Measurement {
         config: report.name,
         engine,
@@ -80,7 +78,7 @@ fn measure_here(
         states: report.distinct_states,
         steps: report.transitions,
         seconds: report.seconds,
-        peak_bytes,
+        peak_bytes: report.peak_bytes,
         samples: watch.samples().to_vec(),
     };
     print(&serde_json::to_string(&measurement).expect("numbers and names are JSON"))
@@ -114,14 +112,14 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|source| FileError::Write { path: path.to_owned(), source }.into())
 }
 
-fn options(engine: EngineArg, threads: usize) -> Options {
+fn options(engine: EngineArg, threads: usize) -> Options<'static> {
     let (network, strategy) = match engine {
-        EngineArg::Any => (Network::Any, Strategy::Level),
+        EngineArg::Any => (Network::Any, Strategy::Exact),
         EngineArg::Level => (Network::Bounded, Strategy::Level),
-        EngineArg::Dfs => (Network::Bounded, Strategy::Stateright(stateright::Strategy::Dfs)),
-        EngineArg::Bfs => (Network::Bounded, Strategy::Stateright(stateright::Strategy::Bfs)),
+        EngineArg::Dfs => (Network::Bounded, Strategy::Dfs),
+        EngineArg::Bfs => (Network::Bounded, Strategy::Bfs),
     };
-    Options { strategy, threads, symmetry: true, network: Some(network) }
+    Options { strategy: Some(strategy), threads, network: Some(network), ..Options::default() }
 }
 
 /// Explores in a process of its own.

@@ -29,7 +29,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
         }
         output_hashes = Some(steps.output_hashes());
     }
-    let chosen = catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?;
+    let chosen = catalog.choose(&args.names, args.tier.map(Tier::from))?;
     let selection = Selection {
         chosen,
         with_accepted: has_no_names && args.tier.is_none(),

@@ -5,14 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_checker::any_network::{AllToAll, Scale};
-use raft_checker::bounded_network::stateright;
-use raft_checker::check::{
-    Checked, LivenessReport, MergedReport, Options, QueryReport, Strategy, Task, check_task,
-};
+use raft_checker::any_network::AllToAll;
+use raft_checker::check::{MergedReport, Options, Report};
 use raft_checker::config::claim::claim;
-use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig, Tier};
-use raft_checker::control::Phase;
+use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
 use raft_cli::file::Destination;
@@ -30,7 +26,7 @@ use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
 use raft_view::exit_code::Exit;
-use raft_view::verdict::{Network, Report, Verdict};
+use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
 use crate::action_coverage::{self, Coverage};
@@ -90,21 +86,19 @@ pub(crate) fn run_watched(
     let tier = args.tier.map(Tier::from).or(args.names.is_empty().then_some(Tier::Smoke));
     let tier = tier.filter(|_| args.transitions.is_some() && folder.is_none());
     let skipped = skip_merged(&mut chosen, &args.names, tier);
-    let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
-    let warnings = configs.iter().map(|it| chosen_configs::check_script(it, args));
+    let warnings = chosen.iter().map(|it| chosen_configs::check_script(it, args));
     let warnings = warnings.collect::<Result<Vec<_>, _>>()?;
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
-    let options = options(args, &configs)?;
-    let scale = scale(&args.scale, processes, &configs, options.network)?;
+    refuse_useless_options(args, &chosen)?;
+    let scale = scale(&args.scale, processes, &chosen, args.network.map(Network::from))?;
     let built_in = if folder.is_none() { catalog.all() } else { &[] };
-    let search = ChosenSearch { args, mutant, built_in, is_at_scale: !scale.is_plain() };
+    let search = ChosenSearch { args, mutant, built_in, scale };
     search.refuse_useless_strategy(&chosen)?;
-    let reached_limit = ReachedLimit::open(&scale, &args.search)?;
+    let reached_limit = ReachedLimit::open(&search.scale, &args.search)?;
     if is_silent {
-        let task = search.task(&chosen[0]);
-        let report = explore(&task, &configs[0].name, options, (Some(&scale), None), watch)?.report;
-        reached_limit.map_or(Ok(()), |limit| limit.note(&report))?;
-        return Ok(Total::new(&[report], &configs, &[]).exit());
+        let report = watch.check(&chosen[0].name, &chosen[0], &search.options(&chosen[0]))?;
+        reached_limit.map_or(Ok(()), |limit| limit.note(&report.summary))?;
+        return Ok(Total::new(&[report], &chosen, &[]).exit());
     }
     let mut comparison = comparison(args)?;
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
@@ -114,23 +108,24 @@ pub(crate) fn run_watched(
 
     let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
     let mut not_kept = None;
-    for (queried @ QueriedConfig { config, .. }, warning) in chosen.iter().zip(warnings) {
+    for (config, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
             break;
         }
-        let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, configs.len());
+        let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, chosen.len());
         if let Some(warning) = &warning {
             writeln!(out, "{warning}");
         }
         let is_built_in = !args.has_overrides() && built_in.contains(config);
-        let task = search.task(queried);
+        let options = search.options(config);
         watch.default_memory_limit = (!is_built_in).then(memory::default_limit);
-        watch.growth_limit =
-            growth_limit(args, &task).filter(|_| folder.is_none() && scale.is_plain());
-        let how = (Some(&scale), comparison.as_mut());
-        let checked = explore(&task, &place, options, how, watch)?;
-        let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
+        watch.growth_limit = growth_limit(args, config, &options).filter(|_| folder.is_none());
+        let checked = match &mut comparison {
+            Some(comparison) => comparison.explore(config, &place, &options, watch)?,
+            None => watch.check(&place, config, &options)?,
+        };
+        let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.summary));
         if !is_built_in
             || checked.asymmetry.is_some()
             || !checked.queries.is_empty()
@@ -147,19 +142,17 @@ pub(crate) fn run_watched(
     }
     results.describe_merged();
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
-    let total = Total::new(&results.reports, &configs, changes)
-        .with_queries(&results.queries, args.has_overrides())
-        .with_recovery(&results.recovery)
-        .with_merged(&results.merged)
-        .of_strategy(options.strategy)
+    let total = Total::new(&results.reports, &chosen, changes)
+        .with_overrides(args.has_overrides())
         .verbose(args.verbose);
+    let coverage = results.reports.iter().filter_map(Coverage::of).collect();
     let written = json
-        .write(&Json { total: total.json(), notes: &results.notes, coverage: &results.coverage })
+        .write(&Json { total: total.json(), notes: &results.notes, coverage })
         .and(junit.write(&check_suite::suite(&total, &results.skipped)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    results.print(&mut out, folder, args, &traces, (&configs, &total))?;
+    results.print(&mut out, folder, args, &traces, (&chosen, &total))?;
     if args.coverage {
-        out.print(&action_coverage::tables(&results.coverage, &results.reports));
+        out.print(&action_coverage::tables(&results.reports));
     }
     out.print(&total.properties(NEXT));
     out.print(&ending(&total, &stopped_search::advice(&results.reports, &chosen, &search)));
@@ -181,8 +174,8 @@ struct Json<'a> {
     #[serde(flatten)]
     total: verdict::Json<'a>,
     notes: &'a [String],
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    coverage: &'a [Coverage],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    coverage: Vec<Coverage<'a>>,
 }
 
 /// What the configurations have shown so far.
@@ -190,24 +183,19 @@ struct Json<'a> {
 struct Results<'a> {
     mutant: Option<&'a Mutant>,
     reports: Vec<Report>,
-    queries: Vec<QueryReport>,
-    recovery: Vec<LivenessReport>,
-    /// One item for each report.
-    merged: Vec<Option<MergedReport>>,
     /// Whether to save and show the loop of a recovery that holds only with probability 1.
     shows_loop: bool,
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
-    coverage: Vec<Coverage>,
     /// A case for everything that applies, but was checked only in part or not at all.
     skipped: Vec<Case>,
 }
 
 impl Results<'_> {
     /// Says what the verdict on a configuration of the user is about.
-    fn describe(&mut self, config: &BoundedConfig, checked: &Checked) {
+    fn describe(&mut self, config: &BoundedConfig, checked: &Report) {
         let mut config = config.clone();
-        config.network = checked.report.network;
+        config.network = checked.summary.network;
         let servers = counted(config.settings.servers, "server");
         self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
         self.notes.push(settings_as_flags::sentence(&config));
@@ -225,7 +213,7 @@ impl Results<'_> {
 
     /// Says what the merged search contributed. A sentence about several configurations is said once, after their names.
     fn describe_merged(&mut self) {
-        let all = || self.merged.iter().flatten();
+        let all = || self.reports.iter().flat_map(|it| &it.merged);
         let with_names = |sentence: String| {
             if self.reports.len() == 1 {
                 return sentence;
@@ -241,27 +229,23 @@ impl Results<'_> {
     }
 
     /// Adds a result even if its runs cannot be stored.
-    fn add(&mut self, checked: Checked, traces: &Traces) -> Result<(), Failure> {
-        let Checked {
-            mut report, mut queries, mut recovery, merged, action_counts: actions, ..
-        } = checked;
-        self.coverage.extend(
-            (!actions.is_empty()).then(|| Coverage { config: report.name.clone(), actions }),
-        );
+    fn add(&mut self, mut report: Report, traces: &Traces) -> Result<(), Failure> {
         let stored = traces
-            .store(&mut report, recovery.as_mut())
-            .and_then(|()| match recovery.as_mut().filter(|_| self.shows_loop) {
+            .store(&mut report)
+            .and_then(|()| match report.recovery.as_mut().filter(|_| self.shows_loop) {
                 Some(recovery) => store_loop(recovery, traces),
                 None => Ok(()),
             })
             .map_err(Into::into)
-            .and(queries.iter_mut().try_for_each(|it| queries::store(it, self.mutant, traces)));
-        let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
-        report.trace = report.trace.or_else(|| violated?.trace.clone());
+            .and(
+                report
+                    .queries
+                    .iter_mut()
+                    .try_for_each(|it| queries::store(it, self.mutant, traces)),
+            );
+        let violated = report.queries.iter().find(|it| it.verdict == Verdict::Violated);
+        report.summary.trace = report.summary.trace.or_else(|| violated?.trace.clone());
         self.reports.push(report);
-        self.merged.push(merged);
-        self.queries.extend(queries);
-        self.recovery.extend(recovery);
         Ok(stored?)
     }
 
@@ -282,10 +266,10 @@ impl Results<'_> {
         let is_sentence = total.verdict() == Verdict::Holds && self.fit_in_a_sentence(args);
         let assumptions = &mut Assumptions::default();
         if is_sentence {
-            out.print(&overview::cluster(&configs[0], &self.reports[0]));
+            out.print(&overview::cluster(&configs[0], &self.reports[0].summary));
         } else {
             self.print_table(out, folder, args, traces);
-            queries::print(out, &self.queries, self.mutant, traces, assumptions)?;
+            queries::print(out, total.queries(), self.mutant, traces, assumptions)?;
         }
         let by_name = |name: &str| by_name(folder, args, name);
         print_recovery(out, total, traces, assumptions, &by_name);
@@ -303,7 +287,7 @@ impl Results<'_> {
         args: &CheckArgs,
         traces: &Traces,
     ) {
-        out.print(&table::results(&self.reports, &self.merged, strategy(args)));
+        out.print(&table::results(&self.reports));
         let can_save =
             args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
         let last = match (&args.own.save, self.mutant) {
@@ -321,7 +305,7 @@ impl Results<'_> {
             writeln!(out, "{}{}", if place == 0 { "\n" } else { "" }, wrap(note, ""));
         }
         let by_name = |name: &str| by_name(folder, args, name);
-        counterexample::print(out, &self.reports, &self.recovery, traces, &by_name);
+        counterexample::print(out, &self.reports, traces, &by_name);
     }
 }
 
@@ -341,7 +325,7 @@ fn comparison(args: &CheckArgs) -> Result<Option<Comparison>, Failure> {
     Ok(Some(Comparison::new(baseline.transpose()?, transitions.transpose()?)))
 }
 
-fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failure> {
+fn refuse_useless_options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<(), Failure> {
     let is_simulation = args.strategy == Some(StrategyArg::Simulation);
     refuse_without_effect(
         args.seed.is_some() && !is_simulation,
@@ -364,46 +348,20 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
         useless_strategy,
         "--strategy level, bfs or dfs",
         "without --network bounded",
-    )?;
-    let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
-    Ok(Options { strategy: strategy(args), threads, symmetry, network })
-}
-
-/// Explores one configuration: at scale, or with a comparison, or plainly.
-fn explore(
-    task: &Task<'_>,
-    place: &str,
-    options: Options,
-    (scale, comparison): (Option<&Scale>, Option<&mut Comparison>),
-    watch: &mut Watch<'_>,
-) -> Result<Checked, Failure> {
-    let mut checked = if let Some(comparison) = comparison {
-        comparison.explore(task, place, options, watch)?
-    } else {
-        let scale = scale.cloned().unwrap_or_default();
-        let (checked, peak_bytes) = watch.run(place, |control| {
-            if options.strategy.simulation_seed().is_some() {
-                control.progress.enter(Phase::RandomRuns);
-            }
-            check_task(task, options, &scale, control, &mut |_| {})
-        });
-        let mut checked = checked?;
-        checked.report.peak_bytes = peak_bytes;
-        checked
-    };
-    if let Some(limit) = watch.growth_limit {
-        limit.explain(&mut checked.report);
-    }
-    Ok(checked)
+    )
 }
 
 /// Returns the limit of a built-in configuration that is explored as for its baseline, unless the user sets limits.
-fn growth_limit(args: &CheckArgs, task: &Task<'_>) -> Option<GrowthLimit> {
-    let config = task.config;
+fn growth_limit(
+    args: &CheckArgs,
+    config: &BoundedConfig,
+    options: &Options<'_>,
+) -> Option<GrowthLimit> {
     let is_built_in = args.names.is_empty() || args.names.contains(&config.name);
     let is_as_usual = args.network.is_none()
         && args.strategy.is_none()
-        && task.engine == Engine::Exact
+        && matches!(options.strategy_for(config), Strategy::Exact | Strategy::Dfs)
+        && options.scale.is_plain()
         && !args.no_symmetry
         && !args.has_overrides();
     let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();
@@ -422,20 +380,6 @@ fn by_name(folder: Option<&Path>, args: &CheckArgs, name: &str) -> Option<String
         Some(folder) => format!("{config} --configs {}", shell_word(&folder.to_string_lossy())),
         None => config,
     })
-}
-
-fn strategy(args: &CheckArgs) -> Strategy {
-    match args.strategy.unwrap_or_default() {
-        StrategyArg::Level => Strategy::Level,
-        StrategyArg::Bfs => Strategy::Stateright(stateright::Strategy::Bfs),
-        StrategyArg::Dfs | StrategyArg::Exact | StrategyArg::Merged => {
-            Strategy::Stateright(stateright::Strategy::Dfs)
-        }
-        StrategyArg::Simulation => {
-            let seed = args.seed.unwrap_or_default();
-            Strategy::Stateright(stateright::Strategy::Simulation { seed })
-        }
-    }
 }
 
 #[cfg(test)]

@@ -160,7 +160,7 @@ struct Json<'r> {
     exit_code: u8,
     properties_tested: &'r [Property],
     properties_not_tested: &'r [Property],
-    configs: Vec<&'r check::Report>,
+    configs: Vec<&'r Summary>,
     driver: &'r About,
     bounds: &'r Bounds,
     except: &'r [Property],

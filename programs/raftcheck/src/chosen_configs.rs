@@ -1,7 +1,7 @@
 //! The configurations that `raftcheck check` explores: the named ones or a default one, with the flags applied.
 
 use raft_checker::cluster::budget::{Bounds, Members};
-use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Network, QueriedConfig, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Network, Tier};
 use raft_checker::query::{Kind, Query};
 use raft_cli::file::Destination;
 use raft_core::NodeId;
@@ -14,12 +14,12 @@ use crate::failure::{Failure, refuse_without_effect};
 /// The name of the configuration that flags alone define.
 const CUSTOM: &str = "custom";
 
-pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedConfig>, Failure> {
+pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedConfig>, Failure> {
     let is_custom = args.has_overrides() && args.names.is_empty() && args.tier.is_none();
     let mut all = if is_custom {
-        vec![QueriedConfig::named(CUSTOM)]
+        vec![BoundedConfig::named(CUSTOM)]
     } else {
-        catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?
+        catalog.choose(&args.names, args.tier.map(Tier::from))?
     };
     if let Some(network) = chosen_network(args) {
         for it in &mut all {
@@ -36,10 +36,10 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
     )?;
     for it in &mut all {
         // The strategy of a built-in configuration suits only its own bounds.
-        if it.engine.is_some() && Catalog::embedded()?.all().contains(&it.config) {
-            it.engine = None;
+        if it.strategy.is_some() && Catalog::embedded()?.all().contains(it) {
+            it.strategy = None;
         }
-        it.engine = args.engine().or(it.engine);
+        it.strategy = args.strategy_for_any_network().or(it.strategy);
         if args.has_bounds_or_queries() {
             override_bounds(&mut it.config, args)?;
         }
@@ -51,7 +51,7 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
             (Kind::Liveness, "--liveness", &args.own.liveness),
         ] {
             for text in texts {
-                let query = Query::parse(kind, text, it.config.settings.servers);
+                let query = Query::parse(kind, text, it.settings.servers);
                 it.queries.push(query.map_err(|mistake| Failure::Query {
                     source_name: flag,
                     text: text.clone(),
@@ -73,11 +73,10 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedC
     Ok(all)
 }
 
-fn checks_liveness(queried: &QueriedConfig, args: &CheckArgs) -> bool {
+fn checks_liveness(config: &BoundedConfig, args: &CheckArgs) -> bool {
     let skips_recovery =
         args.own.mutant.is_some() || args.bounds.except.contains(&Property::CanRecover);
-    (queried.config.recover && !skips_recovery)
-        || queried.queries.iter().any(|it| it.kind == Kind::Liveness)
+    (config.recover && !skips_recovery) || config.queries.iter().any(|it| it.kind == Kind::Liveness)
 }
 
 /// Checks the script of a configuration, and returns a warning if the search can go on without a part of it.
@@ -99,7 +98,7 @@ pub(crate) fn check_script(
 }
 
 /// Writes the file of `--save`, if it is wanted.
-pub(crate) fn save(configs: &[QueriedConfig], args: &CheckArgs) -> Result<(), Failure> {
+pub(crate) fn save(configs: &[BoundedConfig], args: &CheckArgs) -> Result<(), Failure> {
     let Some(path) = &args.own.save else { return Ok(()) };
     refuse_without_effect(configs.len() > 1, "--save", "with several configurations")?;
     Ok(Destination::new(path, false)?.write(configs[0].to_toml().as_bytes())?)
@@ -161,7 +160,7 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
     config.recover = flags.recovery == Recovery::All;
     // What the file says it omits was true of its own bounds. Narrower ones may not exercise its properties.
     if *config != before {
-        let BoundedConfig { about, leaves_out, .. } = QueriedConfig::named(CUSTOM).config;
+        let BoundedConfig { about, leaves_out, .. } = BoundedConfig::named(CUSTOM);
         config.properties = config.properties.filter(|_| config.widens(&before));
         (config.about, config.leaves_out) = (about, leaves_out);
     }

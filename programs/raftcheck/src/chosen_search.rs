@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use raft_checker::check::{Task, obstacle_to_merging};
-use raft_checker::config::{BoundedConfig, Engine, Network, QueriedConfig};
+use raft_checker::any_network::Scale;
+use raft_checker::check::{Options, obstacle_to_merging};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_view::properties::PropertySet;
 
@@ -16,32 +17,44 @@ pub(crate) struct ChosenSearch<'a> {
     pub(crate) mutant: Option<&'a Mutant>,
     /// The built-in configurations, or none with `--configs`.
     pub(crate) built_in: &'a [BoundedConfig],
-    /// Whether the search has checkpoints or several processes.
-    pub(crate) is_at_scale: bool,
+    pub(crate) scale: Scale,
 }
 
 impl ChosenSearch<'_> {
-    pub(crate) fn task<'q>(&self, queried: &'q QueriedConfig) -> Task<'q> {
-        let mut task = Task::new(queried);
-        task.skipped = self.args.bounds.except.iter().copied().collect();
-        task.reports_idle_actions |= self.args.bounds.sets_a_bound();
-        task.counts_actions = self.args.coverage;
-        task.engine = match self.args.engine().or(queried.engine) {
-            // The baseline leaves out the built-in configurations that are too large for the exact search.
-            Some(Engine::Merged) if self.only_compares() && self.is_built_in(&queried.config) => {
-                Engine::Merged
-            }
-            _ if self.option_for_exact_search().is_some() => Engine::Exact,
-            Some(engine) => engine,
-            None if self.is_built_in(&queried.config) => Engine::Exact,
-            None => Engine::Automatic,
-        };
-        if let Some(mutant) = self.mutant {
-            // A built-in property would end the search before the user's invariant is put to the test.
-            task.skipped = PropertySet::all();
-            task.mutant = Some(Arc::new(mutant.clone()));
+    pub(crate) fn options(&self, config: &BoundedConfig) -> Options<'static> {
+        let args = self.args;
+        Options {
+            strategy: self.strategy(config),
+            network: args.network.map(Network::from),
+            threads: args.search.threads.number(),
+            symmetry: !args.no_symmetry,
+            seed: args.seed.unwrap_or_default(),
+            skipped: match self.mutant {
+                // A built-in property would end the search before the user's invariant is put to the test.
+                Some(_) => PropertySet::all(),
+                None => args.bounds.except.iter().copied().collect(),
+            },
+            mutant: self.mutant.map(|it| Arc::new(it.clone()) as _),
+            counts_actions: args.coverage,
+            demands_all_actions: args.bounds.sets_a_bound(),
+            scale: self.scale.clone(),
+            ..Options::default()
         }
-        task
+    }
+
+    fn strategy(&self, config: &BoundedConfig) -> Option<Strategy> {
+        let network = self.network(config);
+        let mut named = self.args.strategy.map(Strategy::from).into_iter().chain(config.strategy);
+        match named.find(|it| it.suits(network)) {
+            named if network == Network::Bounded || named == Some(Strategy::Simulation) => named,
+            // The baseline leaves out the built-in configurations that are too large for the exact search.
+            named @ Some(Strategy::Merged) if self.only_compares() && self.is_built_in(config) => {
+                named
+            }
+            _ if self.option_for_exact_search().is_some() => Some(Strategy::Exact),
+            None if self.is_built_in(config) => Some(Strategy::Exact),
+            named => named.or(Some(Strategy::Automatic)),
+        }
     }
 
     pub(crate) fn network(&self, config: &BoundedConfig) -> Network {
@@ -49,41 +62,40 @@ impl ChosenSearch<'_> {
     }
 
     /// Returns whether the merged search checks a configuration, at least if it is large.
-    pub(crate) fn merges(&self, queried: &QueriedConfig) -> bool {
-        let task = self.task(queried);
-        self.network(&queried.config) == Network::Any
-            && task.engine != Engine::Exact
-            && obstacle_to_merging(&task).is_none()
+    pub(crate) fn merges(&self, config: &BoundedConfig) -> bool {
+        matches!(self.strategy(config), Some(Strategy::Merged | Strategy::Automatic))
+            && obstacle_to_merging(config, &self.options(config)).is_none()
     }
 
     /// Refuses `--strategy exact`, `merged` and `simulation` where they would be ignored.
-    pub(crate) fn refuse_useless_strategy(&self, chosen: &[QueriedConfig]) -> Result<(), Failure> {
+    pub(crate) fn refuse_useless_strategy(&self, chosen: &[BoundedConfig]) -> Result<(), Failure> {
         refuse_without_effect(
-            self.args.strategy == Some(StrategyArg::Simulation) && self.is_at_scale,
+            self.args.strategy == Some(StrategyArg::Simulation) && !self.scale.is_plain(),
             "--strategy simulation",
             "with checkpoints or several processes",
         )?;
-        let is_any = |it: &&QueriedConfig| self.network(&it.config) == Network::Any;
+        let is_any = |it: &&BoundedConfig| self.network(it) == Network::Any;
         let is_merged = self.args.strategy == Some(StrategyArg::Merged);
         refuse_without_effect(
-            self.args.engine().is_some() && !chosen.iter().any(|it| is_any(&it)),
+            self.args.strategy_for_any_network().is_some() && !chosen.iter().any(|it| is_any(&it)),
             if is_merged { "--strategy merged" } else { "--strategy exact" },
             "with a bounded network",
         )?;
         let obstacle = chosen.iter().filter(is_any).find_map(|it| {
-            let what = self.option_for_exact_search().or(obstacle_to_merging(&self.task(it)))?;
-            Some(Failure::NeedsExactSearch { config: it.config.name.clone(), what })
+            let what =
+                self.option_for_exact_search().or(obstacle_to_merging(it, &self.options(it)))?;
+            Some(Failure::NeedsExactSearch { config: it.name.clone(), what })
         });
         obstacle.filter(|_| is_merged).map_or(Ok(()), Err)
     }
 
     fn only_compares(&self) -> bool {
-        !self.is_at_scale && self.args.transitions.is_none()
+        self.scale.is_plain() && self.args.transitions.is_none()
     }
 
     fn option_for_exact_search(&self) -> Option<&'static str> {
         let all = [
-            (self.is_at_scale, "checkpoints and several processes"),
+            (!self.scale.is_plain(), "checkpoints and several processes"),
             (self.args.baseline.is_some(), "--baseline"),
             (self.args.transitions.is_some(), "--transitions"),
         ];
@@ -123,31 +135,31 @@ pub(crate) mod tests {
     /// Parses the arguments of `raftcheck check`, and passes their search and their configurations to `look`.
     pub(crate) fn with_line<T>(
         line: &str,
-        look: impl FnOnce(&ChosenSearch<'_>, &[QueriedConfig]) -> T,
+        look: impl FnOnce(&ChosenSearch<'_>, &[BoundedConfig]) -> T,
     ) -> T {
         let args = &Line::try_parse_from(["check"].into_iter().chain(line.split_whitespace()))
             .unwrap()
             .args;
         let catalog = Catalog::embedded().unwrap();
         let search =
-            ChosenSearch { args, mutant: None, built_in: catalog.all(), is_at_scale: false };
+            ChosenSearch { args, mutant: None, built_in: catalog.all(), scale: Scale::default() };
         look(&search, &chosen_configs::choose(&catalog, args).unwrap())
     }
 
     #[test]
     fn only_a_search_that_the_user_has_defined_may_switch() {
         for (line, engine) in [
-            ("election-3", Engine::Exact),
-            ("election-3 --network any", Engine::Exact),
-            ("election-3 --strategy merged", Engine::Merged),
-            ("election-3 --terms 3", Engine::Automatic),
-            ("figure-3 --network any", Engine::Automatic),
-            ("--servers 5", Engine::Automatic),
-            ("--servers 5 --strategy exact", Engine::Exact),
-            ("--servers 5 --transitions all.txt", Engine::Exact),
+            ("election-3", Strategy::Exact),
+            ("election-3 --network any", Strategy::Exact),
+            ("election-3 --strategy merged", Strategy::Merged),
+            ("election-3 --terms 3", Strategy::Automatic),
+            ("figure-3 --network any", Strategy::Automatic),
+            ("--servers 5", Strategy::Automatic),
+            ("--servers 5 --strategy exact", Strategy::Exact),
+            ("--servers 5 --transitions all.txt", Strategy::Exact),
         ] {
             assert_eq!(
-                with_line(line, |search, chosen| search.task(&chosen[0]).engine),
+                with_line(line, |search, chosen| search.strategy(&chosen[0]).unwrap()),
                 engine,
                 "{line}"
             );
@@ -156,14 +168,14 @@ pub(crate) mod tests {
 
     #[test]
     fn listed_properties_stay_required_unless_a_flag_narrows_the_bounds() {
-        let is_required = |line| with_line(line, |_, chosen| chosen[0].config.properties.is_some());
+        let is_required = |line| with_line(line, |_, chosen| chosen[0].properties.is_some());
         let lines = ["election-3 --terms 4", "election-3 --reads 1", "election-3 --crashes 1"];
         assert_eq!(lines.map(is_required), [true, true, false]);
     }
 
     #[test]
     fn crashes_are_unbounded_unless_the_user_bounds_them_or_only_the_network() {
-        let crashes = |line| with_line(line, |_, chosen| chosen[0].config.bounds.crashes);
+        let crashes = |line| with_line(line, |_, chosen| chosen[0].bounds.crashes);
         let lines = ["--terms 1", "--in-flight 3", "election-3 --network bounded --terms 1"];
         assert_eq!(lines.map(crashes), [u8::MAX, 0, u8::MAX]);
     }
@@ -174,10 +186,10 @@ pub(crate) mod tests {
             with_line(line, |search, chosen| {
                 for it in chosen {
                     assert_eq!(
-                        search.task(it).engine,
-                        it.engine.unwrap_or(Engine::Exact),
+                        search.strategy(it).unwrap_or(Strategy::Exact),
+                        it.strategy.unwrap_or(Strategy::Exact),
                         "{}",
-                        it.config.name
+                        it.name
                     );
                 }
             });

@@ -22,7 +22,7 @@ pub(crate) fn growth_limit(name: &str) -> Option<GrowthLimit> {
 mod tests {
     use std::path::Path;
 
-    use raft_checker::config::{Catalog, Engine, Tier};
+    use raft_checker::config::{Catalog, Strategy, Tier};
     use raft_checker::evidence::baseline::Baseline;
 
     use super::*;
@@ -30,11 +30,8 @@ mod tests {
     #[test]
     fn every_default_configuration_has_the_limit_of_its_baseline() {
         let baseline = Baseline::parse(Path::new("baseline"), BASELINE).unwrap();
-        let defaults =
-            Catalog::embedded().unwrap().choose_with_queries(&[], Some(Tier::Smoke)).unwrap();
-        for config in
-            defaults.into_iter().filter(|it| it.engine != Some(Engine::Merged)).map(|it| it.config)
-        {
+        let defaults = Catalog::embedded().unwrap().choose(&[], Some(Tier::Smoke)).unwrap();
+        for config in defaults.into_iter().filter(|it| it.strategy != Some(Strategy::Merged)) {
             let counts = &baseline.get(&config.name, config.network).expect(&config.name).counts;
             let (states, transitions) = (counts["states"], counts["transitions"]);
             assert_eq!(growth_limit(&config.name), Some(GrowthLimit { states, transitions }));

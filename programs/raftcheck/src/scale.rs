@@ -10,7 +10,7 @@ use raft_checker::any_network::{AllToAll, Checkpoints, Scale, Start};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_cli::file::FileError;
-use raft_view::verdict::{Network, Report};
+use raft_view::verdict::{Network, Summary};
 
 use crate::args::{ScaleArgs, SearchArgs};
 use crate::failure::{Failure, refuse_without_effect};
@@ -107,9 +107,9 @@ impl ReachedLimit {
     }
 
     /// Writes the note if this process has reached its limit. That ends the others as well.
-    pub(crate) fn note(&self, report: &Report) -> Result<(), Failure> {
+    pub(crate) fn note(&self, report: &Summary) -> Result<(), Failure> {
         let ReachedLimit { path, limit } = self;
-        let is_stopped = report.incomplete_because == Some(StopReason::MemoryLimit.sentence());
+        let is_stopped = report.stop_reason() == Some(StopReason::MemoryLimit);
         if is_stopped && report.peak_bytes >= limit.as_u64() {
             std::fs::write(path, limit.as_u64().to_string())
                 .map_err(|source| FileError::Write { path: path.clone(), source })?;

@@ -5,7 +5,7 @@
 //! factors that fit them.
 
 use raft_checker::cluster::budget::ANY;
-use raft_checker::config::{BoundedConfig, Network, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::query::Kind;
 use raft_trace::{ApplyMode, DiskMode};
 
@@ -27,17 +27,17 @@ const MERGED: Numbers = [
 ];
 
 /// Returns the CPU seconds that a check is likely to take, with the engine that would run it. A script is ignored.
-pub(crate) fn cpu_seconds(search: &ChosenSearch<'_>, queried: &QueriedConfig) -> f64 {
-    let factors = if search.merges(queried) { &MERGED } else { &EXACT };
-    product(factors, &quantities(search, queried))
+pub(crate) fn cpu_seconds(search: &ChosenSearch<'_>, config: &BoundedConfig) -> f64 {
+    let factors = if search.merges(config) { &MERGED } else { &EXACT };
+    product(factors, &quantities(search, config))
 }
 
 fn product(factors: &Numbers, quantities: &Numbers) -> f64 {
     factors.iter().zip(quantities).map(|(factor, quantity)| factor.powf(*quantity)).product()
 }
 
-fn quantities(search: &ChosenSearch<'_>, queried: &QueriedConfig) -> Numbers {
-    let config @ BoundedConfig { settings, bounds, .. } = &queried.config;
+fn quantities(search: &ChosenSearch<'_>, config: &BoundedConfig) -> Numbers {
+    let BoundedConfig { settings, bounds, .. } = config;
     let number = |it: u64| f64::from(u8::try_from(it).unwrap_or(u8::MAX));
     let flag = |is_set: bool| f64::from(u8::from(is_set));
     // An unbounded kind of event needs no counter in the state, so it costs about as much as a single event.
@@ -47,7 +47,7 @@ fn quantities(search: &ChosenSearch<'_>, queried: &QueriedConfig) -> Numbers {
     let is_bounded = search.network(config) == Network::Bounded;
     let has_liveness = config.recover
         || config.recover_on_any_graph
-        || queried.queries.iter().any(|it| it.kind == Kind::Liveness);
+        || config.queries.iter().any(|it| it.kind == Kind::Liveness);
     [
         1.0,
         peers * peers,

@@ -3,7 +3,7 @@
 //! Each alternative starts from three servers, one term and no feature, and raises bounds for as long as it can.
 
 use raft_checker::cluster::budget::ANY;
-use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_checker::config::BoundedConfig;
 use raft_trace::{ApplyMode, DiskMode};
 
 #[derive(Clone, Copy)]
@@ -34,11 +34,11 @@ const FEATURES: [Bound; 8] = [
 /// Returns up to three alternatives, which keep as much as possible of the servers, of the terms, and of the features. No
 /// bound of an alternative can be raised without making it too expensive.
 pub(crate) fn alternatives(
-    wanted: &QueriedConfig,
-    is_cheap: &dyn Fn(&QueriedConfig) -> bool,
+    wanted: &BoundedConfig,
+    is_cheap: &dyn Fn(&BoundedConfig) -> bool,
 ) -> Vec<BoundedConfig> {
     let Some(least) = smallest(wanted).filter(is_cheap) else { return Vec::new() };
-    let raising = Raising { wanted: &wanted.config, is_cheap };
+    let raising = Raising { wanted: &wanted, is_cheap };
     // Most features are of little interest without a change of leader.
     let two_terms = raising.once(&least, Bound::Terms).unwrap_or_else(|| least.clone());
     let every_bound = [&[Bound::Terms][..], &FEATURES[..], &[Bound::Servers][..]].concat();
@@ -49,7 +49,7 @@ pub(crate) fn alternatives(
     ];
     let mut all = Vec::new();
     for start in starts {
-        let config = raising.fully(start, &every_bound).config;
+        let config = raising.fully(start, &every_bound);
         if !all.contains(&config) {
             all.push(config);
         }
@@ -76,9 +76,9 @@ pub(crate) fn lost(wanted: &BoundedConfig, smaller: &BoundedConfig) -> Vec<&'sta
     pairs.filter_map(|((had, name), (has, _))| (had && !has).then_some(name)).collect()
 }
 
-fn smallest(wanted: &QueriedConfig) -> Option<QueriedConfig> {
+fn smallest(wanted: &BoundedConfig) -> Option<BoundedConfig> {
     let mut least = wanted.clone();
-    let BoundedConfig { settings, bounds, properties, .. } = &mut least.config;
+    let BoundedConfig { settings, bounds, properties, .. } = &mut least;
     // Memberships name their servers.
     let keeps_servers = bounds.changes > 0 || settings.spares > 0;
     let most = settings.servers;
@@ -89,7 +89,7 @@ fn smallest(wanted: &QueriedConfig) -> Option<QueriedConfig> {
     *properties = None;
     let fewest = if keeps_servers { most } else { most.min(3) };
     (fewest..=most).find_map(|servers| {
-        least.config.settings.servers = servers;
+        least.settings.servers = servers;
         // A query may name a server.
         least.validate().is_ok().then(|| least.clone())
     })
@@ -97,27 +97,27 @@ fn smallest(wanted: &QueriedConfig) -> Option<QueriedConfig> {
 
 struct Raising<'a> {
     wanted: &'a BoundedConfig,
-    is_cheap: &'a dyn Fn(&QueriedConfig) -> bool,
+    is_cheap: &'a dyn Fn(&BoundedConfig) -> bool,
 }
 
 impl Raising<'_> {
     /// Raises the bounds in turn, until none can be raised.
-    fn fully(&self, mut queried: QueriedConfig, bounds: &[Bound]) -> QueriedConfig {
+    fn fully(&self, mut config: BoundedConfig, bounds: &[Bound]) -> BoundedConfig {
         loop {
-            let before = queried.clone();
+            let before = config.clone();
             for bound in bounds {
-                queried = self.once(&queried, *bound).unwrap_or(queried);
+                config = self.once(&config, *bound).unwrap_or(config);
             }
-            if queried == before {
-                return queried;
+            if config == before {
+                return config;
             }
         }
     }
 
     /// Moves one bound a step towards its wanted value. Returns `None` if the result is too expensive.
-    fn once(&self, queried: &QueriedConfig, bound: Bound) -> Option<QueriedConfig> {
-        let (mut next, wanted) = (queried.clone(), &self.wanted.bounds);
-        let BoundedConfig { settings, bounds, .. } = &mut next.config;
+    fn once(&self, config: &BoundedConfig, bound: Bound) -> Option<BoundedConfig> {
+        let (mut next, wanted) = (config.clone(), &self.wanted.bounds);
+        let BoundedConfig { settings, bounds, .. } = &mut next;
         let step = |now: u8, most: u8| if most == ANY { ANY } else { most.min(now + 1) };
         match bound {
             Bound::Servers => {
@@ -154,7 +154,7 @@ mod tests {
         let numbers = |BoundedConfig { settings, bounds, .. }: &BoundedConfig| {
             [settings.servers, bounds.max_term, bounds.proposals.into(), bounds.transfers.into()]
         };
-        let is_cheap = |it: &QueriedConfig| numbers(&it.config).iter().sum::<u64>() <= max_sum;
+        let is_cheap = |it: &BoundedConfig| numbers(it).iter().sum::<u64>() <= max_sum;
         with_line(line, |_, chosen| alternatives(&chosen[0], &is_cheap))
             .iter()
             .map(numbers)

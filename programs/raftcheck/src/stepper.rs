@@ -34,7 +34,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit,
     let catalog = Catalog::open(folder)?;
     let mut api = Api::new(catalog.all_with_queries(), scenario::catalog::all()?);
     if let Some(name) = &args.config {
-        let named = catalog.choose_with_queries(std::slice::from_ref(name), None);
+        let named = catalog.choose(std::slice::from_ref(name), None);
         match (named, scenario::catalog::open(name)) {
             (Err(_), Ok(scenario)) => api.begin_with_scenario(scenario),
             (named, _) => named?.into_iter().for_each(|it| api.begin_with_configuration(it)),

@@ -1,12 +1,12 @@
 //! Advice after a search that a limit or an interrupt has stopped.
 
 use itertools::Itertools as _;
-use raft_checker::check::obstacle_to_merging;
-use raft_checker::config::{BoundedConfig, QueriedConfig};
+use raft_checker::check::{Report, obstacle_to_merging};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_cli::options::shell_word;
 use raft_support::text_width::wrap;
-use raft_view::verdict::{Network, Report};
+use raft_view::verdict::Network;
 
 use crate::chosen_search::ChosenSearch;
 use crate::search_cost::cpu_seconds;
@@ -24,45 +24,41 @@ const SIMULATION: &str =
 /// Suggests smaller bounds and says how to resume, for the first search that was stopped.
 pub(crate) fn advice(
     reports: &[Report],
-    chosen: &[QueriedConfig],
+    chosen: &[BoundedConfig],
     search: &ChosenSearch<'_>,
 ) -> String {
-    let stopped = reports.iter().zip(chosen).find_map(|(report, queried)| {
+    let stopped = reports.iter().zip(chosen).find_map(|(Report { summary, .. }, config)| {
         let reasons = [StopReason::TimeLimit, StopReason::MemoryLimit, StopReason::Interrupted];
-        Some((
-            reasons.into_iter().find(|it| report.incomplete_because == Some(it.sentence()))?,
-            report,
-            queried,
-        ))
+        Some((summary.stop_reason().filter(|it| reasons.contains(it))?, summary, config))
     });
-    let Some((reason, report, queried)) = stopped else { return String::new() };
+    let Some((reason, report, config)) = stopped else { return String::new() };
     let is_out_of_memory = reason == StopReason::MemoryLimit;
     let memory = is_out_of_memory
         .then(|| "To allow more memory, use --memory-limit SIZE, and raise any ulimit.".to_owned());
-    let obstacle = obstacle_to_merging(&search.task(queried))
+    let obstacle = obstacle_to_merging(config, &search.options(config))
         .filter(|_| report.network == Network::Any)
         .map(|it| {
             format!("The merged search is far faster, but the exact search is needed for {it}.")
         });
-    let others = [obstacle, memory, Some(resume(queried, search)), Some(SIMULATION.to_owned())];
+    let others = [obstacle, memory, Some(resume(config, search)), Some(SIMULATION.to_owned())];
     let others: String = others.iter().flatten().map(|it| paragraph(it)).collect();
     // The search may have used more than two cores, but surely one.
     let cores = if search.args.search.threads.number() > 1 { 2.0 } else { 1.0 };
-    bounds(queried, search, cores * report.seconds, is_out_of_memory) + &others
+    bounds(config, search, cores * report.seconds, is_out_of_memory) + &others
 }
 
 fn paragraph(text: &str) -> String {
     wrap(text, "    ") + "\n"
 }
 
-fn resume(queried: &QueriedConfig, search: &ChosenSearch<'_>) -> String {
+fn resume(config: &BoundedConfig, search: &ChosenSearch<'_>) -> String {
     let scale = &search.args.scale;
-    match (scale.checkpoint.as_ref().or(scale.resume.as_ref()), search.network(&queried.config)) {
+    match (scale.checkpoint.as_ref().or(scale.resume.as_ref()), search.network(&config)) {
         (Some(folder), _) => format!(
             "A checkpoint was written. To resume, repeat the command with --resume {} and without --checkpoint.",
             shell_word(&folder.to_string_lossy())
         ),
-        (None, Network::Any) if search.merges(queried) => {
+        (None, Network::Any) if search.merges(config) => {
             "A search with --checkpoint DIR can be resumed, but checkpoints use the slower exact search.".to_owned()
         }
         (None, Network::Any) => "With --checkpoint DIR, you can resume a stopped search with --resume DIR.".to_owned(),
@@ -74,19 +70,19 @@ fn resume(queried: &QueriedConfig, search: &ChosenSearch<'_>) -> String {
 
 /// Says how long the bounds need if that is not long, and lists smaller ones. `spent` is the CPU time until the stop.
 fn bounds(
-    queried: &QueriedConfig,
+    config: &BoundedConfig,
     search: &ChosenSearch<'_>,
     spent: f64,
     is_out_of_memory: bool,
 ) -> String {
-    let BoundedConfig { name, script, .. } = &queried.config;
+    let BoundedConfig { name, script, .. } = &config;
     if !script.is_empty() {
         return paragraph(&format!(
             "For a smaller search of {name}, lower the bounds that its script does not use up."
         ));
     }
     // A search that has outlasted its estimate shows that the estimates for similar bounds are too low as well.
-    let estimate = cpu_seconds(search, queried);
+    let estimate = cpu_seconds(search, config);
     let correction = (2.0 * spent / estimate).max(1.0);
     let minutes = (estimate / MINUTE).ceil();
     let mut out = String::new();
@@ -104,15 +100,15 @@ fn bounds(
         return out;
     }
     let all =
-        smaller_bounds::alternatives(queried, &|it| cpu_seconds(search, it) * correction <= budget);
+        smaller_bounds::alternatives(config, &|it| cpu_seconds(search, it) * correction <= budget);
     if all.is_empty() {
         return out;
     }
     out += &paragraph(&format!(
         "These smaller bounds for {name} are likely to finish in about a minute on two cores:"
     ));
-    out.extend(all.iter().map(|it| alternative(&queried.config, it)));
-    if !queried.queries.is_empty() {
+    out.extend(all.iter().map(|it| alternative(&config, it)));
+    if !config.queries.is_empty() {
         out += &paragraph("Within smaller bounds, a query may be vacuous or unreachable.");
     }
     out

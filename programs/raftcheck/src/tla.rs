@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::config::{BoundedConfig, Catalog, Engine, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::control::StopReason;
 use raft_cli::file::{FileError, probe_folder};
 use raft_cli::output::Output;
@@ -91,9 +91,8 @@ impl Work<'_> {
     fn explore(&mut self) -> Result<Vec<Module>, Failure> {
         let (names, threads) = (&self.args.names, self.args.threads.number());
         let mut configs = self.catalog.choose(names, None)?;
-        let all = self.catalog.all_with_queries().into_iter();
-        let merged: Vec<_> =
-            all.filter(|it| it.engine == Some(Engine::Merged)).map(|it| it.config).collect();
+        let all = self.catalog.all().iter().cloned();
+        let merged: Vec<_> = all.filter(|it| it.strategy == Some(Strategy::Merged)).collect();
         if names.is_empty() {
             // A folder of the user's need not have them, or may have them as default ones.
             let larger = LARGER.iter().filter_map(|name| self.catalog.find(name).ok());

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::check::{Options, Strategy, witness_run};
+use raft_checker::check::{Options, witness_run};
 use raft_checker::config::Catalog;
 use raft_checker::runs::replay::Replay;
 use raft_cli::name;
@@ -20,11 +20,10 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
     let witness = find(&args.witness)?;
     let config = Catalog::open(folder)?.find(&args.config)?;
     let (mut out, files) = Files::open(&args.diagrams, args.out.as_ref())?;
-    let options = Options {
-        network: None,
-        strategy: Strategy::Level,
+    let options = &Options {
         threads: args.search.threads.number(),
         symmetry: !args.no_symmetry,
+        ..Options::default()
     };
     let search = |control: &_| witness_run(&config, witness, options, control);
     let (name, sought) = (&config.name, witness.name());
@@ -48,7 +47,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
             Exit::Vacuous
         }
         Err(reason) => {
-            writeln!(out, "INCOMPLETE: {} before a run to {sought} was found.", reason.sentence());
+            writeln!(out, "INCOMPLETE: {reason} before a run to {sought} was found.");
             Exit::Incomplete
         }
     };

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use itertools::Itertools as _;
-use raft_checker::config::{Catalog, Engine, Tier};
+use raft_checker::config::{Catalog, Strategy, Tier};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::runs::trace_file;
 use raft_cli::file::Destination;
@@ -120,9 +120,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let catalog = Catalog::open(args.configs.as_deref())?;
     let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
     // The cells of the merged search contain transitions that no run takes, so they cannot be replayed.
-    let all = catalog.all_with_queries().into_iter().filter(|_| args.configs.is_none());
-    let merged =
-        all.filter(|it| it.engine == Some(Engine::Merged)).map(|it| it.config).collect_vec();
+    let all = catalog.all().iter().filter(|_| args.configs.is_none());
+    let merged = all.filter(|it| it.strategy == Some(Strategy::Merged)).cloned().collect_vec();
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
-use raft_checker::config::ConfigError;
+use raft_checker::config::{ConfigError, ConfigErrors};
 use raft_cli::file::FileError;
 use raft_cli::options::did_you_mean;
 use raft_cli::output::{PrintError, complain_with_help, complain_with_source};
@@ -28,6 +28,12 @@ pub(crate) enum Failure {
     Mistake { path: PathBuf, text: String, span: std::ops::Range<usize>, message: String },
     #[error("{what}")]
     Input { what: String, advice: String },
+}
+
+impl From<ConfigErrors> for Failure {
+    fn from(errors: ConfigErrors) -> Failure {
+        Failure::Config(errors.first())
+    }
 }
 
 impl Failure {

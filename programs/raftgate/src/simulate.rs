@@ -294,7 +294,7 @@ fn print(out: &mut Output, args: &Args, sum: &Sum, seconds: f64) {
     }
     if let Some(reason) = sum.stopped {
         let (runs, all) = (count(sum.runs), count(args.seeds.end - args.seeds.start));
-        writeln!(out, "INCOMPLETE: {runs} of {all} runs completed; {}.", reason.sentence());
+        writeln!(out, "INCOMPLETE: {runs} of {all} runs completed; {reason}.");
     } else if sum.failed.is_empty() {
         writeln!(out, "No violation found. Random simulation is not a proof.");
     }

@@ -15,6 +15,7 @@ pub mod process;
 pub mod quantity;
 pub mod shard;
 pub mod shrink;
+pub mod stop_reason;
 #[cfg(feature = "files")]
 pub mod text;
 pub mod text_width;

@@ -10,13 +10,14 @@ use raft_explore::any_network::{self, Kept, Scale, SearchError};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
 use raft_explore::bounded_network::path::{self, Path};
 use raft_explore::bounded_network::{Counts, stateright};
-use raft_explore::control::{Control, Phase};
+use raft_explore::control::Phase;
 use raft_explore::{Findings, System as _};
 use raft_trace::Action;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::Network;
 
-use super::task::{Options, Strategy, Task};
+use super::options::Options;
+use super::task::Task;
 use crate::cluster::asked_rules::Noting;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::Server;
@@ -30,9 +31,8 @@ use crate::search::fair_graphs::recorded_outcome;
 use crate::search::run_translation::actions;
 use crate::search::simulation::{Aim, Simulated, Simulation};
 
-/// A callback that receives the local transitions of a complete search: pairs of a server's state and an action.
-/// Transitions that differ only by a renaming of the servers are passed once.
-pub type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
+/// Receives the local transitions of a complete search.
+pub(super) type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
 
 /// A run that a search has found. It starts at the first boot of the cluster, so it includes the script.
 pub(super) struct FoundRun {
@@ -91,27 +91,27 @@ impl Explored {
 /// Runs a simulation. With an aim, it also looks for the premises of the queries.
 pub(super) fn by_simulation(
     task: &Task<'_>,
-    network: Network,
     (seed, threads): (u64, usize),
     aim: Option<Aim<'_>>,
-    control: &Control,
 ) -> (Explored, Simulated) {
-    let mut config = task.config.clone();
+    let (mut config, network, control) = (task.config.clone(), task.network(), task.control);
+    control.progress.enter(Phase::RandomRuns);
     if network == Network::Any {
         config.bounds = config.bounds.for_any_network();
     }
     // The simulation must produce a run for every query, so reachability queries are targets too. The invariants come
     // first, so that they have the same bits as in the other searches.
-    let of_kind = |kind| task.queries.iter().filter(move |it| it.kind == kind);
+    let of_kind = |kind| task.config.queries.iter().filter(move |it| it.kind == kind);
     let targets =
         of_kind(Kind::Invariant).chain(of_kind(Kind::Reachable)).map(|it| it.goal.clone());
     let witnesses = |it: &Query| if aim.is_some() { it.witnesses() } else { Vec::new() };
     // The simulation is guided only towards targets.
     let targets = targets.chain(of_kind(Kind::Invariant).flat_map(witnesses)).take(MOST_GOALS);
-    let goals = Goals::new(targets.collect(), task.queries.iter().flat_map(witnesses).collect());
-    let goals = goals.with_liveness(Query::all_liveness(task.queries));
-    let examples = goals.targets() & !Query::goals(task.queries).targets();
-    let within = Task { config: &config, ..task.clone() };
+    let goals =
+        Goals::new(targets.collect(), task.config.queries.iter().flat_map(witnesses).collect());
+    let goals = goals.with_liveness(Query::all_liveness(&task.config.queries));
+    let examples = goals.targets() & !Query::goals(&task.config.queries).targets();
+    let within = Task { config: config.clone(), ..task.clone() };
     let system = within.system_with_goals(Network::Bounded, task.protocol(), goals);
     let system = &system.watched_by(&task.symmetry, false);
     let mut simulated = Simulation { system, examples, aim, control }.run(seed, threads);
@@ -136,21 +136,16 @@ pub(super) fn by_simulation(
 /// Runs the exact search over any network, which gives up after expanding `max_states`.
 pub(super) fn over_any_network(
     task: &Task<'_>,
-    options: Options,
-    scale: &Scale,
     max_states: u64,
-    control: &Control,
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
+    let (Options { threads, symmetry, ref scale, skipped, .. }, control) =
+        (task.options.clone(), task.control);
     // The identity ensures that a checkpoint or another process belongs to the same program and configuration.
-    let identity = fingerprint((
-        scale.identity,
-        format!("{:?}", (task.config, task.queries, task.skipped, task.fairness)),
-    ));
+    let identity = fingerprint((scale.identity, format!("{:?}", (&task.config, skipped))));
     let scale = Scale { identity, ..scale.clone() };
     let rules = Noting::default();
     let system = || Arc::new(task.system(Network::Any, Arc::new(rules.clone())).watching_growth());
-    let Options { threads, symmetry, .. } = options;
     let how = any_network::Options {
         threads,
         symmetry,
@@ -174,7 +169,7 @@ pub(super) fn over_any_network(
     if explored.outcome.complete {
         let transitions = explored.local_transitions();
         let down = down_within_steps(
-            task.config,
+            &task.config,
             if explored.system().fuses_restarts() { &transitions } else { &[] },
         );
         let restarts = down.iter().map(|server| (server, Action::Restart { server: server.id }));
@@ -191,9 +186,8 @@ pub(super) fn over_any_network(
     let is_first = scale.place().0 == 0;
     if is_first && !broken.is_empty() {
         // If the violation also occurs over the bounded network, a level-order search there gives a shortest run.
-        let level = Options { strategy: Strategy::Level, ..options };
-        let shorter = Task { config: &task.config.for_shortest_runs(), ..task.clone() };
-        run = over_bounded_network(&shorter, level, control, &mut |_| {}).run.or(run);
+        let shorter = Task { config: task.config.for_shortest_runs(), ..task.clone() };
+        run = over_bounded_network(&shorter, None, &mut |_| {}).run.or(run);
     }
     // This process does not know which rules were consulted in other processes, or before a checkpoint.
     let rules_asked = (!is_partial(&scale)).then(|| rules.asked());
@@ -230,30 +224,31 @@ pub(super) fn is_partial(scale: &Scale) -> bool {
     scale.processes.is_some() || resumes
 }
 
+/// Runs one of stateright's searches, or by default the search in level order.
 pub(super) fn over_bounded_network(
     task: &Task<'_>,
-    options: Options,
-    control: &Control,
+    stateright: Option<stateright::Strategy>,
     look: &mut Look<'_>,
 ) -> Explored {
+    let Task { options, control, .. } = task;
     control.progress.enter(Phase::States);
     let rules = Noting::default();
     let model = Arc::new(model_of(
         task.system(Network::Bounded, Arc::new(rules.clone())),
         options.symmetry,
     ));
-    let (counts, complete, violated, run) = match options.strategy {
-        Strategy::Level => {
+    let (counts, complete, violated, run) = match stateright {
+        None => {
             let outcome = level_bfs::search(&model, Goal::Violation, options.threads, control);
-            let run = |depth| run_of_depth(task, Goal::Violation, depth, options, control);
+            let run = |depth| run_of_depth(task, Goal::Violation, depth);
             let found_at = outcome.found_at;
             (outcome.counts, outcome.complete, found_at.is_some(), found_at.and_then(run))
         }
-        Strategy::Stateright(strategy) => {
+        Some(strategy) => {
             let outcome = stateright::search(&model, strategy, options.threads, control);
             // Stateright's counterexample need not be a shortest run, so search for one as far as the limits allow.
             let run = outcome.violation.map(|path| {
-                let shortest = shortest_run(task, Goal::Violation, options, control);
+                let shortest = shortest_run(task, Goal::Violation);
                 shortest.unwrap_or_else(|| run_of_path(task, path, false))
             });
             (outcome.counts, outcome.complete, run.is_some(), run)
@@ -266,7 +261,7 @@ pub(super) fn over_bounded_network(
     // property is violated.
     let run = run.or_else(|| {
         let property = noted.iter().next().filter(|_| complete)?;
-        shortest_run(task, Goal::Breaks(property.bit()), options, control)
+        shortest_run(task, Goal::Breaks(property.bit()))
     });
     if complete {
         look(&mut as_actions(model.local_transitions()));
@@ -285,34 +280,23 @@ pub(super) fn over_bounded_network(
 }
 
 /// Finds a shortest run to a goal, by a search in level order.
-fn shortest_run(
-    task: &Task<'_>,
-    goal: Goal,
-    options: Options,
-    control: &Control,
-) -> Option<FoundRun> {
-    let outcome = level_bfs::search(&fresh_model(task, options), goal, options.threads, control);
-    run_of_depth(task, goal, outcome.found_at?, options, control)
+fn shortest_run(task: &Task<'_>, goal: Goal) -> Option<FoundRun> {
+    let outcome = level_bfs::search(&fresh_model(task), goal, task.options.threads, task.control);
+    run_of_depth(task, goal, outcome.found_at?)
 }
 
 /// Finds a run to a goal that a search in level order has reached at this depth.
-pub(super) fn run_of_depth(
-    task: &Task<'_>,
-    goal: Goal,
-    depth: u64,
-    options: Options,
-    control: &Control,
-) -> Option<FoundRun> {
-    let path = path::shortest(&fresh_model(task, options), goal, depth, control)?;
+pub(super) fn run_of_depth(task: &Task<'_>, goal: Goal, depth: u64) -> Option<FoundRun> {
+    let path = path::shortest(&fresh_model(task), goal, depth, task.control)?;
     Some(run_of_path(task, path, true))
 }
 
 fn run_of_path(task: &Task<'_>, path: Path<BoundedCluster>, shortest: bool) -> FoundRun {
-    let actions = actions(task.config, &*task.protocol(), path.steps);
+    let actions = actions(&task.config, &*task.protocol(), path.steps);
     FoundRun { actions, broken: path.broken, shortest }
 }
 
 /// Builds a new model over the bounded network, with empty caches and no findings.
-pub(super) fn fresh_model(task: &Task<'_>, options: Options) -> BoundedModel {
-    model_of(task.system(Network::Bounded, task.protocol()), options.symmetry)
+pub(super) fn fresh_model(task: &Task<'_>) -> BoundedModel {
+    model_of(task.system(Network::Bounded, task.protocol()), task.options.symmetry)
 }

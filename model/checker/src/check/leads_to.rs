@@ -5,36 +5,31 @@
 //! detect that, a second search keeps the pending obligations of one query as a history variable. It has the network and
 //! the bounds of the main search.
 
-use raft_explore::any_network::Scale;
-use raft_explore::control::Control;
 use raft_trace::ClusterTrace;
 use raft_view::properties::PropertySet;
 
-use super::engine::explore;
 use super::exploration::Explored;
-use super::task::{Options, Task};
+use super::plan::explore;
+use super::task::Task;
 use crate::query::Query;
 use crate::query::formula::{Domain, Liveness};
 use crate::search::run_translation::actions;
 
 /// Checks the two cases of liveness that the main search misses: states within the script, and faults after the
 /// trigger.
-pub(super) fn complete(
-    task: &Task<'_>,
-    options: Options,
-    control: &Control,
-    explored: &mut Explored,
-) {
-    for (query, liveness) in task.queries.iter().filter_map(|it| Some((it, it.liveness.as_ref()?)))
+pub(super) fn complete(task: &Task<'_>, explored: &mut Explored) {
+    for (query, liveness) in
+        task.config.queries.iter().filter_map(|it| Some((it, it.liveness.as_ref()?)))
     {
-        let actions = actions(task.config, &*task.protocol(), Vec::new());
+        let actions = actions(&task.config, &*task.protocol(), Vec::new());
         let script =
             ClusterTrace { settings: task.config.settings.clone(), about: String::new(), actions };
-        if task.cancellation.during(control, || task.first_evidence(query, &script)).is_some() {
+        if task.cancellation.during(task.control, || task.first_evidence(query, &script)).is_some()
+        {
             explored.violated = true;
             explored.other_runs.push(script.actions);
         } else if explored.complete && !explored.violated && may_lapse(liveness) {
-            let found = search(task, (query, liveness), options, control);
+            let found = search(task, (query, liveness));
             (explored.complete, explored.violated) = (found.complete, found.violated);
             explored.growing_counter = found.growing_counter;
             explored.other_runs.extend(found.run.map(|it| it.actions));
@@ -49,22 +44,11 @@ fn may_lapse(liveness: &Liveness) -> bool {
     liveness.trigger.is_some() || liveness.variables.iter().any(|it| it.domain != Domain::Servers)
 }
 
-fn search(
-    task: &Task<'_>,
-    (query, liveness): (&Query, &Liveness),
-    options: Options,
-    control: &Control,
-) -> Explored {
+fn search(task: &Task<'_>, (query, liveness): (&Query, &Liveness)) -> Explored {
+    let mut alone = task.with_queries(vec![query.clone()]);
+    (alone.options.skipped, alone.tracks_pending) = (PropertySet::all(), true);
     // Symmetry reduction would rename the servers of a state, but not the servers in the pending obligations.
-    let symmetry =
-        options.symmetry && liveness.variables.iter().all(|it| it.domain != Domain::Servers);
-    let alone = Task {
-        queries: std::slice::from_ref(query),
-        skipped: PropertySet::all(),
-        tracks_pending: true,
-        ..task.clone()
-    };
-    let explored =
-        explore(&alone, Options { symmetry, ..options }, &Scale::default(), control, &mut |_| {});
+    alone.options.symmetry &= liveness.variables.iter().all(|it| it.domain != Domain::Servers);
+    let explored = explore(&alone, &mut |_| {});
     explored.expect("without other processes and checkpoints nothing fails").0
 }

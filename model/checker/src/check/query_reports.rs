@@ -3,21 +3,19 @@
 
 use itertools::Itertools as _;
 use raft_explore::System as _;
-use raft_explore::any_network::Scale;
-use raft_explore::control::Control;
 use raft_trace::ClusterTrace;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
-use super::engine::explore;
 use super::exploration::Explored;
 use super::leads_to;
 use super::liveness_reports::LivenessReport;
-use super::task::{Options, Task};
+use super::plan::explore;
+use super::task::Task;
 use crate::cluster::Cluster;
-use crate::config::BoundedConfig;
 use crate::config::trivial_queries::fixed_by_settings;
+use crate::config::{BoundedConfig, Strategy};
 use crate::node_properties::fair_runs::Answer;
 use crate::query::formula::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
@@ -57,7 +55,7 @@ pub(super) fn reports(
     explored: &Explored,
     idle_actions: &[String],
 ) -> Vec<QueryReport> {
-    let (config, goals) = (task.config, Query::goals(task.queries));
+    let (config, goals) = (&task.config, Query::goals(&task.config.queries));
     let start = Cluster::boot(&config.settings, &*task.protocol());
     let horizon = Horizon::new(&config.settings, &config.bounds, &start);
     let was_true = |it: &_| goals.is_witnessed(it, explored.findings);
@@ -71,7 +69,7 @@ pub(super) fn reports(
         let liveness = query.liveness.as_ref();
         let liveness =
             liveness.map(|it| LivenessReport::new(task, task.graphs.of(it), explored, is_refuted));
-        let undecided = liveness.as_ref().and_then(|it| it.own_reason);
+        let undecided = liveness.as_ref().and_then(|it| it.own_reason());
         let (verdict, reason) = match query.kind {
             Kind::Invariant | Kind::Liveness if is_refuted => (Verdict::Violated, None),
             Kind::Reachable if run.is_some() || was_true(goal) => (Verdict::Holds, None),
@@ -101,7 +99,7 @@ pub(super) fn reports(
             (config.name.clone(), query.clone(), values.unwrap_or_default());
         QueryReport { config, query, verdict, reason, notes, values, trace: None, liveness, run }
     };
-    task.queries.iter().map(report).collect()
+    task.config.queries.iter().map(report).collect()
 }
 
 /// Returns a likely reason why correct servers violate an invariant.
@@ -114,12 +112,7 @@ fn note_on_majority(query: &Query, config: &BoundedConfig) -> Option<String> {
 }
 
 /// Adds a run to a report that has a verdict but no run yet, by a second search that stops at the query's goal.
-pub(super) fn add_run(
-    report: &mut QueryReport,
-    task: &Task<'_>,
-    options: Options,
-    control: &Control,
-) {
+pub(super) fn add_run(report: &mut QueryReport, task: &Task<'_>) {
     let (decided, kind) = match report.query.kind {
         Kind::Reachable => (Verdict::Holds, Kind::Invariant),
         kind => (Verdict::Violated, kind),
@@ -127,8 +120,8 @@ pub(super) fn add_run(
     if report.verdict != decided || report.run.is_some() {
         return;
     }
-    let alone = Task { queries: &[Query { kind, ..report.query.clone() }], ..task.clone() };
-    let explored = explore(&alone, options, &Scale::default(), control, &mut |_| {});
+    let alone = task.with_queries(vec![Query { kind, ..report.query.clone() }]);
+    let explored = explore(&alone, &mut |_| {});
     if let Some((run, values)) =
         explored.ok().and_then(|(it, _)| deciding_run(task, &report.query, &it))
     {
@@ -137,36 +130,27 @@ pub(super) fn add_run(
 }
 
 /// Adds the loop to an answer of probability 1, by a second search that demands every fair run.
-pub(super) fn add_loop(
-    QueryReport { query, liveness, .. }: &mut QueryReport,
-    task: &Task<'_>,
-    options: Options,
-    control: &Control,
-) {
+pub(super) fn add_loop(QueryReport { query, liveness, .. }: &mut QueryReport, task: &Task<'_>) {
     let Some(report) = liveness.as_mut().filter(|it| it.answer == Answer::ProbabilityOne) else {
         return;
     };
-    let strict = Task {
-        queries: std::slice::from_ref(query),
-        skipped: PropertySet::all(),
-        ..task.demanding_every_run()
-    };
-    let Ok((mut explored, _)) = explore(&strict, options, &Scale::default(), control, &mut |_| {})
-    else {
+    let mut strict = task.with_queries(vec![query.clone()]);
+    (strict.options.skipped, strict.config.fairness.every_run) = (PropertySet::all(), true);
+    let Ok((mut explored, _)) = explore(&strict, &mut |_| {}) else {
         return;
     };
-    leads_to::complete(&strict, options, control, &mut explored);
+    leads_to::complete(&strict, &mut explored);
     if let Some((mut stem, _)) = deciding_run(&strict, query, &explored) {
         stem.about =
             format!("{} has a fair loop in which `{}` fails", task.config.name, query.text);
-        report.add_lasso(task, Some(query), &stem, control);
+        report.add_lasso(task, Some(query), &stem);
     }
 }
 
 /// Adds the lasso to a violated liveness query, or withdraws the verdict if there is none.
-pub(super) fn add_lasso(report: &mut QueryReport, task: &Task<'_>, control: &Control) {
+pub(super) fn add_lasso(report: &mut QueryReport, task: &Task<'_>) {
     let (Some(liveness), Some(stem)) = (&mut report.liveness, &report.run) else { return };
-    liveness.add_lasso(task, Some(&report.query), stem, control);
+    liveness.add_lasso(task, Some(&report.query), stem);
     if liveness.answer == Answer::Undecided {
         (report.verdict, report.run, report.values) = (Verdict::Incomplete, None, Vec::new());
     }
@@ -195,19 +179,16 @@ fn deciding_run(
 }
 
 /// Returns whether symmetry reduction is still in effect, and a note for each reduction that the task disables.
-pub(super) fn lost_reductions(
-    task: &Task<'_>,
-    options: Options,
-    network: Network,
-) -> (bool, Vec<String>) {
-    if options.strategy.simulation_seed().is_some() {
+pub(super) fn lost_reductions(task: &Task<'_>, network: Network) -> (bool, Vec<String>) {
+    if task.strategy() == Strategy::Simulation {
         return (false, Vec::new());
     }
-    let [usual, own] =
-        [&Task::without_queries(task.config), task].map(|it| it.system(network, it.protocol()));
+    let mut plain = task.with_queries(Vec::new());
+    (plain.options.skipped, plain.options.mutant) = Default::default();
+    let [usual, own] = [&plain, task].map(|it| it.system(network, it.protocol()));
     let (before, left) = (usual.renamings().len(), own.renamings().len());
-    let named = Query::footprint(task.queries).named.iter().join(", ");
-    let symmetry = (options.symmetry && left < before).then(|| match left {
+    let named = Query::footprint(&task.config.queries).named.iter().join(", ");
+    let symmetry = (task.options.symmetry && left < before).then(|| match left {
         1 => format!("Symmetry reduction is off, because a query names {named}."),
         _ => format!("Symmetry reduction excludes {named}, which a query names."),
     });
@@ -216,7 +197,7 @@ pub(super) fn lost_reductions(
             .to_owned()
     });
     (
-        options.symmetry && (left > 1 || left == before),
+        task.options.symmetry && (left > 1 || left == before),
         symmetry.into_iter().chain(restarts).collect(),
     )
 }

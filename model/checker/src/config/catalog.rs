@@ -7,14 +7,12 @@ use raft_support::text;
 use raft_view::verdict::Network;
 
 use super::bounded_config::{BoundedConfig, ConfigError, Tier};
-use super::file::{ConfigErrors, QueriedConfig};
+use super::file::ConfigErrors;
 use crate::config::embedded::embedded;
 
 /// A set of configurations, sorted by tier and then by name.
 pub struct Catalog {
     configs: Vec<BoundedConfig>,
-    /// The same configurations, with their queries.
-    queried: Vec<QueriedConfig>,
 }
 
 impl Catalog {
@@ -36,7 +34,7 @@ impl Catalog {
     #[inline]
     pub fn embedded() -> Result<Catalog, ConfigError> {
         let parse = |(name, text): &(&str, &str)| {
-            QueriedConfig::parse(Path::new(&format!("specs/configs/{name}.toml")), text)
+            BoundedConfig::parse(Path::new(&format!("specs/configs/{name}.toml")), text)
                 .map_err(ConfigErrors::first)
         };
         EMBEDDED.iter().map(parse).collect::<Result<Vec<_>, _>>().map(Catalog::sorted)
@@ -67,17 +65,17 @@ impl Catalog {
         }
         paths.sort();
         let configs =
-            paths.iter().map(|path| QueriedConfig::read(path).map_err(ConfigErrors::first));
+            paths.iter().map(|path| BoundedConfig::read(path).map_err(ConfigErrors::first));
         configs.collect::<Result<Vec<_>, _>>().map(Catalog::sorted)
     }
 
-    fn sorted(mut all: Vec<QueriedConfig>) -> Catalog {
-        all.sort_by_key(|it| (it.config.tier, it.config.name.clone()));
-        Catalog { configs: all.iter().map(|it| it.config.clone()).collect(), queried: all }
+    fn sorted(mut all: Vec<BoundedConfig>) -> Catalog {
+        all.sort_by_key(|it| (it.tier, it.name.clone()));
+        Catalog { configs: all }
     }
 
-    fn matching(&self, is_wanted: impl Fn(&BoundedConfig) -> bool) -> Vec<QueriedConfig> {
-        self.queried.iter().filter(|it| is_wanted(&it.config)).cloned().collect()
+    fn matching(&self, is_wanted: impl Fn(&BoundedConfig) -> bool) -> Vec<BoundedConfig> {
+        self.configs.iter().filter(|it| is_wanted(it)).cloned().collect()
     }
 
     /// Returns all configurations, the default ones first.
@@ -85,15 +83,9 @@ impl Catalog {
         &self.configs
     }
 
-    /// Returns all configurations together with their queries.
-    #[doc(hidden)]
-    pub fn all_with_queries(&self) -> Vec<QueriedConfig> {
-        self.matching(|_| true)
-    }
-
     /// Returns the configurations of a tier.
     pub fn tier(&self, tier: Tier) -> Vec<BoundedConfig> {
-        self.configs.iter().filter(|config| config.tier == tier).cloned().collect()
+        self.matching(|it| it.tier == tier)
     }
 
     /// Returns the named configurations and all configurations of a tier, without duplicates. With neither names nor a
@@ -108,28 +100,13 @@ impl Catalog {
         &self,
         names: &[String],
         tier: Option<Tier>,
-    ) -> Result<Vec<BoundedConfig>, ConfigError> {
-        let chosen = self.choose_with_queries(names, tier).map_err(ConfigErrors::first)?;
-        Ok(chosen.into_iter().map(|it| it.config).collect())
-    }
-
-    /// Selects configurations like [`choose`](Catalog::choose), and returns them with their queries.
-    ///
-    /// # Errors
-    ///
-    /// As for [`choose`](Catalog::choose), but with all errors of a named file instead of only the first.
-    #[inline]
-    pub fn choose_with_queries(
-        &self,
-        names: &[String],
-        tier: Option<Tier>,
-    ) -> Result<Vec<QueriedConfig>, ConfigErrors> {
+    ) -> Result<Vec<BoundedConfig>, ConfigErrors> {
         let mut configs =
-            names.iter().map(|name| self.find_with_queries(name)).collect::<Result<Vec<_>, _>>()?;
+            names.iter().map(|name| self.find(name)).collect::<Result<Vec<_>, _>>()?;
         if let Some(tier) = tier.or(names.is_empty().then_some(Tier::Smoke)) {
             let mut of_tier = self.matching(|it| it.tier == tier);
             for mut also in self.matching(|it| it.any_network_in == Some(tier)) {
-                (also.config.network, also.config.any_network_in) = (Network::Any, None);
+                (also.network, also.any_network_in) = (Network::Any, None);
                 of_tier.push(also);
             }
             if of_tier.is_empty() {
@@ -146,27 +123,20 @@ impl Catalog {
         Ok(once)
     }
 
-    /// Returns the configuration with this name, **without its queries**, which
-    /// [`choose_with_queries`](Catalog::choose_with_queries) keeps. If `name` is the path of a file, reads that file
-    /// instead.
+    /// Returns the configuration with this name. If `name` is the path of a file, reads that file instead.
     ///
     /// # Errors
     ///
-    /// [`ConfigError::Unknown`] with the nearest names, or the error of the file.
+    /// [`ConfigError::Unknown`] with the nearest names, or the errors of the file.
     #[inline]
-    pub fn find(&self, name: &str) -> Result<BoundedConfig, ConfigError> {
-        self.find_with_queries(name).map(|it| it.config).map_err(ConfigErrors::first)
-    }
-
-    #[inline]
-    fn find_with_queries(&self, name: &str) -> Result<QueriedConfig, ConfigErrors> {
+    pub fn find(&self, name: &str) -> Result<BoundedConfig, ConfigErrors> {
         let unknown = |nearest| ConfigError::Unknown { name: name.to_owned(), nearest }.into();
         match name_or_file(name, self.configs.iter().map(|config| config.name.as_str())) {
             Meant::Known(known) => {
                 let found = self.matching(|config| config.name == known);
                 found.into_iter().next().ok_or_else(|| unknown(Vec::new()))
             }
-            Meant::File(path) => QueriedConfig::read(path),
+            Meant::File(path) => BoundedConfig::read(path),
             Meant::Nothing(nearest) => Err(unknown(nearest)),
         }
     }

@@ -13,7 +13,6 @@ use super::formula::{
     Domain, EntryKind, Field, Formula, MAX_VARIABLES, MemberKind, Name, Number, Operand, Place,
     Quantifier, Sequence, Server, Status, Variable,
 };
-use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
 use crate::node_properties::cancellation::Cancellation;
@@ -32,7 +31,6 @@ pub(crate) struct State<'s> {
     history: &'s History,
     old_servers: &'s [&'s ViewedServer],
     old_history: &'s History,
-    reads: Reads,
     /// The highest index in any log or in the history's committed entries, over both states.
     last_index: usize,
     /// The value of each variable, by slot: an index, a term, or a position in `servers`.
@@ -46,17 +44,12 @@ pub(crate) struct State<'s> {
 
 impl<'s> State<'s> {
     /// Creates the context for a single state. The state is its own predecessor, as in a stuttering step.
-    pub(crate) fn new(
-        servers: &'s [&'s ViewedServer],
-        history: &'s History,
-        reads: Reads,
-    ) -> State<'s> {
+    pub(crate) fn new(servers: &'s [&'s ViewedServer], history: &'s History) -> State<'s> {
         State {
             servers,
             history,
             old_servers: servers,
             old_history: history,
-            reads,
             last_index: last_index(servers, history),
             variables: [0; MAX_VARIABLES],
             skipped: Servers::NONE,
@@ -116,8 +109,8 @@ impl<'s> State<'s> {
                 };
                 self.entry(place).zip(other).is_some_and(|(a, b)| (a == b) == *are_equal)
             }
-            Formula::ReadServed => self.reads.served,
-            Formula::StaleReadServed => self.reads.stale,
+            Formula::ReadServed => self.history.read_served,
+            Formula::StaleReadServed => self.history.stale_read_served,
         }
     }
 

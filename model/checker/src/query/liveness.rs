@@ -16,11 +16,12 @@ use raft_view::checks::broken_by;
 use raft_view::history::{Fact, History};
 use raft_view::protocol::Protocol;
 
+use raft_view::properties::Property;
+
 use super::evaluation::State;
 use super::explanation::{Evidence, binding, evidence};
 use super::formula::{Domain, Liveness, MAX_VARIABLES, Variable};
 use super::precision::precision;
-use super::reads::Reads;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 use crate::node_properties::cancellation::Cancellation;
@@ -55,7 +56,7 @@ impl Liveness {
         (servers, history): (&[&ViewedServer], &History),
         cancellation: &Cancellation,
     ) {
-        let mut state = State::new(servers, history, Reads::of(history)).cancelled_by(cancellation);
+        let mut state = State::new(servers, history).cancelled_by(cancellation);
         let ranges = self.variables.iter().map(|it| state.domain(it.domain)).collect_vec();
         for (count, values) in (1_usize..).zip(ranges.into_iter().multi_cartesian_product()) {
             if count.is_multiple_of(ASSIGNMENTS_AT_ONCE) && cancellation.ends_evaluation() {
@@ -170,7 +171,7 @@ impl Goal for Liveness {
         let mut history = history.clone();
         for fact in facts {
             let broken = broken_by(history.record(fact));
-            Reads::of_step(std::slice::from_ref(fact), broken).add_to(&mut history);
+            history.record_served_read(fact, broken.contains(Property::Reads));
         }
         history.terms_won.clear();
         history.pending.clear();
@@ -196,7 +197,7 @@ fn slots(values: &[usize]) -> [usize; MAX_VARIABLES] {
 }
 
 fn state_of<'a>(seen: &Seen<'a>) -> State<'a> {
-    let mut state = State::new(seen.servers, seen.history, Reads::of(seen.history));
+    let mut state = State::new(seen.servers, seen.history);
     (state.variables, state.skipped) =
         (slots(seen.bindings), Servers::first(seen.servers.len()) - seen.live);
     state

@@ -14,7 +14,6 @@
 //! | `projection` | the parts of a server that a formula reads, for the merged search |
 //! | `goals` | the formulas that a search evaluates in every state |
 //! | `run_states` | evaluation along one given run |
-//! | `reads` | the history variables for queries about reads |
 //! | `explanation` | the values that explain a counterexample |
 //! | `vacuity`, `ranges` | warnings that a query may hold without testing anything |
 //! | `closeness` | the heuristic that guides a simulation towards a goal |
@@ -30,7 +29,6 @@ pub(crate) mod parser;
 mod precision;
 pub(crate) mod projection;
 mod ranges;
-pub(crate) mod reads;
 pub(crate) mod run_states;
 mod statement;
 pub mod text_error;

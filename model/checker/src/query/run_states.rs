@@ -4,6 +4,7 @@ use itertools::Itertools as _;
 use raft_explore::Findings;
 use raft_trace::{Action, Settings};
 use raft_view::history::History;
+use raft_view::properties::Property;
 use raft_view::protocol::Protocol;
 
 use super::evaluation::State;
@@ -11,13 +12,12 @@ use super::explanation::{Evidence, evidence};
 use super::formula::{Formula, Liveness};
 use super::goals::Goals;
 use super::liveness::{Future, Pending};
-use super::reads::Reads;
 use crate::cluster::Cluster;
 use crate::node_properties::cancellation::Cancellation;
 use crate::node_properties::viewed_server::ViewedServer;
 
 /// The states of a run: the servers and the history at the start and after each step. Each history includes the
-/// [`Reads`] flags.
+/// flags for served reads.
 pub(crate) struct RunStates(Vec<(Vec<ViewedServer>, History)>);
 
 impl RunStates {
@@ -37,7 +37,9 @@ impl RunStates {
             let server = action.server().and_then(|id| cluster.server(id)).cloned();
             let step = server.and_then(|mut it| it.act(settings, protocol, action).ok());
             if let (Some(step), Ok(seen)) = (step, cluster.act(settings, protocol, action)) {
-                Reads::of_step(&step.reaction.facts, seen.broken).add_to(&mut cluster.history);
+                for fact in &step.reaction.facts {
+                    cluster.history.record_served_read(fact, seen.broken.contains(Property::Reads));
+                }
             }
             states.push(state(&cluster));
         }
@@ -95,6 +97,6 @@ impl RunStates {
 
     fn with_state<T>(&self, old: usize, now: usize, read: impl FnOnce(State<'_>) -> T) -> T {
         let [old, now] = [old, now].map(|it| (self.0[it].0.iter().collect_vec(), &self.0[it].1));
-        read(State::new(&now.0, now.1, Reads::of(now.1)).after(&old.0, old.1))
+        read(State::new(&now.0, now.1).after(&old.0, old.1))
     }
 }

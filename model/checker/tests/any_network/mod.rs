@@ -20,5 +20,5 @@ fn small(servers: u64, disk: &str, apply: &str, bounds: &str) -> BoundedConfig {
          servers = {servers}\nbatch = 1\nwindow = 2\ndisk = \"{disk}\"\napply = \"{apply}\"\n\
          [bounds]\n{bounds}\n"
     );
-    crate::invariants::config(&text).config
+    crate::invariants::config(&text)
 }

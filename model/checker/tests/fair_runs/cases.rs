@@ -4,9 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_checker::any_network::Scale;
-use raft_checker::check::{Options, Strategy, Task, Verdict, check_task};
-use raft_checker::config::QueriedConfig;
+use raft_checker::check::{Options, Verdict, check};
+use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::node_properties::fair_runs::{Answer, Deliveries, Fairness};
@@ -22,8 +21,9 @@ use super::properties::Generator;
 /// The number of random properties that are drawn for each unit of a quota. Few have the answer `probability-1`.
 const DRAWS_PER_QUOTA: usize = 25;
 
-pub(super) const USUAL: Options =
-    Options { strategy: Strategy::Level, threads: 1, symmetry: true, network: None };
+pub(super) fn usual() -> Options<'static> {
+    Options { strategy: Some(Strategy::Level), ..Options::default() }
+}
 
 /// A configuration, with a protocol and the settings of fairness.
 #[derive(Clone)]
@@ -69,7 +69,7 @@ impl Case {
         Case { mutant: Some(id), ..self }
     }
 
-    fn config(&self) -> QueriedConfig {
+    fn config(&self) -> BoundedConfig {
         crate::invariants::config(&self.file)
     }
 
@@ -82,7 +82,7 @@ impl Case {
 
     /// Draws random properties, and returns all that are not vacuous.
     pub(super) fn judged_properties(&self, seed: u64, quota: usize) -> Vec<Judged> {
-        let config = self.config().config;
+        let config = self.config();
         let oracle = Oracle::new(&config, self.protocol(), self.fairness);
         let mut generator = Generator::new(seed, config.settings.servers);
         let drawn = std::iter::repeat_with(|| generator.property()).take(DRAWS_PER_QUOTA * quota);
@@ -93,20 +93,18 @@ impl Case {
     }
 
     /// Returns the checker's answer, after testing that the verdict and the lasso agree with it.
-    pub(super) fn answer(&self, text: &str, options: Options) -> Answer {
-        let (mut queried, protocol) = (self.config(), self.protocol());
-        let query =
-            Query::parse(Kind::Liveness, text, queried.config.settings.servers).expect(text);
-        queried.queries.push(query);
-        let mut task = Task::new(&queried);
-        task.fairness = self.fairness;
+    pub(super) fn answer(&self, text: &str, mut options: Options<'_>) -> Answer {
+        let (mut asked, protocol) = (self.config(), self.protocol());
+        let query = Query::parse(Kind::Liveness, text, asked.settings.servers).expect(text);
+        asked.queries.push(query);
+        asked.fairness = self.fairness;
         if self.mutant.is_some() {
-            (task.mutant, task.skipped) = (Some(protocol.clone()), PropertySet::all());
+            (options.mutant, options.skipped) = (Some(protocol.clone()), PropertySet::all());
         }
-        let checked =
-            check_task(&task, options, &Scale::default(), &Control::default(), &mut |_| {});
+        let checked = check(&asked, &options, &Control::default());
         let report = checked.unwrap().queries.remove(0);
-        let context = format!("{text}\n{self}\n{options:?}");
+        let context =
+            format!("{text}\n{self}\n{:?}", (options.strategy, options.threads, options.symmetry));
         let liveness = report.liveness.expect(&context);
         let (verdict, has_lasso) = match liveness.answer {
             Answer::EveryFairRun => (Verdict::Holds, false),

@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_checker::any_network::Scale;
-use raft_checker::check::{LivenessReport, Task, check_task};
-use raft_checker::config::{Catalog, QueriedConfig};
+use raft_checker::check::{LivenessReport, check};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::node_properties::fair_runs::{Answer, Fairness};
@@ -19,21 +18,21 @@ use raft_trace::{Action, ClusterTrace, LassoMarks, Subject};
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::{Memory, Protocol};
 
-use super::cases::USUAL;
+use super::cases::usual;
 
 fn mutant(id: &str) -> Mutant {
     mutants::all().into_iter().find(|it| it.id == id).unwrap()
 }
 
-fn built_in(name: &str) -> QueriedConfig {
-    Catalog::embedded().unwrap().choose_with_queries(&[name.to_owned()], None).unwrap().remove(0)
+fn built_in(name: &str) -> BoundedConfig {
+    Catalog::embedded().unwrap().choose(&[name.to_owned()], None).unwrap().remove(0)
 }
 
-fn recovery(config: &QueriedConfig, id: Option<&str>) -> LivenessReport {
-    let mut task = Task::new(config);
-    task.skipped = PropertySet::all().without([Property::CanRecover].into_iter().collect());
-    task.mutant = id.map(|id| Arc::new(mutant(id)) as _);
-    let checked = check_task(&task, USUAL, &Scale::default(), &Control::default(), &mut |_| {});
+fn recovery(config: &BoundedConfig, id: Option<&str>) -> LivenessReport {
+    let mut options = usual();
+    options.skipped = PropertySet::all().without([Property::CanRecover].into_iter().collect());
+    options.mutant = id.map(|id| Arc::new(mutant(id)) as _);
+    let checked = check(config, &options, &Control::default());
     checked.unwrap().recovery.unwrap()
 }
 
@@ -54,7 +53,7 @@ fn a_loop_after_a_membership_change_violates_recovery_only_on_demand() {
     let file = "recover = true\nspares = 2\nbounds = { terms = 1, commands = 0, crashes = 1, members = [{ voters = [1], learners = [2, 3] }] }";
     let answers = ["", "\nfairness.every-run = true"].map(|setting| {
         let config =
-            QueriedConfig::parse(Path::new("own.toml"), &format!("{file}{setting}")).unwrap();
+            BoundedConfig::parse(Path::new("own.toml"), &format!("{file}{setting}")).unwrap();
         let report = recovery(&config, None);
         (report.answer, report.lasso.unwrap().marks.is_violation)
     });
@@ -97,7 +96,7 @@ impl Protocol for Echo {
 
 #[test]
 fn messages_that_never_stop_are_shown_as_a_livelock() {
-    let settings = built_in("election-2").config.settings;
+    let settings = built_in("election-2").settings;
     let stem = ClusterTrace { settings, about: String::new(), actions: Vec::new() };
     let lasso = Lasso::find(&stem, None, &Echo, Fairness::default()).unwrap();
     assert!(lasso.marks.is_violation && lasso.explain(usize::MAX).contains("livelock"));
@@ -128,9 +127,8 @@ fn a_loop_in_which_a_timer_never_runs_out_is_refused() {
 fn stable_leader() -> (ClusterTrace, LassoMarks, Query) {
     let file =
         "servers = 2\nliveness = ['eventually n1 leads']\nbounds = { terms = 1, commands = 0 }";
-    let config = QueriedConfig::parse(Path::new("own.toml"), file).unwrap();
-    let checked =
-        check_task(&Task::new(&config), USUAL, &Scale::default(), &Control::default(), &mut |_| {});
+    let config = BoundedConfig::parse(Path::new("own.toml"), file).unwrap();
+    let checked = check(&config, &usual(), &Control::default());
     let report = checked.unwrap().queries.remove(0);
     let Lasso { trace, marks, .. } = report.liveness.unwrap().lasso.unwrap();
     (trace, marks, report.query)

@@ -13,11 +13,11 @@ mod oracle;
 mod properties;
 mod steps;
 
-use raft_checker::bounded_network::stateright::Strategy::Bfs;
-use raft_checker::check::{Options, Strategy};
+use raft_checker::check::Options;
+use raft_checker::config::Strategy;
 use raft_checker::node_properties::fair_runs::Answer;
 
-use cases::{Case, Judged, USUAL, balanced};
+use cases::{Case, Judged, balanced, usual};
 use oracle::ANSWERS;
 
 /// How often each expected answer must occur in a test.
@@ -59,7 +59,7 @@ fn compare(first_seed: u64, cases: &[(Case, usize)], expected: &[Answer]) {
         judged += all.len();
         exact += all.iter().filter(|it| it.possible.len() == 1).count();
         for Judged { text, possible } in balanced(all, *quota) {
-            let answer = case.answer(&text, USUAL);
+            let answer = case.answer(&text, usual());
             assert!(
                 answer == Answer::Undecided || possible.contains(&answer),
                 "the checker answers {answer:?}, and the oracle {possible:?}, for\n{text}\n{case}"
@@ -139,9 +139,9 @@ fn the_oracle_agrees_on_mutants() {
 #[test]
 fn no_answer_depends_on_symmetry_threads_or_the_names_of_servers() {
     let variations = [
-        Options { symmetry: false, ..USUAL },
-        Options { threads: 2, ..USUAL },
-        Options { threads: 2, strategy: Strategy::Stateright(Bfs), ..USUAL },
+        Options { symmetry: false, ..usual() },
+        Options { threads: 2, ..usual() },
+        Options { threads: 2, strategy: Some(Strategy::Bfs), ..usual() },
     ];
     // These configurations treat n1 and n2 alike.
     let cases = [(one_term().mutant("LV-01"), 3), (three_servers(), 2)];
@@ -150,13 +150,17 @@ fn no_answer_depends_on_symmetry_threads_or_the_names_of_servers() {
     let mut renamed = 0;
     for (seed, (case, quota)) in (600..).zip(cases) {
         for Judged { text, .. } in balanced(case.judged_properties(seed, quota), quota) {
-            let usual = case.answer(&text, USUAL);
-            for options in variations {
-                assert_eq!(case.answer(&text, options), usual, "{text}\n{case}\n{options:?}");
+            let expected = case.answer(&text, usual());
+            for (number, options) in variations.iter().cloned().enumerate() {
+                assert_eq!(
+                    case.answer(&text, options),
+                    expected,
+                    "{text}\n{case}\nvariation {number}"
+                );
             }
             let swapped = text.replace("n1", "#").replace("n2", "n1").replace('#', "n2");
             if swapped != text {
-                assert_eq!(case.answer(&swapped, USUAL), usual, "{text}\n{swapped}\n{case}");
+                assert_eq!(case.answer(&swapped, usual()), expected, "{text}\n{swapped}\n{case}");
                 renamed += 1;
             }
         }

@@ -1,13 +1,14 @@
 //! Checks that would hold without testing what the user has asked for.
 
-use raft_checker::check::{Checked, Task, Verdict};
+use raft_checker::check::{Options, Report, Verdict};
+use raft_checker::control::Control;
 use raft_checker::query::Kind::Invariant;
 use raft_checker::query::Query;
 
-use super::{ENGINES, check, config, with_query};
+use super::{ENGINES, check, config, options, with_query};
 
-fn checked(file: &str) -> Checked {
-    check(&Task::new(&config(file)), ENGINES[0])
+fn checked(file: &str) -> Report {
+    check(&config(file), ENGINES[0])
 }
 
 fn joining(changes: u8, members: &str) -> String {
@@ -28,7 +29,7 @@ fn an_action_that_never_takes_effect_makes_a_check_vacuous_with_the_reason() {
         ("servers = 1\nbounds.transfers = 'any'", "another voter"),
     ] {
         for engine in ENGINES {
-            let Checked { report, idle_actions, .. } = check(&Task::new(&config(file)), engine);
+            let Report { summary: report, idle_actions, .. } = check(&config(file), engine);
             assert_eq!(report.verdict, Verdict::Vacuous, "{file} {engine:?}");
             assert!(idle_actions[0].contains(reason), "{idle_actions:?}");
         }
@@ -43,16 +44,16 @@ fn actions_that_take_effect_in_the_search_or_in_the_script_are_not_idle() {
         "servers = 1\nscript = ['n1 election', 'n1 <- client: a', 'n1 <- client: read', 'n1 CRASH']\n\
          bounds = { terms = 1, reads = 1, crashes = 1 }",
     ] {
-        assert_eq!(checked(file).report.verdict, Verdict::Holds, "{file}");
+        assert_eq!(checked(file).summary.verdict, Verdict::Holds, "{file}");
     }
 }
 
 #[test]
 fn the_counts_of_actions_add_up_to_the_local_transitions() {
-    let queried = config("servers = 2\nbounds = { terms = 1, crashes = 1, in_flight = 2 }");
-    let mut task = Task::new(&queried);
-    task.counts_actions = true;
-    let Checked { report, action_counts, .. } = check(&task, ENGINES[1]);
+    let asked = config("servers = 2\nbounds = { terms = 1, crashes = 1, in_flight = 2 }");
+    let options = Options { counts_actions: true, ..options(ENGINES[1]) };
+    let Report { summary: report, action_counts, .. } =
+        raft_checker::check::check(&asked, &options, &Control::default()).unwrap();
     assert_eq!(action_counts.iter().map(|it| it.tried).sum::<u64>(), report.local_transitions);
     let effects = |kind| action_counts.iter().find(|it| it.action == kind).unwrap().took_effect;
     assert!(effects("crash") > 0 && effects("read") == 0);
@@ -90,8 +91,8 @@ fn a_variable_that_cannot_reach_a_value_gets_a_warning() {
         ("i = s last", false),
     ] {
         let text = format!("forall server s, t: forall index i: {premise} implies s term >= 0");
-        let queried = with_query("servers = 2\nbounds.terms = 1", Invariant, &text);
-        let notes = check(&Task::new(&queried), ENGINES[0]).queries.remove(0).notes;
+        let asked = with_query("servers = 2\nbounds.terms = 1", Invariant, &text);
+        let notes = check(&asked, ENGINES[0]).queries.remove(0).notes;
         assert_eq!(notes.iter().any(|it| it.contains("`i` ranges only")), is_warned, "{premise}");
     }
 }
@@ -99,10 +100,10 @@ fn a_variable_that_cannot_reach_a_value_gets_a_warning() {
 #[test]
 fn a_crash_gives_a_spare_no_quorum() {
     let file = "servers = 2\nspares = 1\nbounds = { terms = 1, commands = 0, crashes = 1 }";
-    let queried = with_query(
+    let asked = with_query(
         file,
         Invariant,
         "forall server s: (quorum v of s: v term >= 0) implies s is voter",
     );
-    assert_eq!(check(&Task::new(&queried), ENGINES[0]).report.verdict, Verdict::Holds);
+    assert_eq!(check(&asked, ENGINES[0]).summary.verdict, Verdict::Holds);
 }

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use fastrand::Rng;
-use raft_checker::any_network::Scale;
-use raft_checker::bounded_network::stateright::Strategy::{Bfs, Dfs};
-use raft_checker::check::{Options, Strategy, Task, Verdict, check_task};
-use raft_checker::config::{Engine, Network, QueriedConfig};
+use raft_checker::check::{Options, Verdict, check};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
@@ -30,15 +28,16 @@ const QUERIES: [(Kind, &str); 9] = [
 ];
 
 /// The searches that must agree. Each has the network of the configuration.
-const SEARCHES: [(Engine, Strategy, usize, bool); 4] = [
-    (Engine::Exact, Strategy::Level, 1, true),
-    (Engine::Exact, Strategy::Stateright(Dfs), 2, false),
-    (Engine::Merged, Strategy::Stateright(Bfs), 1, true),
-    (Engine::Automatic, Strategy::Level, 2, true),
+/// The strategies over any network and over a bounded one, the threads, and symmetry reduction.
+const SEARCHES: [(Strategy, Strategy, usize, bool); 4] = [
+    (Strategy::Exact, Strategy::Level, 1, true),
+    (Strategy::Exact, Strategy::Dfs, 2, false),
+    (Strategy::Merged, Strategy::Bfs, 1, true),
+    (Strategy::Automatic, Strategy::Level, 2, true),
 ];
 
 struct Claim {
-    queried: QueriedConfig,
+    asked: BoundedConfig,
     mutant: Option<SharedProtocol>,
 }
 
@@ -48,27 +47,26 @@ impl Claim {
             if random.u8(..4) > 0 { ("queued", "at-once") } else { ("atomic", "separate") };
         let (servers, commands) =
             if kind == Kind::Invariant && random.bool() { (3, 0) } else { (2, 1) };
-        let mut queried = config(&format!(
+        let mut asked = config(&format!(
             "servers = {servers}\ndisk = '{disk}'\napply = '{apply}'\n\
              bounds = {{ terms = 1, commands = {commands}, crashes = 0, heartbeats = 0 }}"
         ));
-        queried.queries.push(Query::parse(kind, query, servers).expect(query));
+        asked.queries.push(Query::parse(kind, query, servers).expect(query));
         let id =
             random.choice(["EL-02", "PE-01", "LV-01", "EL-04"]).filter(|_| random.u8(..3) == 0);
         let mutant = id.map(|id| mutants::all().into_iter().find(|it| it.id == id).expect(id));
-        Claim { queried, mutant: mutant.map(|it| Arc::new(it) as _) }
+        Claim { asked, mutant: mutant.map(|it| Arc::new(it) as _) }
     }
 
     fn verdict(&self, network: Network, crashes: u8, random: &mut Rng) -> Verdict {
-        let (engine, strategy, threads, symmetry) = SEARCHES[random.usize(..SEARCHES.len())];
-        let mut queried = self.queried.clone();
-        (queried.config.network, queried.config.bounds.crashes) = (network, crashes);
-        let mut task = Task::new(&queried);
-        (task.engine, task.mutant, task.skipped) =
-            (engine, self.mutant.clone(), PropertySet::all());
-        let options = Options { strategy, threads, symmetry, network: None };
-        let checked =
-            check_task(&task, options, &Scale::default(), &Control::default(), &mut |_| {});
+        let (over_any, over_bounded, threads, symmetry) = SEARCHES[random.usize(..SEARCHES.len())];
+        let mut asked = self.asked.clone();
+        (asked.network, asked.bounds.crashes) = (network, crashes);
+        let strategy = Some(if network == Network::Any { over_any } else { over_bounded });
+        let (mutant, skipped) = (self.mutant.clone(), PropertySet::all());
+        let options =
+            Options { strategy, threads, symmetry, mutant, skipped, ..Options::default() };
+        let checked = check(&asked, &options, &Control::default());
         let query = checked.unwrap().queries.remove(0);
         assert!(query.verdict != Verdict::Violated || query.run.is_some(), "a violation has a run");
         query.verdict
@@ -95,7 +93,7 @@ fn what_is_violated_stays_violated_with_wider_bounds_and_in_every_search() {
                     assert!(
                         !must_be_violated || verdict == Verdict::Violated,
                         "seed {seed}: {verdict:?} over {network:?} with {crashes} crashes\n{}",
-                        claim.queried.to_toml()
+                        claim.asked.to_toml()
                     );
                     widened += u32::from(must_be_violated);
                     any_was_violated |= verdict == Verdict::Violated;
@@ -110,9 +108,9 @@ fn what_is_violated_stays_violated_with_wider_bounds_and_in_every_search() {
 
 #[test]
 fn a_response_that_two_crashes_prevent_is_missed_with_any_number_of_them() {
-    let mut queried = config("servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 1 }");
-    queried.queries.push(Query::parse(QUERIES[0].0, QUERIES[0].1, 2).unwrap());
-    let (claim, random) = (Claim { queried, mutant: None }, &mut Rng::with_seed(0));
+    let mut asked = config("servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 1 }");
+    asked.queries.push(Query::parse(QUERIES[0].0, QUERIES[0].1, 2).unwrap());
+    let (claim, random) = (Claim { asked, mutant: None }, &mut Rng::with_seed(0));
     let verdicts = [1, 2, ANY].map(|crashes| claim.verdict(Network::Any, crashes, random));
     assert_eq!(verdicts, [Verdict::Holds, Verdict::Violated, Verdict::Violated]);
 }

@@ -1,26 +1,22 @@
 //! Liveness properties of the user.
 
-use std::sync::Arc;
-
-use raft_checker::check::{QueryReport, Task, Verdict};
-use raft_checker::evidence::mutants;
+use raft_checker::check::{QueryReport, Verdict};
 use raft_checker::node_properties::fair_runs::Answer;
 use raft_checker::query::Kind::Liveness;
 use raft_checker::query::Query;
 use raft_checker::runs::corpus::Counterexample;
 use raft_checker::runs::trace_file;
 use raft_core::Paper;
-use raft_view::properties::PropertySet;
 
-use super::{ENGINES, check, with_query};
+use super::{ENGINES, check, check_mutant, with_query};
 
 const ALL_APPLY: &str =
     "eventually forall server s: forall index i: committed i implies s applied i";
 const TWO: &str = "servers = 2\nbounds = { terms = 2, crashes = 1 }";
 
 fn result(file: &str, text: &str) -> QueryReport {
-    let mut checked = check(&Task::new(&with_query(file, Liveness, text)), ENGINES[0]);
-    assert_eq!(checked.report.verdict, checked.queries[0].verdict, "{text}");
+    let mut checked = check(&with_query(file, Liveness, text), ENGINES[0]);
+    assert_eq!(checked.summary.verdict, checked.queries[0].verdict, "{text}");
     checked.queries.remove(0)
 }
 
@@ -35,7 +31,7 @@ fn every_engine_agrees_on_true_and_false_properties() {
         ("forall server s: s campaigns leads to s leads", Verdict::Violated),
     ] {
         for engine in ENGINES {
-            let checked = check(&Task::new(&with_query(TWO, Liveness, text)), engine);
+            let checked = check(&with_query(TWO, Liveness, text), engine);
             let found = &checked.queries[0];
             assert_eq!(
                 (found.verdict, found.run.is_some()),
@@ -47,11 +43,9 @@ fn every_engine_agrees_on_true_and_false_properties() {
 }
 
 fn with_mutant(file: &str, text: &str, id: &str) -> Answer {
-    let queried = with_query(file, Liveness, text);
-    let mut task = Task::new(&queried);
-    task.skipped = PropertySet::all();
-    task.mutant = Some(Arc::new(mutants::all().into_iter().find(|it| it.id == id).unwrap()));
-    check(&task, ENGINES[0]).queries.remove(0).liveness.unwrap().answer
+    let asked = with_query(file, Liveness, text);
+
+    check_mutant(&asked, id, ENGINES[0]).queries.remove(0).liveness.unwrap().answer
 }
 
 fn answer(file: &str, text: &str) -> Answer {
@@ -151,7 +145,10 @@ fn a_query_that_compares_terms_with_indexes_is_undecided_if_terms_keep_growing()
     let file = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1 }";
     let found = result(file, "eventually exists server s: s leads and s term >= s last");
     assert_eq!(found.verdict, Verdict::Incomplete);
-    assert!(found.liveness.unwrap().reason.unwrap().contains("grow without bound"));
+    assert_eq!(
+        found.liveness.unwrap().reason,
+        Some(raft_view::verdict::Incomplete::FairRunsUnbounded)
+    );
 }
 
 #[test]

@@ -11,37 +11,49 @@ mod unreduced;
 mod verdicts;
 
 use std::path::Path;
+use std::sync::Arc;
 
-use raft_checker::any_network::Scale;
-use raft_checker::bounded_network::stateright::Strategy::{Bfs, Dfs};
-use raft_checker::check::{Checked, Options, Strategy, Task, check_task};
-use raft_checker::config::{Network, QueriedConfig};
+use raft_checker::check::{self, Options, Report};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::control::Control;
+use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
+use raft_view::properties::PropertySet;
 
-type Engine = (Network, Strategy);
+type Search = (Network, Strategy);
 
-const ENGINES: [Engine; 4] = [
-    (Network::Any, Strategy::Level),
-    (Network::Bounded, Strategy::Stateright(Dfs)),
-    (Network::Bounded, Strategy::Stateright(Bfs)),
+const ENGINES: [Search; 4] = [
+    (Network::Any, Strategy::Exact),
+    (Network::Bounded, Strategy::Dfs),
+    (Network::Bounded, Strategy::Bfs),
     (Network::Bounded, Strategy::Level),
 ];
 
 /// Reads a configuration. To keep the searches small, it has no crashes unless it says so.
-pub(crate) fn config(file: &str) -> QueriedConfig {
-    let mut queried = QueriedConfig::parse(Path::new("test.toml"), file).unwrap();
-    queried.default_crashes_for(Network::Bounded);
-    queried
+pub(crate) fn config(file: &str) -> BoundedConfig {
+    let mut asked = BoundedConfig::parse(Path::new("test.toml"), file).unwrap();
+    asked.default_crashes_for(Network::Bounded);
+    asked
 }
 
-pub(crate) fn with_query(file: &str, kind: Kind, text: &str) -> QueriedConfig {
+pub(crate) fn with_query(file: &str, kind: Kind, text: &str) -> BoundedConfig {
     let mut it = config(file);
-    it.queries.push(Query::parse(kind, text, it.config.settings.servers).expect(text));
+    it.queries.push(Query::parse(kind, text, it.settings.servers).expect(text));
     it
 }
 
-fn check(task: &Task<'_>, (network, strategy): Engine) -> Checked {
-    let options = Options { strategy, threads: 1, symmetry: true, network: Some(network) };
-    check_task(task, options, &Scale::default(), &Control::default(), &mut |_| {}).unwrap()
+fn options((network, strategy): Search) -> Options<'static> {
+    Options { strategy: Some(strategy), network: Some(network), ..Options::default() }
+}
+
+fn check(config: &BoundedConfig, search: Search) -> Report {
+    check::check(config, &options(search), &Control::default()).unwrap()
+}
+
+/// Checks only the queries, on a mutant.
+fn check_mutant(config: &BoundedConfig, id: &str, search: Search) -> Report {
+    let mutant = mutants::all().into_iter().find(|it| it.id == id).expect(id);
+    let (mutant, skipped) = (Some(Arc::new(mutant) as _), PropertySet::all());
+    let options = Options { mutant, skipped, ..options(search) };
+    check::check(config, &options, &Control::default()).unwrap()
 }

@@ -1,21 +1,18 @@
 //! The library of public invariants in `specs/invariants`.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_checker::check::{Task, Verdict};
-use raft_checker::config::{Catalog, QueriedConfig};
-use raft_checker::evidence::mutants;
+use raft_checker::check::Verdict;
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::runs::corpus::{self, Counterexample};
 use raft_core::Paper;
 use raft_testing::repository;
-use raft_view::properties::PropertySet;
 
-use super::{ENGINES, check};
+use super::{ENGINES, check, check_mutant};
 
-fn true_ones() -> Vec<QueriedConfig> {
-    Catalog::read(&repository("specs/invariants")).unwrap().all_with_queries()
+fn true_ones() -> Vec<BoundedConfig> {
+    Catalog::read(&repository("specs/invariants")).unwrap().all().to_vec()
 }
 
 /// Returns the last cell of the invariant's row on the page.
@@ -32,11 +29,12 @@ fn each_true_invariant_fails_with_the_mutant_that_the_page_names() {
     for file in true_ones() {
         for query in &file.queries {
             let Some(id) = mutant_of(query.name.as_ref().unwrap()) else { continue };
-            let mut task = Task::new(&file);
-            (task.queries, task.skipped) = (std::slice::from_ref(query), PropertySet::all());
-            task.mutant =
-                Some(Arc::new(mutants::all().into_iter().find(|it| it.id == id).expect(&id)));
-            assert!(check(&task, ENGINES[0]).queries[0].run.is_some(), "{id}: {}", query.text);
+            let alone = BoundedConfig { queries: vec![query.clone()], ..file.clone() };
+            assert!(
+                check_mutant(&alone, &id, ENGINES[0]).queries[0].run.is_some(),
+                "{id}: {}",
+                query.text
+            );
         }
     }
 }
@@ -45,7 +43,7 @@ fn each_true_invariant_fails_with_the_mutant_that_the_page_names() {
 #[ignore = "sweep: three whole searches"]
 fn each_true_invariant_holds_under_settings_that_exercise_it() {
     for file in true_ones() {
-        for report in check(&Task::new(&file), ENGINES[0]).queries {
+        for report in check(&file, ENGINES[0]).queries {
             assert_eq!(
                 (report.verdict, &report.notes[..]),
                 (Verdict::Holds, &[][..]),
@@ -58,7 +56,7 @@ fn each_true_invariant_holds_under_settings_that_exercise_it() {
 #[test]
 fn each_false_invariant_has_a_counterexample_that_violates_it() {
     for folder in ["specs/invariants/false", "specs/invariants/deep"].map(repository) {
-        let files = Catalog::read(&folder).unwrap().all_with_queries();
+        let files = Catalog::read(&folder).unwrap().all().to_vec();
         let traces: Vec<PathBuf> = corpus::paths(&folder).unwrap();
         for (file, trace) in files.iter().zip_eq(traces) {
             let recurrence = Counterexample::read(&trace).unwrap().recurrence(&Paper);

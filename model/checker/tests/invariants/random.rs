@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
-use raft_checker::check::{QueryReport, Task, Verdict};
+use raft_checker::check::{QueryReport, Verdict};
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::Network;
@@ -200,7 +200,7 @@ fn predicates(old: f64) -> impl Strategy<Value = Predicate> {
 
 /// Returns the texts of random predicates that are true in the initial state of a configuration.
 pub(crate) fn predicate_texts(file: &str, old: f64, seed: u64) -> impl Iterator<Item = String> {
-    let start = Cluster::boot(&config(file).config.settings, &Paper).servers;
+    let start = Cluster::boot(&config(file).settings, &Paper).servers;
     let start = start.iter().map(|it| Seen::of(it, start.len())).collect_vec();
     let (ids, strategy) = ((0..start.len()).collect_vec(), predicates(old));
     let mut runner =
@@ -224,7 +224,7 @@ impl Graph {
                 states.len() - 1
             })
         };
-        let steps = unreduced::steps(&config(file).config, network);
+        let steps = unreduced::steps(&config(file), network);
         let steps = steps.into_iter().map(|step| step.map(&mut place)).collect();
         Graph(states, steps)
     }
@@ -255,7 +255,7 @@ fn compare(servers: usize, settings: &str, bounds: &str) {
     let mut runner =
         TestRunner::new(Config { cases, rng_seed, failure_persistence: None, ..Config::default() });
     let (ids, outcomes) = ((0..servers).collect_vec(), Mutex::new(HashSet::new()));
-    let start = Cluster::boot(&config(&file).config.settings, &Paper);
+    let start = Cluster::boot(&config(&file).settings, &Paper);
     let start = start.servers.iter().map(|it| Seen::of(it, servers)).collect_vec();
     let agrees = |(predicate, bounded): (Predicate, usize)| {
         // One that is false in the initial state would test no reduction.
@@ -267,9 +267,9 @@ fn compare(servers: usize, settings: &str, bounds: &str) {
         let text = predicate.text(&["n1", "n2", "n3"][..servers]);
         for (engine, graph) in [ENGINES[0], ENGINES[bounded]].into_iter().zip(&graphs) {
             let is_violated = !graph.satisfies(&predicate, &ids);
-            let checked = check(&Task::new(&with_query(&file, Kind::Invariant, &text)), engine);
+            let checked = check(&with_query(&file, Kind::Invariant, &text), engine);
             let found =
-                [checked.report.verdict == Verdict::Violated, checked.queries[0].run.is_some()];
+                [checked.summary.verdict == Verdict::Violated, checked.queries[0].run.is_some()];
             prop_assert_eq!(found, [is_violated; 2], "{} in {:?}", text, engine);
             prop_assert_eq!(untypable(&checked.queries[0]), None, "{}", text);
             outcomes.lock().unwrap().insert(is_violated);

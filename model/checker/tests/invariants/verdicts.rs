@@ -1,13 +1,9 @@
 //! The verdicts on chosen predicates.
 
-use std::sync::Arc;
-
-use raft_checker::check::{QueryReport, Task, Verdict};
-use raft_checker::evidence::mutants;
+use raft_checker::check::{QueryReport, Verdict};
 use raft_checker::query::Kind::{self, Invariant, Reachable};
-use raft_view::properties::PropertySet;
 
-use super::{ENGINES, check, config, with_query};
+use super::{ENGINES, check, check_mutant, config, with_query};
 
 const ELECTION_SAFETY: &str =
     "forall server s, t: s leads and t leads and s term = t term implies s = t";
@@ -15,18 +11,18 @@ const LOG_MATCHING: &str = "forall server s, t: forall index i: s term at i = t 
 const MATCH_WITHIN_LOG: &str = "forall server s, t: s leads implies s match t <= s last";
 
 fn result(file: &str, kind: Kind, text: &str) -> QueryReport {
-    let mut checked = check(&Task::new(&with_query(file, kind, text)), ENGINES[0]);
-    assert_eq!(checked.report.verdict, checked.queries[0].verdict, "{text}");
+    let mut checked = check(&with_query(file, kind, text), ENGINES[0]);
+    assert_eq!(checked.summary.verdict, checked.queries[0].verdict, "{text}");
     checked.queries.remove(0)
 }
 
 #[test]
 fn the_invariants_of_the_manual_hold_and_keep_every_reduction() {
     let file = "servers = 2\nbounds.crashes = 'any'";
-    let states = check(&Task::new(&config(file)), ENGINES[0]).report.states_hash;
+    let states = check(&config(file), ENGINES[0]).summary.states_hash;
     for text in [ELECTION_SAFETY, LOG_MATCHING, MATCH_WITHIN_LOG] {
         assert!(include_str!("../../../../docs/query-language.md").contains(text), "{text}");
-        let report = check(&Task::new(&with_query(file, Invariant, text)), ENGINES[0]).report;
+        let report = check(&with_query(file, Invariant, text), ENGINES[0]).summary;
         assert_eq!((report.verdict, &report.states_hash), (Verdict::Holds, &states), "{text}");
     }
 }
@@ -34,24 +30,22 @@ fn the_invariants_of_the_manual_hold_and_keep_every_reduction() {
 #[test]
 fn mutants_violate_election_safety_and_log_matching() {
     for (id, text) in [("EL-02", ELECTION_SAFETY), ("RE-03", LOG_MATCHING)] {
-        let queried = with_query("servers = 3", Invariant, text);
-        let mut task = Task::new(&queried);
-        task.skipped = PropertySet::all();
-        task.mutant = Some(Arc::new(mutants::all().into_iter().find(|it| it.id == id).unwrap()));
-        assert!(check(&task, ENGINES[0]).queries[0].run.is_some(), "{id}");
+        let asked = with_query("servers = 3", Invariant, text);
+
+        assert!(check_mutant(&asked, id, ENGINES[0]).queries[0].run.is_some(), "{id}");
     }
 }
 
 #[test]
 fn an_asymmetric_invariant_and_its_mirror_image_are_violated_in_every_engine() {
     for (engine, [a, b]) in itertools::iproduct!(ENGINES, [["n1", "n2"], ["n2", "n1"]]) {
-        let queried = with_query("servers = 3", Invariant, &format!("{a} commit <= {b} commit"));
-        let checked = check(&Task::new(&queried), engine);
+        let asked = with_query("servers = 3", Invariant, &format!("{a} commit <= {b} commit"));
+        let checked = check(&asked, engine);
         assert_eq!(
             checked.queries[0].values,
             [format!("{a} commit = 1"), format!("{b} commit = 0")]
         );
-        assert_eq!((checked.report.symmetry, checked.lost_reductions.len()), (None, 1));
+        assert_eq!((checked.summary.symmetry, checked.lost_reductions.len()), (None, 1));
     }
 }
 
@@ -59,7 +53,7 @@ fn an_asymmetric_invariant_and_its_mirror_image_are_violated_in_every_engine() {
 fn the_initial_state_counts_in_every_engine() {
     for engine in ENGINES {
         for (kind, text) in [(Invariant, "anybody term > 0"), (Reachable, "everybody term = 0")] {
-            let checked = check(&Task::new(&with_query("servers = 1", kind, text)), engine);
+            let checked = check(&with_query("servers = 1", kind, text), engine);
             assert_eq!(
                 checked.queries[0].run.as_ref().map(|it| it.actions.len()),
                 Some(0),
@@ -128,9 +122,8 @@ fn each_feature_is_reachable_only_with_its_setting() {
 
 #[test]
 fn an_invariant_does_not_hold_if_another_has_ended_the_search() {
-    let queried = config("invariants = ['everybody commit < 2', 'everybody term = 0']");
-    let verdicts: Vec<_> =
-        check(&Task::new(&queried), ENGINES[0]).queries.iter().map(|it| it.verdict).collect();
+    let asked = config("invariants = ['everybody commit < 2', 'everybody term = 0']");
+    let verdicts: Vec<_> = check(&asked, ENGINES[0]).queries.iter().map(|it| it.verdict).collect();
     assert_eq!(verdicts, [Verdict::Incomplete, Verdict::Violated]);
 }
 
@@ -139,10 +132,10 @@ fn a_state_within_the_script_violates_an_invariant_in_every_engine() {
     let file = "servers = 2\nscript = ['n1 election timeout', 'n2 <- n1 vote?', 'n1 <- n2 vote']\nbounds.terms = 1";
     let texts = [("not n1 campaigns", 1), ("n1 term > 0", 0), ("n2 term = old n2 term", 2)];
     for (engine, (text, step)) in itertools::iproduct!(ENGINES, texts) {
-        let checked = check(&Task::new(&with_query(file, Invariant, text)), engine);
+        let checked = check(&with_query(file, Invariant, text), engine);
         let steps = checked.queries[0].run.as_ref().map(|it| it.actions.len());
         assert_eq!(
-            (checked.report.verdict, steps),
+            (checked.summary.verdict, steps),
             (Verdict::Violated, Some(step)),
             "{text} {engine:?}"
         );
@@ -209,11 +202,11 @@ fn a_mutant_is_idle_only_under_settings_that_hide_its_bug() {
         let file = format!(
             "servers = 2\ndisk = '{disk}'\nbounds = {{ terms = 1, commands = 0, crashes = 1 }}"
         );
-        let queried = with_query(&file, Invariant, "everybody term <= 1");
-        let mut task = Task::new(&queried);
-        task.skipped = PropertySet::all();
-        task.mutant =
-            Some(Arc::new(mutants::all().into_iter().find(|it| it.id == "PE-04").unwrap()));
-        assert_eq!(check(&task, engine).is_mutant_idle, is_idle, "{disk} {engine:?}");
+        let asked = with_query(&file, Invariant, "everybody term <= 1");
+        assert_eq!(
+            check_mutant(&asked, "PE-04", engine).is_mutant_idle,
+            is_idle,
+            "{disk} {engine:?}"
+        );
     }
 }

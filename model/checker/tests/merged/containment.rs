@@ -1,13 +1,12 @@
 //! Every state of the exact search lies in a cell, and the cells have all its witnesses.
 
+use std::sync::OnceLock;
 use std::sync::{Arc, Mutex};
 
 use itertools::{Itertools as _, iproduct};
-use raft_checker::any_network::Scale;
-use raft_checker::check::{self, check_task};
+use raft_checker::check;
 use raft_checker::cluster::server::Server;
-use raft_checker::config::Engine;
-use raft_checker::control::Control;
+use raft_checker::config::Strategy;
 use raft_checker::search::bounded_cluster::{BoundedCluster, ViewedServer};
 use raft_checker::search::merged::Detail;
 use raft_explore::merged::{Cell, Options};
@@ -16,8 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::samples::{Reached, SAMPLES, Tuple, hash};
 use super::{
-    CHECK, WITNESSES_OF_CELLS, built_in, cluster, is_by_cells, mutant, mutated_cluster, search,
-    task,
+    WITNESSES_OF_CELLS, built_in, cluster, is_by_cells, mutant, mutated_cluster, search, tiny,
 };
 use crate::invariants::config;
 
@@ -117,18 +115,26 @@ fn the_cells_have_every_server_state_beyond_a_violation() {
         ("RE-01", "terms = 1, commands = 1"),
         ("PE-01", "terms = 1, commands = 0, crashes = 1"),
     ] {
-        let queried = config(&format!("servers = 2\nbounds = {{ {bounds} }}"));
-        let [exact, merged] = [Engine::Exact, Engine::Merged].map(|engine| {
-            let (mut task, mut states) = (task(&queried, engine), FxHashSet::<Server>::default());
-            task.skipped = PropertySet::all();
-            task.mutant = Some(Arc::new(mutant(id)));
-            let (options, control) =
-                (check::Options { symmetry: false, ..CHECK }, Control::default());
-            let checked = check_task(&task, options, &Scale::default(), &control, &mut |steps| {
-                states.extend(steps.map(|(server, _)| server.clone()));
-            });
-            assert_eq!(is_by_cells(&checked.unwrap()), engine == Engine::Merged, "{id}");
-            states
+        let asked = config(&format!("servers = 2\nbounds = {{ {bounds} }}"));
+        let [exact, merged] = [Strategy::Exact, Strategy::Merged].map(|engine| {
+            let states = OnceLock::<FxHashSet<Server>>::new();
+            let note = |steps: &[(&Server, _)]| {
+                states.get_or_init(|| steps.iter().map(|it| it.0.clone()).collect());
+            };
+            let options = check::Options {
+                skipped: PropertySet::all(),
+                mutant: Some(Arc::new(mutant(id))),
+                symmetry: false,
+                on_transitions: Some(&note),
+                ..tiny(engine)
+            };
+            assert_eq!(
+                is_by_cells(&super::checked(&asked, &options)),
+                engine == Strategy::Merged,
+                "{id}"
+            );
+            drop(options);
+            states.into_inner().unwrap()
         });
         assert!(!exact.is_empty() && exact.is_subset(&merged), "{id}");
     }

@@ -1,13 +1,12 @@
 //! Which engine runs, and how a suspicion of the merged search becomes a verdict.
 
-use raft_checker::any_network::Scale;
-use raft_checker::check::{Checked, Task, Verdict, check_task};
-use raft_checker::config::Engine;
+use raft_checker::check::{Report, Verdict, check};
+use raft_checker::config::Strategy;
 use raft_checker::control::{Control, StopReason};
 use raft_checker::query::Kind;
 use raft_view::properties::Property;
 
-use super::{CHECK, checked, is_by_cells, task};
+use super::{checked, is_by_cells, tiny};
 use crate::invariants::{config, with_query};
 
 const SMALL: &str = "servers = 2\nbounds = { terms = 2, commands = 0 }";
@@ -18,11 +17,10 @@ const BOTH_DOWN: &str = "n1 is down and n2 is down";
 
 #[test]
 fn a_small_search_stays_exact() {
-    let queried = config(SMALL);
-    let [exact, automatic] = [Engine::Exact, Engine::Automatic].map(|engine| {
-        let mut task = Task::new(&queried);
-        task.engine = engine;
-        let Checked { report, merged, .. } = checked(&task);
+    let asked = config(SMALL);
+    let [exact, automatic] = [Strategy::Exact, Strategy::Automatic].map(|engine| {
+        let options = super::over_any_network(engine);
+        let Report { summary: report, merged, .. } = checked(&asked, &options);
         assert!(merged.is_none() && report.states_hash.is_some());
         (report.verdict, report.distinct_states, report.transitions, report.states_hash)
     });
@@ -31,7 +29,8 @@ fn a_small_search_stays_exact() {
 
 #[test]
 fn a_larger_search_switches_and_says_so() {
-    let Checked { report, merged, .. } = checked(&task(&config(SMALL), Engine::Automatic));
+    let Report { summary: report, merged, .. } =
+        checked(&config(SMALL), &tiny(Strategy::Automatic));
     let merged = merged.unwrap();
     assert_eq!((report.verdict, report.states_hash), (Verdict::Holds, None));
     assert_eq!((merged.switched_after, merged.counts_cells), (Some(10), true));
@@ -40,8 +39,8 @@ fn a_larger_search_switches_and_says_so() {
 
 #[test]
 fn the_counts_after_a_switch_are_those_of_the_merged_search_alone() {
-    let [automatic, merged] = [Engine::Automatic, Engine::Merged].map(|engine| {
-        let report = checked(&task(&config(SMALL), engine)).report;
+    let [automatic, merged] = [Strategy::Automatic, Strategy::Merged].map(|engine| {
+        let report = checked(&config(SMALL), &tiny(engine)).summary;
         (report.distinct_states, report.transitions, report.local_transitions)
     });
     assert_eq!(automatic, merged);
@@ -49,8 +48,8 @@ fn the_counts_after_a_switch_are_those_of_the_merged_search_alone() {
 
 #[test]
 fn the_finer_key_clears_a_false_alarm() {
-    let queried = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
-    let Checked { report, merged, .. } = checked(&task(&queried, Engine::Merged));
+    let asked = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
+    let Report { summary: report, merged, .. } = checked(&asked, &tiny(Strategy::Merged));
     let merged = merged.unwrap();
     assert_eq!(report.verdict, Verdict::Holds);
     assert!(merged.is_refined && merged.counts_cells && merged.suspicion.is_none(), "{merged:?}");
@@ -62,9 +61,9 @@ fn a_situation_that_only_a_cell_has_is_no_witness() {
         (Kind::Reachable, BOTH_DOWN.to_owned()),
         (Kind::Invariant, format!("{BOTH_DOWN} implies n1 commit <= n1 last")),
     ] {
-        let found = checked(&task(&with_query(ONE_CRASH, kind, &text), Engine::Merged));
+        let found = checked(&with_query(ONE_CRASH, kind, &text), &tiny(Strategy::Merged));
         assert_eq!(
-            [found.report.verdict, found.queries[0].verdict],
+            [found.summary.verdict, found.queries[0].verdict],
             [Verdict::Vacuous; 2],
             "{text}"
         );
@@ -73,12 +72,12 @@ fn a_situation_that_only_a_cell_has_is_no_witness() {
 
 #[test]
 fn the_exact_search_decides_a_suspicion_that_no_random_run_confirms() {
-    let queried = with_query(SMALL, Kind::Reachable, "n1 commit = 2");
-    let mut task = task(&queried, Engine::Merged);
-    task.max_random_steps = 0;
-    let found = checked(&task);
+    let asked = with_query(SMALL, Kind::Reachable, "n1 commit = 2");
+    let mut options = tiny(Strategy::Merged);
+    options.max_random_steps = 0;
+    let found = checked(&asked, &options);
     assert!(found.merged.is_some() && !is_by_cells(&found));
-    assert!(found.report.verdict == Verdict::Holds && found.queries[0].run.is_some());
+    assert!(found.summary.verdict == Verdict::Holds && found.queries[0].run.is_some());
 }
 
 #[test]
@@ -88,20 +87,20 @@ fn an_idle_action_is_reported_as_by_the_exact_search() {
         "servers = 2\nspares = 1\nbounds = { terms = 1, commands = 0, members = [{ voters = [1, 2] }] }",
     ] {
         let [exact, merged] =
-            [Engine::Exact, Engine::Merged].map(|it| checked(&task(&config(file), it)));
+            [Strategy::Exact, Strategy::Merged].map(|it| checked(&config(file), &tiny(it)));
         assert!(is_by_cells(&merged), "{file}");
-        assert_eq!(merged.report.verdict, Verdict::Vacuous, "{file}");
+        assert_eq!(merged.summary.verdict, Verdict::Vacuous, "{file}");
         assert_eq!(merged.idle_actions, exact.idle_actions, "{file}");
     }
 }
 
 #[test]
 fn the_properties_that_need_schedules_are_named_as_unchecked() {
-    let queried = config(
+    let asked = config(
         "servers = 2\nstability = { pre_vote = true, check_quorum = true }\n\
          bounds = { terms = 2, commands = 0, transfers = 1 }",
     );
-    let Checked { report, merged, .. } = checked(&task(&queried, Engine::Merged));
+    let Report { summary: report, merged, .. } = checked(&asked, &tiny(Strategy::Merged));
     let merged = merged.unwrap();
     assert_eq!((report.verdict, merged.unchecked.len()), (Verdict::Holds, 3));
     for property in [Property::Undisturbed, Property::NoCaptiveLeader, Property::TransferEnds] {
@@ -118,10 +117,10 @@ fn a_check_that_needs_whole_states_keeps_the_exact_engine() {
         "liveness = ['eventually anybody leads']",
         "properties = ['undisturbed']\nstability.pre_vote = true",
     ] {
-        let queried =
+        let asked =
             config(&format!("servers = 2\n{demand}\nbounds = {{ terms = 1, commands = 0 }}"));
-        for engine in [Engine::Merged, Engine::Automatic] {
-            let Checked { report, merged, .. } = checked(&task(&queried, engine));
+        for engine in [Strategy::Merged, Strategy::Automatic] {
+            let Report { summary: report, merged, .. } = checked(&asked, &tiny(engine));
             assert!(merged.is_none() && report.states_hash.is_some(), "{demand} {engine:?}");
         }
     }
@@ -129,13 +128,11 @@ fn a_check_that_needs_whole_states_keeps_the_exact_engine() {
 
 #[test]
 fn a_stopped_search_is_incomplete() {
-    let (queried, control) =
-        (with_query(SMALL, Kind::Invariant, "n1 term <= 2"), Control::default());
+    let (asked, control) = (with_query(SMALL, Kind::Invariant, "n1 term <= 2"), Control::default());
     control.stop(StopReason::TimeLimit);
-    for engine in [Engine::Merged, Engine::Automatic] {
-        let task = task(&queried, engine);
-        let found = check_task(&task, CHECK, &Scale::default(), &control, &mut |_| {}).unwrap();
-        assert_eq!([found.report.verdict, found.queries[0].verdict], [Verdict::Incomplete; 2]);
-        assert_eq!(found.report.incomplete_because, Some(StopReason::TimeLimit.sentence()));
+    for engine in [Strategy::Merged, Strategy::Automatic] {
+        let found = check(&asked, &tiny(engine), &control).unwrap();
+        assert_eq!([found.summary.verdict, found.queries[0].verdict], [Verdict::Incomplete; 2]);
+        assert_eq!(found.summary.stop_reason(), Some(StopReason::TimeLimit));
     }
 }

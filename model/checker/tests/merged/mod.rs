@@ -18,9 +18,8 @@ mod mutants;
 mod queries;
 mod samples;
 
-use raft_checker::any_network::Scale;
-use raft_checker::check::{self, Checked, Strategy, Task, check_task};
-use raft_checker::config::{BoundedConfig, Catalog, Engine, Network, QueriedConfig};
+use raft_checker::check::{self, Report};
+use raft_checker::config::{BoundedConfig, Catalog, Network, Strategy};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants::{Mutant, all as all_mutants};
 use raft_checker::search::bounded_cluster::BoundedCluster;
@@ -30,13 +29,6 @@ use raft_explore::merged::{Look, Options, Outcome};
 use raft_view::properties::Witness;
 
 const ONE_THREAD: Options = Options { threads: 1, symmetry: true };
-
-const CHECK: check::Options = check::Options {
-    strategy: Strategy::Level,
-    threads: 1,
-    symmetry: true,
-    network: Some(Network::Any),
-};
 
 /// The witnesses that cells must show. `AppliedEverywhere` reads all servers at once, so the features do not cover it.
 const WITNESSES_OF_CELLS: u64 = !Witness::AppliedEverywhere.bit();
@@ -69,18 +61,24 @@ fn search(
     merged::search(cluster, &partition, options, &Control::default(), look).outcome
 }
 
-/// Returns a task whose limits suit tiny configurations.
-fn task(queried: &QueriedConfig, engine: Engine) -> Task<'_> {
-    let mut task = Task::new(queried);
-    (task.engine, task.max_exact_states, task.max_random_steps) = (engine, 10, 25_000);
-    task
+/// Returns options whose limits suit tiny configurations.
+fn tiny(strategy: Strategy) -> check::Options<'static> {
+    check::Options { max_exact_states: 10, max_random_steps: 25_000, ..over_any_network(strategy) }
 }
 
-fn checked(task: &Task<'_>) -> Checked {
-    check_task(task, CHECK, &Scale::default(), &Control::default(), &mut |_| {}).unwrap()
+fn over_any_network(strategy: Strategy) -> check::Options<'static> {
+    check::Options {
+        strategy: Some(strategy),
+        network: Some(Network::Any),
+        ..check::Options::default()
+    }
+}
+
+fn checked(config: &BoundedConfig, options: &check::Options<'_>) -> Report {
+    check::check(config, options, &Control::default()).unwrap()
 }
 
 /// Returns whether the merged search gave the verdict, without a fallback to the exact search.
-fn is_by_cells(checked: &Checked) -> bool {
+fn is_by_cells(checked: &Report) -> bool {
     checked.merged.as_ref().is_some_and(|it| it.counts_cells)
 }

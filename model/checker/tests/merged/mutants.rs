@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_checker::check::{Task, Verdict};
-use raft_checker::config::{BoundedConfig, Catalog, Engine, QueriedConfig};
+use raft_checker::check::Verdict;
+use raft_checker::config::{BoundedConfig, Catalog, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::runs::replay::Replay;
 use raft_checker::search::merged::Detail;
@@ -57,15 +57,13 @@ fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
 
 fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>) {
     for (mutant, config) in kills {
-        let mut queried = QueriedConfig::named(&config.name);
-        queried.config = config;
-        let mut task = Task::new(&queried);
-        (task.engine, task.skipped) = (Engine::Merged, WITH_FUTURES.into_iter().collect());
-        task.mutant = Some(Arc::new(mutant.clone()));
-        let (checked, id) = (checked(&task), &mutant.id);
+        let mut options = super::over_any_network(Strategy::Merged);
+        options.skipped = WITH_FUTURES.into_iter().collect();
+        options.mutant = Some(Arc::new(mutant.clone()));
+        let (checked, id) = (checked(&config, &options), &mutant.id);
         assert!(checked.merged.is_some(), "{id} got the exact search");
-        assert_eq!(checked.report.verdict, Verdict::Violated, "{id}");
-        let trace = checked.report.violation.expect(id).trace;
+        assert_eq!(checked.summary.verdict, Verdict::Violated, "{id}");
+        let trace = checked.summary.violation.expect(id).trace;
         let replay = Replay::run_of_mutant(&mutant, &trace.settings, &trace.actions).expect(id);
         let is_unsafe = |property: Property| !WITH_FUTURES.contains(&property);
         assert!(replay.steps.iter().any(|it| it.broken.iter().any(is_unsafe)), "{id}");

@@ -1,14 +1,14 @@
 //! Random invariants, action properties and reachability queries get the exact search's verdict.
 
 use fastrand::Rng;
-use raft_checker::check::{Checked, Verdict};
-use raft_checker::config::{Engine, QueriedConfig};
+use raft_checker::check::{Report, Verdict};
+use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::query::Kind;
 use raft_checker::runs::replay::Replay;
 use raft_core::Paper;
 use raft_testing::{at_night, size};
 
-use super::{checked, is_by_cells, task};
+use super::{checked, is_by_cells, tiny};
 use crate::invariants::random::predicate_texts;
 use crate::invariants::with_query;
 
@@ -48,9 +48,9 @@ fn queries(file: &str, situations: &[&str]) -> Vec<(Kind, String)> {
     queries
 }
 
-fn assert_same_verdict(found: &Checked, exact: &Checked, about: &str) {
+fn assert_same_verdict(found: &Report, exact: &Report, about: &str) {
     let verdicts =
-        |it: &Checked| (it.report.verdict, it.queries[0].verdict, it.queries[0].run.is_some());
+        |it: &Report| (it.summary.verdict, it.queries[0].verdict, it.queries[0].run.is_some());
     assert_eq!(verdicts(found), verdicts(exact), "{about}");
     if let Some(run) = &found.queries[0].run {
         assert!(Replay::run(&run.settings, &run.actions).is_ok(), "{about}");
@@ -60,10 +60,10 @@ fn assert_same_verdict(found: &Checked, exact: &Checked, about: &str) {
 
 /// Random runs and the exact search can both find a violation that the cells have missed. Without them, the
 /// suspicion tells whether the cells have found it.
-fn assert_alarm(queried: &QueriedConfig, about: &str) {
-    let mut task = task(queried, Engine::Merged);
-    (task.max_random_steps, task.max_exact_states) = (0, 0);
-    let Checked { report, merged, .. } = checked(&task);
+fn assert_alarm(asked: &BoundedConfig, about: &str) {
+    let mut options = tiny(Strategy::Merged);
+    (options.max_random_steps, options.max_exact_states) = (0, 0);
+    let Report { summary: report, merged, .. } = checked(asked, &options);
     assert_eq!(report.verdict, Verdict::Violated, "{about}");
     let suspicion = merged.unwrap().suspicion.unwrap_or_default();
     assert!(suspicion.contains("may be violated"), "the suspicion is {suspicion:?} for {about}");
@@ -71,10 +71,10 @@ fn assert_alarm(queried: &QueriedConfig, about: &str) {
 
 #[test]
 fn a_short_violation_that_random_runs_miss_is_found_before_the_finer_key() {
-    let queried = with_query("servers = 2\n", Kind::Invariant, "not (n2 commit = 1)");
-    let mut task = task(&queried, Engine::Merged);
-    task.max_random_steps = 0;
-    let Checked { report, merged, .. } = checked(&task);
+    let asked = with_query("servers = 2\n", Kind::Invariant, "not (n2 commit = 1)");
+    let mut options = tiny(Strategy::Merged);
+    options.max_random_steps = 0;
+    let Report { summary: report, merged, .. } = checked(&asked, &options);
     assert_eq!((report.verdict, merged.unwrap().is_refined), (Verdict::Violated, false));
 }
 
@@ -82,11 +82,11 @@ fn compare(file: &str, situations: &[&str]) {
     let (queries, mut by_cells) = (queries(file, situations), 0);
     for (kind, text) in &queries {
         let (config, about) = (with_query(file, *kind, text), format!("{kind:?} `{text}`"));
-        let [exact, merged, automatic] = [Engine::Exact, Engine::Merged, Engine::Automatic]
-            .map(|it| checked(&task(&config, it)));
+        let [exact, merged, automatic] = [Strategy::Exact, Strategy::Merged, Strategy::Automatic]
+            .map(|it| checked(&config, &tiny(it)));
         assert_same_verdict(&merged, &exact, &about);
         assert_same_verdict(&automatic, &exact, &about);
-        if exact.report.verdict == Verdict::Violated {
+        if exact.summary.verdict == Verdict::Violated {
             assert_alarm(&config, &about);
         }
         by_cells += usize::from(is_by_cells(&merged));

@@ -75,7 +75,7 @@ pub(super) static SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(|| {
     let (wanted, max_states) = at_night(size((1, 5_000), (3, 10_000)), (10, 40_000));
     let of_feature = |feature: Feature| {
         let sample = |file: String| {
-            let config = config(&file).config;
+            let config = config(&file);
             Some(Sample { reached: Reached::of(cluster(&config), max_states)?, file, config })
         };
         let files = (0..MAX_DRAWS).map(|_| draw(feature, &mut rng)).unique();

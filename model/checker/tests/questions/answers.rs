@@ -10,7 +10,7 @@ const ELECTION_ALONE: &str = "lost = [\"AppendEntries\"]";
 fn answers(lines: &str, questions: &[(&str, &str)]) -> Answers {
     let text = election(lines, questions);
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{error}"));
-    ask(&scenario, 1, &Control::default())
+    ask(&scenario, None, 1, &Control::default())
 }
 
 /// Returns the answers' names.
@@ -59,7 +59,7 @@ fn a_server_that_crashes_any_number_of_times_can_be_down() {
     let text = election(ELECTION_ALONE, &[("can n1 is down and n2 is down", "yes")]);
     let text = text.replace("[bounds]\n", "[bounds]\ncrashes = \"any\"\n");
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{error}"));
-    let answers = ask(&scenario, 1, &Control::default());
+    let answers = ask(&scenario, None, 1, &Control::default());
     assert_eq!(names(&answers), ["yes"], "{}", answers.bounds);
 }
 
@@ -106,7 +106,7 @@ fn an_exploration_that_was_stopped_answers_only_what_it_has_seen() {
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{error}"));
     let control = Control::default();
     control.stop(StopReason::Interrupted);
-    let answers = ask(&scenario, 1, &control);
+    let answers = ask(&scenario, None, 1, &control);
     assert_eq!(names(&answers)[1], "none");
     assert_eq!(answers.verdict(), Verdict::Incomplete);
 }
@@ -125,7 +125,7 @@ fn an_entry_above_a_replaced_one_vanishes() {
     ];
     let text = with_servers(lines, servers, &questions).replace("max_term = 1", "max_term = 3");
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{error}"));
-    let answers = ask(&scenario, 1, &Control::default());
+    let answers = ask(&scenario, None, 1, &Control::default());
     assert_eq!(answers.verdict(), Verdict::Answered, "{:?}", names(&answers));
 }
 
@@ -137,6 +137,6 @@ fn a_fate_knows_the_entries_of_the_script() {
     let questions = [("fate of -1 at 1", "vanishes"), ("fate of a1 at 2", "vanishes")];
     let text = election(lines, &questions).replace("max_term = 1", "max_term = 2\nproposals = 1");
     let scenario = parse(&text).unwrap_or_else(|error| panic!("{error}"));
-    let answers = ask(&scenario, 1, &Control::default());
+    let answers = ask(&scenario, None, 1, &Control::default());
     assert_eq!(answers.verdict(), Verdict::Answered, "{:?}", names(&answers));
 }

@@ -9,7 +9,7 @@ use super::{parse, with_servers};
 fn fate_is(n2: &str, fate: &str) {
     let text = with_servers("", ["T1 v1 [-1 x1]", n2, "T1 v1 [-1]"], &[("fate of x1 at 2", fate)]);
     let scenario = parse(&text.replace("max_term = 1", "max_term = 2")).unwrap();
-    assert_eq!(ask(&scenario, 1, &Control::default()).verdict(), Verdict::Answered);
+    assert_eq!(ask(&scenario, None, 1, &Control::default()).verdict(), Verdict::Answered);
 }
 
 #[test]

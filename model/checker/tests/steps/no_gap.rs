@@ -3,7 +3,9 @@
 use std::collections::HashSet;
 use std::sync::Mutex;
 
-use raft_checker::check::{Options, Strategy, check_and_look};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use raft_checker::check::{Options, check};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
@@ -13,6 +15,7 @@ use raft_core::{
 };
 use raft_steps::{Case, LoneServer, Scale, Size, Stimulus, Varies, Watch, enumerate, slices};
 use raft_testing::{at_night, repository};
+use raft_trace::Action;
 use raft_view::obligations::Stored;
 use raft_view::protocol::{Memory, Protocol};
 use raft_view::snapshot_data::decode;
@@ -57,20 +60,21 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
         many.map(|it| it.name.as_str()).collect(),
     );
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
-    let strategy = Strategy::Stateright(raft_checker::bounded_network::stateright::Strategy::Dfs);
-    let options = Options { strategy, threads: 2, symmetry: true, network: None };
     for config in configs {
-        let mut steps = 0;
-        let report = check_and_look(&config, options, &Control::default(), &mut |transitions| {
+        let steps = AtomicU64::new(0);
+        let judge = |transitions: &[(&Server, Action)]| {
             for (server, action) in transitions {
                 assert_well_formed(server);
-                for case in server.cases(&config.settings, &Paper, &action) {
+                for case in server.cases(&config.settings, &Paper, action) {
                     assert!(case.is_among(&huge()), "{}: {case:#?}", config.name);
                     assert_eq!(case.judge(&Paper).err(), None, "{}: {case:#?}", config.name);
-                    steps += 1;
+                    steps.fetch_add(1, Relaxed);
                 }
             }
-        });
+        };
+        let options = Options { threads: 2, on_transitions: Some(&judge), ..Options::default() };
+        let report = check(&config, &options, &Control::default()).unwrap().summary;
+        let steps = steps.load(Relaxed);
         assert_eq!(report.verdict, Verdict::Holds);
         assert!(steps > 50, "{} has only {steps} steps", config.name);
     }

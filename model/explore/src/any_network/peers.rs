@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 
 use crate::hash::content_hash;
 
-/// The maximum number of processes. The id of a state has ten bits for its owner.
+/// The maximum number of processes. Each keeps a table of ids for every other process.
 pub const MAX_PROCESSES: usize = 1 << 10;
 
 /// A group of connected processes. One thread at a time uses it, but not always the same thread.

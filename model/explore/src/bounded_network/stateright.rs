@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use stateright::{Checker, HasDiscoveries, Model as _, Property as Condition, UniformChooser};
+use stateright::{Checker, HasDiscoveries, Model as _, Property as Condition};
 
 use super::path::Path;
 use super::{Action, Counts, Model, Next, State};
@@ -23,11 +23,6 @@ pub enum Strategy {
     Bfs,
     /// Depth first, with the least memory.
     Dfs,
-    /// Random runs, until a limit is reached. Never complete.
-    Simulation {
-        /// The seed of the random runs.
-        seed: u64,
-    },
 }
 
 /// The outcome of a run of stateright.
@@ -44,9 +39,6 @@ pub struct Outcome<S: System> {
 struct Adapter<S: System> {
     model: Arc<Model<S>>,
     counters: Arc<Counters>,
-    /// Whether the search is a simulation. A stop request is then reported to stateright as a violation, because
-    /// nothing else ends a simulation.
-    simulates: bool,
     /// The name and the bit of each property that has its own condition.
     named: Vec<(&'static str, u64)>,
     /// The bits of all other properties.
@@ -58,7 +50,7 @@ struct Adapter<S: System> {
 const MAX_NAMED: usize = 5;
 
 impl<S: System> Adapter<S> {
-    fn new(model: &Arc<Model<S>>, simulates: bool) -> Adapter<S> {
+    fn new(model: &Arc<Model<S>>) -> Adapter<S> {
         let counters = Arc::new(Counters {
             threads: (0..COUNTERS).map(|_| ThreadCounters::default()).collect(),
             stop: AtomicBool::new(false),
@@ -67,7 +59,7 @@ impl<S: System> Adapter<S> {
         let mut named = model.system().named_properties();
         named.truncate(MAX_NAMED);
         let unnamed = named.iter().fold(u64::MAX, |rest, &(_, bit)| rest & !bit);
-        Adapter { model: Arc::clone(model), counters, simulates, named, unnamed }
+        Adapter { model: Arc::clone(model), counters, named, unnamed }
     }
 
     /// The condition of the `N`th named property. Stateright takes function pointers, which cannot capture an index.
@@ -136,7 +128,7 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
         }
         // Stateright stops at once only if all of its conditions fail. Otherwise it would expand a violating state, and
         // the counts and findings would depend on which properties are named.
-        if state.broken != 0 && !self.simulates && !self.model.system().examines() {
+        if state.broken != 0 && !self.model.system().examines() {
             self.counters.violated.store(true, Ordering::Relaxed);
             self.counters.stop.store(true, Ordering::Relaxed);
             return;
@@ -146,11 +138,6 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
         mine.orbit.fetch_add(u64::from(state.orbit), Ordering::Relaxed);
         mine.hash.fetch_add(state.fingerprint, Ordering::Relaxed);
         self.model.enabled(state, actions);
-        if self.simulates {
-            // Stateright's simulation discards the actions without a successor and renumbers the rest, after which it
-            // cannot replay its own runs. So these actions are removed beforehand.
-            actions.retain(|action| matches!(self.model.next(state, *action), Next::State(..)));
-        }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
@@ -195,11 +182,6 @@ impl<S: System + 'static> stateright::Model for Adapter<S> {
             };
             conditions.push(Condition::always(EXAMINED, examined));
         }
-        if self.simulates {
-            conditions.push(Condition::always(GOES_ON, |adapter: &Self, _| {
-                !adapter.counters.stop.load(Ordering::Relaxed)
-            }));
-        }
         conditions
     }
 }
@@ -210,16 +192,13 @@ const OTHERS_HOLD: &str = "every other property holds";
 /// The condition that [`System::examine`] finds nothing that is broken.
 const EXAMINED: &str = "nothing is broken in the examined state";
 
-/// The condition that the simulation has not been stopped.
-const GOES_ON: &str = "the simulation goes on";
-
 /// The interval at which limits are checked and progress is reported.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Returns the names of the properties that stateright checks in an exhaustive search of a model.
+/// Returns the names of the properties that stateright checks in a search of a model.
 #[doc(hidden)]
 pub fn property_names<S: System + 'static>(model: &Arc<Model<S>>) -> Vec<&'static str> {
-    Adapter::new(model, false).properties().iter().map(|condition| condition.name).collect()
+    Adapter::new(model).properties().iter().map(|condition| condition.name).collect()
 }
 
 /// Runs one of stateright's strategies.
@@ -229,17 +208,13 @@ pub fn search<S: System + 'static>(
     threads: usize,
     control: &Control,
 ) -> Outcome<S> {
-    let adapter = Adapter::new(model, matches!(strategy, Strategy::Simulation { .. }));
+    let adapter = Adapter::new(model);
     let counters = Arc::clone(&adapter.counters);
     let builder =
         adapter.checker().threads(threads.max(1)).finish_when(HasDiscoveries::AnyFailures);
     match strategy {
-        Strategy::Bfs => supervise(builder.spawn_bfs(), &counters, control, model, true),
-        Strategy::Dfs => supervise(builder.spawn_dfs(), &counters, control, model, true),
-        Strategy::Simulation { seed } => {
-            let checker = builder.spawn_simulation(seed, UniformChooser);
-            supervise(checker, &counters, control, model, false)
-        }
+        Strategy::Bfs => supervise(builder.spawn_bfs(), &counters, control, model),
+        Strategy::Dfs => supervise(builder.spawn_dfs(), &counters, control, model),
     }
 }
 
@@ -250,7 +225,6 @@ fn supervise<S: System + 'static>(
     counters: &Counters,
     control: &Control,
     model: &Model<S>,
-    exhaustive: bool,
 ) -> Outcome<S> {
     let handles = checker.handles();
     while handles.iter().any(|thread| !thread.is_finished()) {
@@ -273,13 +247,8 @@ fn supervise<S: System + 'static>(
     }
     // Read the counts first: to reconstruct its counterexamples, stateright executes their steps again, which would
     // count them twice.
-    let distinct = if exhaustive {
-        checker.unique_state_count() as u64
-    } else {
-        counters.sum(|c| &c.expanded)
-    };
     let counts = Counts {
-        distinct,
+        distinct: checker.unique_state_count() as u64,
         orbit: counters.sum(|c| &c.orbit),
         transitions: counters.sum(|c| &c.transitions),
         hash: counters.sum(|c| &c.hash),
@@ -294,15 +263,14 @@ fn supervise<S: System + 'static>(
         .then(|| checker.discoveries())
         .into_iter()
         .flatten();
-    let found = discoveries
-        .filter(|(condition, _)| *condition != GOES_ON)
-        .min_by_key(|(condition, path)| (path.clone().into_vec().len(), *condition));
+    let found =
+        discoveries.min_by_key(|(condition, path)| (path.clone().into_vec().len(), *condition));
     let violation = found.map(|(_, path)| {
         let broken = model.examine(path.last_state(), &mut Findings::default());
         let steps = path.into_vec().into_iter();
         let steps = steps.filter_map(|(_, action)| Some(model.step(action?)));
         Path { steps: steps.collect(), broken }
     });
-    let complete = exhaustive && control.stopped().is_none() && !is_broken;
+    let complete = control.stopped().is_none() && !is_broken;
     Outcome { counts, violation, complete }
 }

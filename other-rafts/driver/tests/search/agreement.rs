@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::search::bounded_cluster::BoundedCluster;
 use raft_checker::search::over_any_network;
@@ -42,9 +42,8 @@ fn config((servers, settings, bounds): (u64, &str, &str)) -> BoundedConfig {
         "tier = \"deep\"\nabout = \"A test.\"\nleaves-out = \"Much.\"\nservers = {servers}\nbatch = 1\nwindow = 1\n\
          disk = \"atomic\"\napply = \"at-once\"\nnetwork = \"any\"\n{settings}\n[bounds]\nheartbeats = 0\nin_flight = 2\n{bounds}"
     );
-    let mut queried = QueriedConfig::parse(Path::new("small.toml"), &text).unwrap();
-    queried.default_crashes_for(Network::Bounded);
-    let mut config = queried.config;
+    let mut config = BoundedConfig::parse(Path::new("small.toml"), &text).unwrap();
+    config.default_crashes_for(Network::Bounded);
     config.settings.limits =
         Catalog::embedded().unwrap().find("replication-3").unwrap().settings.limits;
     config

@@ -55,7 +55,7 @@ fn search(
 fn stopped(flaw: Flaw, bounds: &Bounds) -> TempDir {
     let folder = TempDir::new().unwrap();
     let report = search(flaw, bounds, folder.path(), Start::Beginning, 50).unwrap();
-    assert_eq!(report.summary.incomplete_because, Some(StopReason::TimeLimit.sentence()));
+    assert_eq!(report.summary.stop_reason(), Some(StopReason::TimeLimit));
     folder
 }
 

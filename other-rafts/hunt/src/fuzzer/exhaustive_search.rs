@@ -7,8 +7,8 @@ use itertools::Itertools as _;
 use raft_core::{Index, Membership};
 use raft_driver::parts::{check_suspecting, counts_when_applied};
 use raft_driver::{
-    ANY, Action, Bounds, Control, DriverError, Input, Members, Obstacle, Property, PropertySet,
-    Recovery, Report, StopReason, Verdict,
+    ANY, Action, Bounds, Control, DriverError, Incomplete, Input, Members, Obstacle, Property,
+    PropertySet, Recovery, Report, StopReason, Verdict,
 };
 use raft_support::watchdog::watched;
 use raft_view::history::History;
@@ -131,7 +131,12 @@ fn end(report: &Report) -> End {
             "vacuous, because something that the bounds allow never happens"
         }
         (Some(Obstacle::Driver(error)), _) => error.problem.lines().next().unwrap_or_default(),
-        _ => report.summary.incomplete_because.unwrap_or("not every state was visited"),
+        _ => &report
+            .summary
+            .incomplete_because
+            .as_ref()
+            .unwrap_or(&Incomplete::Unfinished)
+            .to_string(),
     };
     End::Incomplete(reason.to_owned())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use clap::ValueEnum;
-use raft_checker::config::Engine;
+use raft_checker::config::Strategy;
 use raft_checker::node_properties::fair_runs::{Deliveries, Fairness};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
@@ -203,15 +203,9 @@ impl FairnessArgs {
 }
 
 impl CheckArgs {
-    /// Returns the search over any network, if `--strategy` names one.
-    pub(crate) fn engine(&self) -> Option<Engine> {
-        match self.strategy? {
-            StrategyArg::Exact => Some(Engine::Exact),
-            StrategyArg::Merged => Some(Engine::Merged),
-            StrategyArg::Level | StrategyArg::Bfs | StrategyArg::Dfs | StrategyArg::Simulation => {
-                None
-            }
-        }
+    /// Returns the search that `--strategy` names, if it is an exhaustive one over any network.
+    pub(crate) fn strategy_for_any_network(&self) -> Option<Strategy> {
+        self.strategy.map(Strategy::from).filter(|it| !it.suits(Network::Bounded))
     }
 
     /// Returns whether flags define the configuration or change a named one.
@@ -318,14 +312,13 @@ impl From<ApplyArg> for ApplyMode {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StrategyArg {
     /// Breadth-first, one level at a time: reports the depth and finds shortest counterexamples
     Level,
     /// Stateright's breadth-first search
     Bfs,
     /// Stateright's depth-first search: fastest, and uses the least memory
-    #[default]
     Dfs,
     /// Coverage-guided random runs for any bounds, for 30 s or until --time-limit; never reports HOLDS
     Simulation,
@@ -333,4 +326,17 @@ pub(crate) enum StrategyArg {
     Exact,
     /// Over any network: merge runs that agree on the disks. Far faster for large bounds, and used for them by default
     Merged,
+}
+
+impl From<StrategyArg> for Strategy {
+    fn from(strategy: StrategyArg) -> Strategy {
+        match strategy {
+            StrategyArg::Level => Strategy::Level,
+            StrategyArg::Bfs => Strategy::Bfs,
+            StrategyArg::Dfs => Strategy::Dfs,
+            StrategyArg::Simulation => Strategy::Simulation,
+            StrategyArg::Exact => Strategy::Exact,
+            StrategyArg::Merged => Strategy::Merged,
+        }
+    }
 }

@@ -271,7 +271,7 @@ impl Run {
                     count(known)
                 );
                 if let Some(reason) = self.stopped {
-                    let _ = writeln!(out, "    {}", reason.sentence());
+                    let _ = writeln!(out, "    {reason}");
                 }
                 if self.not_begun > 0 {
                     let _ = writeln!(out, "    configurations not started: {}", self.not_begun);
@@ -431,7 +431,7 @@ pub(crate) fn trace(
         }
         Exit::Diverged => writeln!(out, "DIVERGED, in {seconds:.1} s."),
         _ => {
-            let reason = stopped.map_or("not all tests were run", StopReason::sentence);
+            let reason = stopped.map_or("not all tests were run".to_owned(), |it| it.to_string());
             writeln!(out, "INCOMPLETE: {reason}.")
         }
     };

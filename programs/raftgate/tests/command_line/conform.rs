@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Output;
 
-use raft_checker::config::QueriedConfig;
+use raft_checker::config::BoundedConfig;
 use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lasso::Lasso;
@@ -88,7 +88,7 @@ fn a_trace_that_conforms_ends_with_0() {
 
 #[test]
 fn a_saved_lasso_replays_on_the_production_node() {
-    let settings = QueriedConfig::named("lasso").config.settings;
+    let settings = BoundedConfig::named("lasso").settings;
     let query = Query::parse(Kind::Liveness, "eventually n1 leads", settings.servers).unwrap();
     let stem = ClusterTrace { settings, about: String::new(), actions: Vec::new() };
     let lasso = Lasso::find(&stem, Some(&query), &Paper, Fairness::default());

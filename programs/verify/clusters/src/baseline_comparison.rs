@@ -6,16 +6,13 @@
 //! merged search are checked, but not compared: their cells may contain transitions that no run takes.
 
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
-use raft_checker::any_network::Scale;
-use raft_checker::bounded_network::stateright;
-use raft_checker::check::{
-    Checked, LivenessReport, MergedReport, Options, Strategy, Task, check_task,
-};
+use raft_checker::check::{Options, Report};
 use raft_checker::cluster::server::Server;
-use raft_checker::config::{BoundedConfig, Engine, QueriedConfig, Tier};
+use raft_checker::config::{BoundedConfig, Strategy, Tier};
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::node_properties::fair_runs::Answer;
@@ -28,7 +25,7 @@ use raft_support::text_width::wrap;
 use raft_support::watchdog::watched;
 use raft_trace::Action;
 use raft_verify::steps::OutputHashes;
-use raft_view::verdict::{Report, Verdict};
+use raft_view::verdict::{Network, Verdict};
 
 use crate::blessed_core::BlessedCore;
 use crate::error::Error;
@@ -36,16 +33,6 @@ use crate::growth_limit::GrowthLimit;
 use crate::step_changes::StepChanges;
 use crate::watch::Watch;
 use crate::{baseline_changes, memory, queries, table};
-
-/// The results of several configurations.
-#[derive(Default)]
-pub(crate) struct Results {
-    pub(crate) reports: Vec<Report>,
-    /// The answers for `can-recover`.
-    pub(crate) recovery: Vec<LivenessReport>,
-    /// What the merged search contributed to the report at the same place.
-    pub(crate) merged: Vec<Option<MergedReport>>,
-}
 
 /// The baseline to compare with, and the results and differences collected so far.
 pub struct Comparison {
@@ -88,38 +75,38 @@ impl Comparison {
     }
 
     /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place` is
-    /// the label shown in the progress line. The search is exact, unless the task demands the merged one.
+    /// the label shown in the progress line. The search is exact, unless the merged one is demanded.
     pub fn explore(
         &mut self,
-        task: &Task<'_>,
+        config: &BoundedConfig,
         place: &str,
-        options: Options,
+        options: &Options<'_>,
         watch: &mut Watch<'_>,
-    ) -> Result<Checked, Error> {
-        let mut task = task.clone();
-        if task.engine == Engine::Automatic {
-            task.engine = Engine::Exact;
-        }
-        let (config, lists_all) = (task.config, self.transitions.is_some());
-        let before = self.accepted(config, options);
+    ) -> Result<Report, Error> {
+        let strategy = match options.strategy_for(config) {
+            Strategy::Automatic => Strategy::Exact,
+            other => other,
+        };
+        let lists_all = self.transitions.is_some();
+        let before = self.accepted(config, options.network_for(config));
         let list =
             |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
-        let (mut behaviour, mut transitions) = (Behaviour::default(), Vec::new());
-        let (checked, peak_bytes) = watch.run(place, |control| {
-            check_task(&task, options, &Scale::default(), control, &mut |all| {
-                let all: Vec<_> = all.filter(|_| task.engine == Engine::Exact).collect();
-                behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
-                if before.is_some_and(|entry| entry.classes != behaviour.classes) {
-                    transitions.extend(all.into_iter().map(|(it, action)| (it.clone(), action)));
-                }
-            })
-        });
-        let mut checked = checked?;
-        checked.report.peak_bytes = peak_bytes;
+        let observed = OnceLock::new();
+        let observe = |all: &[(&Server, Action)]| {
+            let behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
+            let differs = before.is_some_and(|entry| entry.classes != behaviour.classes);
+            let kept =
+                all.iter().filter(|_| differs).map(|(it, action)| ((*it).clone(), action.clone()));
+            observed.get_or_init(|| (behaviour, kept.collect_vec()));
+        };
+        let on_transitions = (strategy != Strategy::Merged).then_some(&observe as _);
+        let options = Options { strategy: Some(strategy), on_transitions, ..options.clone() };
+        let checked = watch.check(place, config, &options)?;
+        let (mut behaviour, transitions) = observed.into_inner().unwrap_or_default();
         let listed = std::mem::take(&mut behaviour.listed);
-        let entry = Entry::new(&checked.report, behaviour);
+        let entry = Entry::new(&checked.summary, behaviour);
         if let Some(mut entry) =
-            entry.filter(|_| checked.report.verdict == Verdict::Holds && checked.merged.is_none())
+            entry.filter(|_| checked.summary.verdict == Verdict::Holds && checked.merged.is_none())
         {
             record_liveness(&mut entry, &checked);
             if let Some(mut changes) = Changes::between(before, &entry, &listed) {
@@ -139,43 +126,34 @@ impl Comparison {
     /// the baseline is aborted. Without `out`, it prints nothing.
     pub(crate) fn explore_each(
         &mut self,
-        chosen: &[QueriedConfig],
+        chosen: &[BoundedConfig],
         limits_growth: bool,
         watch: &mut Watch<'_>,
         mut out: Option<&mut Output>,
-    ) -> Result<Results, Error> {
-        let strategy = Strategy::Stateright(stateright::Strategy::Dfs);
-        let options = Options { strategy, threads: watch.threads(), symmetry: true, network: None };
-        let mut results = Results::default();
-        let Results { reports, recovery, merged } = &mut results;
+    ) -> Result<Vec<Report>, Error> {
+        let options = Options { threads: watch.threads(), ..Options::default() };
+        let mut reports: Vec<Report> = Vec::new();
         let mut print = |text: &str| out.iter_mut().for_each(|out| out.print(text));
         print(&table::header());
-        for task in chosen.iter().map(Task::new) {
+        for config in chosen {
             if watch.is_interrupted()
-                || reports.last().is_some_and(|it| it.verdict == Verdict::Violated)
+                || reports.last().is_some_and(|it| it.summary.verdict == Verdict::Violated)
             {
                 break;
             }
-            let place = format!("{} ({} of {})", task.config.name, reports.len() + 1, chosen.len());
-            let accepted = self.accepted(task.config, options).filter(|_| limits_growth);
+            let place = format!("{} ({} of {})", config.name, reports.len() + 1, chosen.len());
+            let accepted = self.accepted(config, config.network).filter(|_| limits_growth);
             watch.growth_limit = accepted.and_then(GrowthLimit::of);
             // It has no baseline to limit its growth.
             watch.default_memory_limit =
-                (task.engine == Engine::Merged).then(memory::default_limit);
-            let checked = self.explore(&task, &place, options, watch)?;
+                (config.strategy == Some(Strategy::Merged)).then(memory::default_limit);
+            let report = self.explore(config, &place, &options, watch)?;
             let idle: String =
-                queries::idle_actions(&checked).map(|it| wrap(&it, "") + "\n").collect();
-            recovery.extend(checked.recovery);
-            let mut report = checked.report;
-            if let Some(limit) = watch.growth_limit {
-                limit.explain(&mut report);
-            }
-            let counts_cells = checked.merged.as_ref().is_some_and(|it| it.counts_cells);
-            print(&(table::row(&report, counts_cells, strategy) + &idle));
+                queries::idle_actions(&report).map(|it| wrap(&it, "") + "\n").collect();
+            print(&(table::row(&report) + &idle));
             reports.push(report);
-            merged.push(checked.merged);
         }
-        Ok(results)
+        Ok(reports)
     }
 
     /// Compares the outputs of all single steps with the baseline.
@@ -208,8 +186,8 @@ impl Comparison {
         if let StepsCompared::Changed(changes) = &self.steps { Some(changes) } else { None }
     }
 
-    fn accepted(&self, config: &BoundedConfig, options: Options) -> Option<&Entry> {
-        self.baseline.as_ref()?.1.get(&config.name, options.network.unwrap_or(config.network))
+    fn accepted(&self, config: &BoundedConfig, network: Network) -> Option<&Entry> {
+        self.baseline.as_ref()?.1.get(&config.name, network)
     }
 
     /// Finds a single-server transition whose old and new results illustrate a difference from the baseline.
@@ -305,16 +283,14 @@ impl Comparison {
 /// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
 /// Returns a line that lists them, or an empty string.
 pub fn skip_merged(
-    chosen: &mut Vec<QueriedConfig>,
+    chosen: &mut Vec<BoundedConfig>,
     names: &[String],
     tier: Option<Tier>,
 ) -> String {
-    let is_skipped = |it: &mut QueriedConfig| {
-        it.engine == Some(Engine::Merged)
-            && Some(it.config.tier) == tier
-            && !names.contains(&it.config.name)
+    let is_skipped = |it: &mut BoundedConfig| {
+        it.strategy == Some(Strategy::Merged) && Some(it.tier) == tier && !names.contains(&it.name)
     };
-    let skipped = chosen.extract_if(.., is_skipped).map(|it| it.config.name).join(", ");
+    let skipped = chosen.extract_if(.., is_skipped).map(|it| it.name).join(", ");
     if skipped.is_empty() {
         return skipped;
     }
@@ -324,7 +300,7 @@ pub fn skip_merged(
 
 /// Adds the answers for `can-recover` and for the liveness queries to a baseline entry. The queries are numbered, because
 /// not every query has a name.
-fn record_liveness(entry: &mut Entry, checked: &Checked) {
+fn record_liveness(entry: &mut Entry, checked: &Report) {
     let of_queries = (1..).zip(checked.queries.iter().filter_map(|it| it.liveness.as_ref()));
     let of_queries = of_queries.map(|(number, it)| (format!("liveness-query-{number}"), it));
     let of_recovery = checked.recovery.iter().map(|it| ("can-recover".to_owned(), it));

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use raft_checker::config::{Catalog, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::evidence::baseline::{Baseline, Entry};
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
@@ -21,7 +21,7 @@ use crate::watch::{SearchArgs, Watch};
 
 /// The configurations whose baseline entries are updated.
 pub struct Selection {
-    pub chosen: Vec<QueriedConfig>,
+    pub chosen: Vec<BoundedConfig>,
     /// Whether to also update every other configuration that is already in the baseline.
     pub with_accepted: bool,
     /// Whether to delete the baseline entries of configurations that are no longer in the catalog of named
@@ -47,28 +47,22 @@ pub fn run(
         baseline.keep_only(|name| catalog.all().iter().any(|config| config.name == name));
     }
     let is_chosen = |it: &&Entry| {
-        chosen
-            .iter()
-            .any(|chosen| (&chosen.config.name, chosen.config.network) == (&it.name, it.network))
+        chosen.iter().any(|chosen| (&chosen.name, chosen.network) == (&it.name, it.network))
     };
     let mut others = baseline.entries().iter().filter(|it| !is_chosen(it)).cloned().collect_vec();
     for entry in others.extract_if(.., |_| with_accepted) {
-        for mut queried in catalog.choose_with_queries(&[entry.name], None)? {
-            queried.config.network = entry.network;
-            chosen.push(queried);
-        }
+        chosen.push(BoundedConfig { network: entry.network, ..catalog.find(&entry.name)? });
     }
     // Only an exact search can be recorded. The built-in configurations that are too large for it are just checked.
     let built_in = Catalog::embedded()?;
-    for own in chosen.iter_mut().filter(|it| !built_in.all().contains(&it.config)) {
-        own.engine = None;
+    for own in chosen.iter_mut().filter(|it| !built_in.all().contains(it)) {
+        own.strategy = None;
     }
     let mut comparison = Comparison::new(Some((path.to_owned(), baseline.clone())), None);
     let mut out = Output::stdout();
     let mut watch = Watch::new(limits);
-    let reports = comparison.explore_each(&chosen, false, &mut watch, Some(&mut out))?.reports;
-    let configs = chosen.into_iter().map(|it| it.config).collect_vec();
-    let exit = Total::new(&reports, &configs, &[]).exit();
+    let reports = comparison.explore_each(&chosen, false, &mut watch, Some(&mut out))?;
+    let exit = Total::new(&reports, &chosen, &[]).exit();
     if exit == Exit::Fine {
         comparison.entries().iter().cloned().for_each(|entry| baseline.set(entry));
         if let Some(steps) = steps {

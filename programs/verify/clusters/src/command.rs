@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Parser as _;
 use itertools::Itertools as _;
-use raft_checker::config::{Catalog, ConfigError, Engine, QueriedConfig};
+use raft_checker::config::{BoundedConfig, Catalog, ConfigError, Strategy};
 use raft_checker::evidence::baseline::Baseline;
 use raft_cli::clone;
 use raft_cli::options::did_you_mean;
@@ -22,9 +22,9 @@ use raft_verify::steps::{Options, OutputHashes, Steps};
 use raft_verify::thresholds::{DECLARATIONS, Thresholds};
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
-use raft_view::verdict::{Report, Verdict};
+use raft_view::verdict::{Summary, Verdict};
 
-use crate::baseline_comparison::{Comparison, Results};
+use crate::baseline_comparison::Comparison;
 use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
@@ -71,7 +71,7 @@ fn run(args: &Args) -> Result<Exit, Error> {
         Some(Command::Figure3(args)) => figure_3::run(&catalog, args),
         Some(Command::Keep(args)) => keep::run(args),
         Some(Command::Bless { names }) => {
-            let (chosen, all) = (catalog.choose_with_queries(names, None)?, names.is_empty());
+            let (chosen, all) = (catalog.choose(names, None)?, names.is_empty());
             let steps = Some(output_hashes()?).filter(|_| all);
             let selection = Selection { chosen, with_accepted: all, removes_unknown: all, steps };
             if !keep::replay_all(&mut Output::stdout())? {
@@ -138,22 +138,16 @@ impl Verification<'_> {
         }
         let mut comparison = Self::comparison()?;
         let chosen = self.configurations()?;
-        let Results { mut reports, mut recovery, merged } =
+        let mut reports =
             comparison.explore_each(&chosen, true, &mut self.watch, Some(&mut self.out))?;
-        let stored = reports.iter_mut().try_for_each(|report| {
-            let answer = recovery.iter_mut().find(|it| it.config == report.name);
-            self.traces.store(report, answer)
-        });
+        let stored = reports.iter_mut().try_for_each(|it| self.traces.store(it));
         let by_name = |name: &str| Some(name.to_owned());
-        counterexample::print(&mut self.out, &reports, &recovery, &self.traces, &by_name);
-        let configs = chosen.into_iter().map(|it| it.config).collect_vec();
-        let clusters = Total::new(&reports, &configs, &[]).verdict();
+        counterexample::print(&mut self.out, &reports, &self.traces, &by_name);
+        let clusters = Total::new(&reports, &chosen, &[]).verdict();
         if clusters == Verdict::Holds {
             comparison.compare_steps(&output_hashes()?, self.watch.interrupt());
         }
-        let total = Total::new(&reports, &configs, comparison.changes())
-            .with_recovery(&recovery)
-            .with_merged(&merged);
+        let total = Total::new(&reports, &chosen, comparison.changes());
         print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
         let (sources, thresholds) = read_sources()?;
         let both = paragraph(&overall(Verdict::Holds, Some(clusters)));
@@ -198,10 +192,11 @@ impl Verification<'_> {
     /// Explores the default configurations without a table, and prints a violation if there is one.
     fn seek_harm_in_defaults(&mut self, wrong: &WrongStep) -> Result<(), Error> {
         let chosen = self.configurations()?;
-        let reports =
-            Self::comparison()?.explore_each(&chosen, true, &mut self.watch, None)?.reports;
-        if let Some((name, violation)) =
-            reports.iter().find_map(|it| Some((&it.name, it.violation.as_ref()?)))
+        let reports = Self::comparison()?.explore_each(&chosen, true, &mut self.watch, None)?;
+        if let Some((name, violation)) = reports
+            .iter()
+            .map(|it| &it.summary)
+            .find_map(|it| Some((&it.name, it.violation.as_ref()?)))
         {
             let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
             let search = HarmSearch {
@@ -213,8 +208,7 @@ impl Verification<'_> {
             };
             return search.show_violation(&mut self.out, wrong, name, &violation.trace);
         }
-        let configs = chosen.into_iter().map(|it| it.config).collect_vec();
-        let total = Total::new(&reports, &configs, &[]);
+        let total = Total::new(&reports, &chosen, &[]);
         self.out.print(&match total.verdict() {
             Verdict::Holds => harm::may_be_right(wrong.fault),
             verdict => paragraph(&format!(
@@ -231,13 +225,11 @@ impl Verification<'_> {
         Ok(Comparison::new(Some((path, baseline)), None))
     }
 
-    fn configurations(&self) -> Result<Vec<QueriedConfig>, Error> {
+    fn configurations(&self) -> Result<Vec<BoundedConfig>, Error> {
         let names = if self.is_quick { QUICK.map(str::to_owned).to_vec() } else { Vec::new() };
-        let mut chosen = self.catalog.choose_with_queries(&names, None)?;
+        let mut chosen = self.catalog.choose(&names, None)?;
         // The exact searches come first, because they find a run to a violation sooner.
-        chosen.sort_by_key(|it| {
-            (it.config.name != figure_3::NAME, it.engine == Some(Engine::Merged))
-        });
+        chosen.sort_by_key(|it| (it.name != figure_3::NAME, it.strategy == Some(Strategy::Merged)));
         Ok(chosen)
     }
 
@@ -252,7 +244,7 @@ impl Verification<'_> {
             (String::new(), holds)
         } else {
             let figure_3 =
-                total.reports.iter().find(|it| it.name == figure_3::NAME).map(under_stateright);
+                total.summaries().find(|it| it.name == figure_3::NAME).map(under_stateright);
             (
                 total.numbers()
                     + &total.merged_note()
@@ -281,7 +273,7 @@ fn undeclared(thresholds: &Thresholds) -> String {
     paragraph(&verdict) + &thresholds.list()
 }
 
-fn under_stateright(report: &Report) -> String {
+fn under_stateright(report: &Summary) -> String {
     let tested =
         FIGURE_3.map(|it| it.0).into_iter().filter(|it| report.properties_tested.contains(it));
     paragraph(&format!(

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_checker::check::LivenessReport;
+use raft_checker::check::Report;
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::node_properties::fair_runs::Fairness;
 use raft_checker::runs::corpus::EXTENSION;
@@ -19,7 +19,7 @@ use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::table::table;
-use raft_view::verdict::{Network, Report};
+use raft_view::verdict::{Network, Summary};
 
 use crate::liveness;
 
@@ -69,15 +69,15 @@ impl Traces {
     }
 
     /// Saves the report's counterexample, if it has one, in a new file. Existing files are never overwritten. A violation
-    /// of `can-recover` is saved as the lasso of `recovery`, the answer for the same configuration.
+    /// of `can-recover` is saved as a lasso.
     pub fn store(
         &self,
-        report: &mut Report,
-        recovery: Option<&mut LivenessReport>,
+        Report { summary: report, recovery, .. }: &mut Report,
     ) -> Result<(), FileError> {
         let Some(violation) = &report.violation else { return Ok(()) };
         let (name, stem) = (report.name.clone(), &violation.trace);
-        let mut recovery = recovery.filter(|_| report.property == Some(Property::CanRecover));
+        let mut recovery =
+            recovery.as_mut().filter(|_| report.property == Some(Property::CanRecover));
         // A distributed or checkpointed search returns only the stem.
         if let Some(recovery) = recovery.as_deref_mut().filter(|it| it.lasso.is_none()) {
             recovery.lasso = Lasso::find(stem, None, &Paper, recovery.fairness);
@@ -139,7 +139,7 @@ impl Traces {
         &self,
         name: &str,
         text: &[u8],
-        report: &mut Report,
+        report: &mut Summary,
     ) -> Result<(), FileError> {
         let (Ok(folder), Some(property)) = (&self.folder, report.property) else { return Ok(()) };
         let path = write_numbered(folder, &format!("{name}-{}", property.name()), EXTENSION, text)?;
@@ -152,26 +152,28 @@ impl Traces {
 pub fn print(
     out: &mut Output,
     reports: &[Report],
-    recovery: &[LivenessReport],
     traces: &Traces,
     by_name: &dyn Fn(&str) -> Option<String>,
 ) {
-    let violated = || reports.iter().filter(|report| report.property.is_some());
-    let steps = |report: &&Report| {
+    let violated =
+        || reports.iter().map(|it| &it.summary).filter(|report| report.property.is_some());
+    let steps = |report: &&Summary| {
         report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
     };
-    let order = |report: &&Report| (report.property.map(severity), steps(report));
+    let order = |report: &&Summary| (report.property.map(severity), steps(report));
     let Some(shortest) = violated().min_by_key(order) else {
         return;
     };
-    let of_shortest = recovery.iter().find(|it| it.config == shortest.name);
+    let of_shortest =
+        reports.iter().flat_map(|it| &it.recovery).find(|it| it.config == shortest.name);
     let lasso = of_shortest.filter(|_| shortest.property == Some(Property::CanRecover));
     print_run(out, shortest, lasso.and_then(|it| it.lasso.as_ref()), by_name);
     out.print(&shortest.trace.as_ref().map(|it| traces.how_to_keep(it)).unwrap_or_default());
     if let Some(excuse) = traces.excuse() {
         writeln!(out, "\n{excuse}");
     }
-    let others: Vec<&Report> = violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
+    let others: Vec<&Summary> =
+        violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
     if !others.is_empty() {
         writeln!(out, "\nViolations in other configurations:");
     }
@@ -198,7 +200,7 @@ fn severity(property: Property) -> u8 {
 
 fn print_run(
     out: &mut Output,
-    report: &Report,
+    report: &Summary,
     lasso: Option<&Lasso>,
     by_name: &dyn Fn(&str) -> Option<String>,
 ) {

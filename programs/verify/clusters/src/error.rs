@@ -27,7 +27,7 @@ pub enum Error {
 
 impl From<ConfigErrors> for Error {
     fn from(errors: ConfigErrors) -> Error {
-        Error::Config(errors.into_vec().swap_remove(0))
+        Error::Config(errors.first())
     }
 }
 

@@ -8,10 +8,8 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use raft_checker::control::{Progress, StopReason};
+use raft_checker::control::Progress;
 use raft_checker::evidence::baseline::Entry;
-use raft_cli::quantity::count;
-use raft_view::verdict::Report;
 
 /// A search may reach `FACTOR` times the baseline's counts, plus `MORE_STATES` states and `MORE_TRANSITIONS`
 /// transitions. The margin is needed because the progress counters include states that the search later discards, and
@@ -43,20 +41,6 @@ impl GrowthLimit {
         progress.distinct.load(Relaxed) > FACTOR * self.states + MORE_STATES
             || progress.transitions.load(Relaxed) > FACTOR * self.transitions + MORE_TRANSITIONS
             || elapsed > MAX_TIME
-    }
-
-    /// If the report gives the memory limit as its reason for INCOMPLETE, replaces that reason with a message that the
-    /// search outgrew the baseline. This is needed because the growth limit stops a search with the same reason as the
-    /// memory limit.
-    pub fn explain(self, report: &mut Report) {
-        if report.incomplete_because == Some(StopReason::MemoryLimit.sentence()) {
-            let sentence = format!(
-                "the search grew far beyond its baseline of {} states; `raftcheck check` with --time-limit lifts this cap",
-                count(self.states)
-            );
-            // The report's field is a `&'static str`, so the message is leaked. That happens at most once per check.
-            report.incomplete_because = Some(sentence.leak());
-        }
     }
 }
 

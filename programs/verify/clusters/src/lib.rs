@@ -6,7 +6,7 @@
 //! # The life of a run
 //!
 //! `cargo verify figure-3` takes the shortest path through the code. `command` dispatches to `figure_3`, which passes
-//! one configuration to raft-checker's `check_task`, and prints the report with `overview` and `verdict`.
+//! one configuration to raft-checker's `check`, and prints the report with `overview` and `verdict`.
 //!
 //! `cargo verify` without a subcommand does the following, in `command`:
 //!

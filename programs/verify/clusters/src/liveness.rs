@@ -14,7 +14,7 @@ use raft_trace::ClusterTrace;
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::table::table;
-use raft_view::verdict::Verdict;
+use raft_view::verdict::{Incomplete, Verdict};
 
 /// The fairness assumptions that an output already contains, each with the first property that it was printed for.
 #[derive(Default)]
@@ -43,7 +43,7 @@ pub(crate) fn result(report: &LivenessReport, verdict: Verdict) -> String {
         (Verdict::Violated, _) => "is VIOLATED".to_owned(),
         (Verdict::Vacuous, _) => "is VACUOUS".to_owned(),
         (Verdict::Incomplete, _) => {
-            let reason = report.reason.as_deref().unwrap_or("not every state was visited");
+            let reason = report.reason.as_ref().unwrap_or(&Incomplete::Unfinished);
             format!("is undecided: {reason}")
         }
     }

@@ -8,7 +8,7 @@ use raft_support::columns::table;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
 use raft_view::properties::{Property, PropertySet};
-use raft_view::verdict::{Network, Report};
+use raft_view::verdict::{Network, Summary};
 
 /// The properties of Figure 3, each with its name in the paper and a description of its witness: the situation that the
 /// search must reach for the property to be tested non-vacuously.
@@ -34,7 +34,7 @@ pub(crate) const FIGURE_3: [(Property, &str, &str); 5] = [
 
 /// Describes a cluster, its bounds, and the size and duration of its search. Assumes that the search was exhaustive and
 /// exact, and used the default engine for its network.
-pub fn cluster(config: &BoundedConfig, report: &Report) -> String {
+pub fn cluster(config: &BoundedConfig, report: &Summary) -> String {
     let servers = counted(config.settings.servers, "server");
     let start = if config.script.is_empty() { "" } else { " that starts from a scripted state" };
     let engine = if report.network == Network::Bounded { "stateright" } else { "Our engine" };

@@ -1,6 +1,6 @@
 //! Prints the results of user-defined queries (invariants, liveness and reachability), and saves their traces.
 
-use raft_checker::check::{Checked, QueryReport};
+use raft_checker::check::{QueryReport, Report};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::EXTENSION;
@@ -58,9 +58,9 @@ fn lasso(report: &QueryReport) -> Option<&Lasso> {
 
 /// Prints each query with its verdict. A counterexample or a lasso is printed step by step; for an example of a
 /// reachable state, only the final values and the replay command are printed.
-pub fn print(
+pub fn print<'a>(
     out: &mut Output,
-    reports: &[QueryReport],
+    reports: impl Iterator<Item = &'a QueryReport>,
     mutant: Option<&Mutant>,
     traces: &Traces,
     assumptions: &mut Assumptions,
@@ -175,8 +175,6 @@ fn kind(query: &Query) -> &'static str {
 
 /// Returns a message with the verdict VACUOUS for each kind of action that the configuration's bounds allow but that
 /// never occurred in the search.
-pub fn idle_actions(
-    Checked { report, idle_actions, .. }: &Checked,
-) -> impl Iterator<Item = String> {
-    idle_actions.iter().map(|it| format!("{} is VACUOUS, because {it}.", report.name))
+pub fn idle_actions(Report { summary, idle_actions, .. }: &Report) -> impl Iterator<Item = String> {
+    idle_actions.iter().map(|it| format!("{} is VACUOUS, because {it}.", summary.name))
 }

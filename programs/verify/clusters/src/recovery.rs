@@ -39,9 +39,7 @@ pub fn print_recovery(
     assumptions: &mut Assumptions,
     by_name: &dyn Fn(&str) -> Option<String>,
 ) {
-    let with_verdict = |it| Some((it, recovery_verdict(total, it)?));
-    let answers: Vec<(&LivenessReport, Verdict)> =
-        total.recovery.iter().filter_map(with_verdict).collect();
+    let answers = total.reports.iter().filter_map(recovery_verdict).collect_vec();
     let Some(&(first, verdict)) = answers.first() else { return };
     let is_alone = total.reports.len() + total.not_begun.len() == 1;
     let lines = if is_alone { vec![headline(first, verdict)] } else { summary(&answers, by_name) };

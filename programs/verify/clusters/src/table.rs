@@ -1,10 +1,10 @@
 //! Formats the result tables of a check. They are at most 100 columns wide and use no colour.
 
-use raft_checker::check::{MergedReport, Strategy};
+use raft_checker::check::Report;
+use raft_checker::config::Strategy;
 use raft_cli::quantity::count;
 use raft_support::columns::{Columns, table};
 use raft_view::properties::Property;
-use raft_view::verdict::{Network, Report};
 
 const HEADER: [&str; 9] = [
     "configuration",
@@ -25,19 +25,9 @@ pub fn rate(transitions: u64, seconds: f64) -> String {
     if rate < 1.0 { format!("{:.1} k/s", rate * 1e3) } else { format!("{rate:.1} M/s") }
 }
 
-/// Formats the results as a table with one row per configuration. `strategy` is the search strategy used for the
-/// configurations with a bounded network. `merged[i]`, if present, belongs to `reports[i]`.
-pub fn results(reports: &[Report], merged: &[Option<MergedReport>], strategy: Strategy) -> String {
-    let rows = reports
-        .iter()
-        .enumerate()
-        .map(|(place, report)| cells(report, counts_cells(merged, place), strategy));
-    table(&HEADER, rows, 4..)
-}
-
-/// Returns whether the report at `place` counts the cells of a merged search instead of states.
-pub(crate) fn counts_cells(merged: &[Option<MergedReport>], place: usize) -> bool {
-    matches!(merged.get(place), Some(Some(it)) if it.counts_cells)
+/// Formats the results as a table with one row per configuration.
+pub fn results(reports: &[Report]) -> String {
+    table(&HEADER, reports.iter().map(cells), 4..)
 }
 
 /// Returns the header of the results table with fixed column widths, which allows each row to be printed as soon as its
@@ -47,19 +37,19 @@ pub(crate) fn header() -> String {
 }
 
 /// Returns one row of the fixed-width results table.
-pub(crate) fn row(report: &Report, counts_cells: bool, strategy: Strategy) -> String {
-    fixed_columns().row(" ", &cells(report, counts_cells, strategy))
+pub(crate) fn row(report: &Report) -> String {
+    fixed_columns().row(" ", &cells(report))
 }
 
 fn fixed_columns() -> Columns {
     Columns::new([22, 10, 7, 7, 7, 11, 7, 5, 6], "  ").right_aligned(4..)
 }
 
-fn cells(report: &Report, is_merged: bool, strategy: Strategy) -> [String; 9] {
-    let engine = match (report.network, strategy) {
-        _ if is_merged => "merged",
-        _ if strategy.simulation_seed().is_some() => "simulation",
-        (Network::Bounded, Strategy::Stateright(_)) => "stateright",
+fn cells(Report { summary: report, strategy, .. }: &Report) -> [String; 9] {
+    let engine = match strategy {
+        Strategy::Merged => "merged",
+        Strategy::Simulation => "simulation",
+        Strategy::Bfs | Strategy::Dfs => "stateright",
         _ => "ours",
     };
     [
@@ -80,7 +70,10 @@ fn cells(report: &Report, is_merged: bool, strategy: Strategy) -> [String; 9] {
 pub(crate) fn witnesses(reports: &[Report]) -> String {
     let rows = Property::ALL.map(|property| {
         let witness = property.witness();
-        let reached = reports.iter().filter(|report| report.witnesses.contains(&witness));
+        let reached = reports
+            .iter()
+            .map(|it| &it.summary)
+            .filter(|report| report.witnesses.contains(&witness));
         let names: Vec<&str> = reached.map(|report| report.name.as_str()).collect();
         let reached = match names.as_slice() {
             [] => "NOWHERE".to_owned(),

@@ -5,16 +5,15 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_checker::check::{LivenessReport, MergedReport, QueryReport, Strategy};
-use raft_checker::config::BoundedConfig;
-use raft_checker::control::StopReason;
+use raft_checker::check::{LivenessReport, MergedReport, QueryReport, Report};
+use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::evidence::baseline::Changes;
 use raft_checker::node_properties::fair_runs::Answer;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, PropertySet, Witness};
-use raft_view::verdict::{Network, Report, Verdict};
+use raft_view::verdict::{Incomplete, Network, Summary, Verdict};
 use serde::Serialize;
 
 use crate::{overview, queries, table};
@@ -28,30 +27,31 @@ pub struct Total<'a> {
     missed: PropertySet,
     /// The differences from the baseline.
     pub changes: &'a [Changes],
-    pub queries: &'a [QueryReport],
-    /// The answers for `can-recover`, of the configurations that check it.
-    pub recovery: &'a [LivenessReport],
-    /// What the merged search contributed to the report at the same place.
-    merged: &'a [Option<MergedReport>],
     /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
     /// properties only briefly.
     is_brief: bool,
-    is_simulation: bool,
     /// Whether to list every property, instead of only the five properties of the paper's Figure 3.
     is_verbose: bool,
 }
 
-/// Returns the verdict on `can-recover` alone. Returns `None` if another violation ended the search first.
-pub(crate) fn recovery_verdict(total: &Total<'_>, recovery: &LivenessReport) -> Option<Verdict> {
-    let report = total.reports.iter().find(|it| it.name == recovery.config)?;
-    let mut violated = report.property.iter().chain(&report.also_broken);
-    if recovery.answer == Answer::Violated || violated.any(|it| *it == Property::CanRecover) {
-        return Some(Verdict::Violated);
-    }
-    match recovery.answer {
-        Answer::EveryFairRun | Answer::ProbabilityOne => Some(Verdict::Holds),
-        _ => (report.verdict != Verdict::Violated).then_some(Verdict::Incomplete),
-    }
+/// Returns the answer for `can-recover` with a verdict on that property alone. Returns `None` if it was not checked, or
+/// if another violation ended the search first.
+pub(crate) fn recovery_verdict(report: &Report) -> Option<(&LivenessReport, Verdict)> {
+    let (summary, recovery) = (&report.summary, report.recovery.as_ref()?);
+    let mut violated = summary.property.iter().chain(&summary.also_broken);
+    let verdict = match recovery.answer {
+        Answer::Violated => Verdict::Violated,
+        _ if violated.any(|it| *it == Property::CanRecover) => Verdict::Violated,
+        Answer::EveryFairRun | Answer::ProbabilityOne => Verdict::Holds,
+        _ if summary.verdict == Verdict::Violated => return None,
+        _ => Verdict::Incomplete,
+    };
+    Some((recovery, verdict))
+}
+
+/// Returns the answers for the liveness properties of a configuration.
+pub fn liveness(report: &Report) -> impl Iterator<Item = &LivenessReport> {
+    report.recovery.iter().chain(report.queries.iter().flat_map(|it| &it.liveness))
 }
 
 /// The JSON report.
@@ -65,10 +65,10 @@ pub struct Json<'a> {
     witnesses_missing: Vec<Witness>,
     configs_not_begun: &'a [&'a str],
     baseline_changes: &'a [Changes],
-    configs: &'a [Report],
-    queries: &'a [QueryReport],
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    recovery: &'a [LivenessReport],
+    configs: Vec<&'a Summary>,
+    queries: Vec<&'a QueryReport>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    recovery: Vec<&'a LivenessReport>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     merged: Vec<&'a MergedReport>,
 }
@@ -80,37 +80,34 @@ impl<'a> Total<'a> {
         configs: &'a [BoundedConfig],
         changes: &'a [Changes],
     ) -> Total<'a> {
-        let all =
-            |of: fn(&Report) -> &Vec<Property>| reports.iter().flat_map(of).copied().collect();
+        let all = |of: fn(&Summary) -> &Vec<Property>| {
+            reports.iter().flat_map(|it| of(&it.summary)).copied().collect()
+        };
         Total {
             reports,
             not_begun: configs[reports.len()..].iter().map(|c| c.name.as_str()).collect(),
             tested: all(|report| &report.properties_tested),
             missed: all(|report| &report.properties_missed),
             changes,
-            queries: &[],
-            recovery: &[],
-            merged: &[],
-            is_brief: false,
-            is_simulation: false,
+            is_brief: reports.iter().any(|it| !it.queries.is_empty()),
             is_verbose: true,
         }
     }
 
-    pub fn with_queries(self, queries: &'a [QueryReport], has_overrides: bool) -> Total<'a> {
-        Total { queries, is_brief: has_overrides || !queries.is_empty(), ..self }
+    pub fn with_overrides(self, has_overrides: bool) -> Total<'a> {
+        Total { is_brief: self.is_brief || has_overrides, ..self }
     }
 
-    pub fn with_recovery(self, recovery: &'a [LivenessReport]) -> Total<'a> {
-        Total { recovery, ..self }
+    pub fn summaries(&self) -> impl Iterator<Item = &'a Summary> + use<'a> {
+        self.reports.iter().map(|it| &it.summary)
     }
 
-    pub fn with_merged(self, merged: &'a [Option<MergedReport>]) -> Total<'a> {
-        Total { merged, ..self }
+    pub fn queries(&self) -> impl Iterator<Item = &'a QueryReport> + use<'a> {
+        self.reports.iter().flat_map(|it| &it.queries)
     }
 
-    pub fn of_strategy(self, strategy: Strategy) -> Total<'a> {
-        Total { is_simulation: strategy.simulation_seed().is_some(), ..self }
+    fn merged(&self) -> impl Iterator<Item = &'a MergedReport> + use<'a> {
+        self.reports.iter().flat_map(|it| &it.merged)
     }
 
     pub fn verbose(self, is_verbose: bool) -> Total<'a> {
@@ -119,7 +116,7 @@ impl<'a> Total<'a> {
 
     /// Returns the worst verdict of any configuration: VIOLATED, then INCOMPLETE, then VACUOUS, then HOLDS.
     pub fn verdict(&self) -> Verdict {
-        let any = |verdict| self.reports.iter().any(|report| report.verdict == verdict);
+        let any = |verdict| self.summaries().any(|report| report.verdict == verdict);
         if any(Verdict::Violated) {
             Verdict::Violated
         } else if any(Verdict::Incomplete) || !self.not_begun.is_empty() {
@@ -141,15 +138,13 @@ impl<'a> Total<'a> {
 
     /// Returns the properties that apply, but that a merged search could not check, and that no other search has tested.
     fn unchecked(&self) -> PropertySet {
-        let of_merged: PropertySet =
-            self.merged.iter().flatten().flat_map(|it| &it.unchecked).copied().collect();
+        let of_merged: PropertySet = self.merged().flat_map(|it| &it.unchecked).copied().collect();
         of_merged.without(self.tested)
     }
 
     /// Returns a line about the properties that only the other configurations check, if some used the merged search.
     pub(crate) fn merged_note(&self) -> String {
-        let merged =
-            self.merged.iter().flatten().filter(|it| !it.unchecked.is_empty()).collect_vec();
+        let merged = self.merged().filter(|it| !it.unchecked.is_empty()).collect_vec();
         if merged.is_empty() {
             return String::new();
         }
@@ -170,10 +165,10 @@ impl<'a> Total<'a> {
             witnesses_missing: self.not_tested().iter().map(Property::witness).collect(),
             configs_not_begun: &self.not_begun,
             baseline_changes: self.changes,
-            configs: self.reports,
-            queries: self.queries,
-            recovery: self.recovery,
-            merged: self.merged.iter().flatten().collect(),
+            configs: self.summaries().collect(),
+            queries: self.queries().collect(),
+            recovery: self.reports.iter().flat_map(|it| &it.recovery).collect(),
+            merged: self.merged().collect(),
         }
     }
 
@@ -198,7 +193,7 @@ impl<'a> Total<'a> {
             Verdict::Violated => out += "VIOLATED: see above.\n",
             Verdict::Incomplete => out += &self.incomplete(),
             Verdict::Vacuous if self.missed.is_empty() => {
-                let has_query = self.queries.iter().any(|it| it.verdict == Verdict::Vacuous);
+                let has_query = self.queries().any(|it| it.verdict == Verdict::Vacuous);
                 let what = if has_query { "a query" } else { "an action" };
                 let _ = writeln!(
                     out,
@@ -206,7 +201,7 @@ impl<'a> Total<'a> {
                 );
             }
             Verdict::Holds if self.is_brief => {
-                let own = if self.queries.is_empty() { "" } else { "your queries, and " };
+                let own = if self.queries().next().is_none() { "" } else { "your queries, and " };
                 let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
                 out += &self.holds(&format!(
                     "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested"
@@ -231,11 +226,10 @@ impl<'a> Total<'a> {
     /// Returns the liveness properties that hold with probability 1 but not in every fair run, each after the name of its
     /// configuration.
     pub fn only_with_probability_one(&self) -> Vec<(&'a str, String)> {
-        let of_recovery = self.recovery.iter();
-        let of_recovery =
-            of_recovery.filter(|it| recovery_verdict(self, it) == Some(Verdict::Holds));
-        let of_recovery = of_recovery.map(|it| (it, Property::CanRecover.name().to_owned()));
-        let of_queries = self.queries.iter().filter(|it| it.verdict == Verdict::Holds);
+        let of_recovery = self.reports.iter().filter_map(recovery_verdict);
+        let of_recovery = of_recovery.filter(|it| it.1 == Verdict::Holds);
+        let of_recovery = of_recovery.map(|it| (it.0, Property::CanRecover.name().to_owned()));
+        let of_queries = self.queries().filter(|it| it.verdict == Verdict::Holds);
         let of_queries =
             of_queries.filter_map(|it| Some((it.liveness.as_ref()?, queries::name(&it.query))));
         let all = of_recovery.chain(of_queries);
@@ -243,22 +237,16 @@ impl<'a> Total<'a> {
         probable.map(|(it, property)| (it.config.as_str(), property)).collect()
     }
 
-    /// Returns the answers for the liveness properties of a configuration.
-    pub fn liveness(&self, config: &str) -> Vec<&'a LivenessReport> {
-        let of_queries = self.queries.iter().filter_map(|it| it.liveness.as_ref());
-        self.recovery.iter().chain(of_queries).filter(|it| it.config == config).collect()
-    }
-
     /// Returns the statistics of the searches.
     pub fn numbers(&self) -> String {
-        let reports = self.reports;
-        let sum = |field: fn(&Report) -> u64| reports.iter().map(field).sum::<u64>();
+        let reports = self.summaries().collect_vec();
+        let sum = |field: fn(&Summary) -> u64| self.summaries().map(field).sum::<u64>();
         let states = count(sum(|report| report.distinct_states));
         let unfolded = count(sum(|report| report.orbit_states));
         let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
         // An empty `sum` of floats would print as -0.0.
         let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
-        if self.is_simulation {
+        if self.reports.iter().any(|it| it.strategy == Strategy::Simulation) {
             return format!(
                 "\n{states} random steps in {seconds:.1} s, at most {peak} of memory.\n"
             );
@@ -303,10 +291,9 @@ impl<'a> Total<'a> {
     /// Returns the total numbers of states and of cells, as text.
     fn size(&self) -> String {
         let part = |(is_merged, unit): (bool, &str)| {
-            let places = (0..self.reports.len())
-                .filter(|it| table::counts_cells(self.merged, *it) == is_merged);
-            let sum =
-                places.map(|it| self.reports[it].distinct_states).reduce(|sum, it| sum + it)?;
+            let reports =
+                self.reports.iter().filter(|it| (it.strategy == Strategy::Merged) == is_merged);
+            let sum = reports.map(|it| it.summary.distinct_states).reduce(|sum, it| sum + it)?;
             Some(format!("{} {unit}", count(sum)))
         };
         let size = [(false, "states"), (true, "cells")].into_iter().filter_map(part).join(" and ");
@@ -315,7 +302,7 @@ impl<'a> Total<'a> {
 
     fn what_was_tested(&self) -> String {
         let bounds = match self.reports {
-            [only] => format!("in every state within the bounds of {}", only.name),
+            [only] => format!("in every state within the bounds of {}", only.summary.name),
             _ => "in every state within the bounds of these configurations".to_owned(),
         };
         let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
@@ -334,16 +321,15 @@ impl<'a> Total<'a> {
     }
 
     fn incomplete(&self) -> String {
-        let mut incomplete = self.reports.iter().filter(|it| it.verdict == Verdict::Incomplete);
-        let mut out = if self.not_begun.is_empty() && incomplete.all(|it| self.is_undecided(it)) {
+        let mut reasons = self.summaries().flat_map(|it| &it.incomplete_because);
+        let mut out = if self.not_begun.is_empty() && reasons.all(Incomplete::is_about_liveness) {
             "INCOMPLETE: a liveness property could not be decided.\n".to_owned()
         } else {
             "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned()
         };
-        for (place, report) in self.reports.iter().enumerate() {
-            if let Some(reason) = report.incomplete_because {
-                let is_suspected =
-                    matches!(self.merged.get(place), Some(Some(it)) if it.suspicion.is_some());
+        for Report { summary: report, merged, .. } in self.reports {
+            if let Some(reason) = &report.incomplete_because {
+                let is_suspected = merged.as_ref().is_some_and(|it| it.suspicion.is_some());
                 let open =
                     if is_suspected { ", and the suspicion above is still open" } else { "" };
                 let _ =
@@ -357,26 +343,9 @@ impl<'a> Total<'a> {
         out
     }
 
-    /// Returns whether a configuration is incomplete because of an undecided liveness property, and not because its
-    /// search was stopped.
-    fn is_undecided(&self, report: &Report) -> bool {
-        let because = report.incomplete_because.unwrap_or_default();
-        let stops = [
-            StopReason::TimeLimit,
-            StopReason::MemoryLimit,
-            StopReason::DiskLimit,
-            StopReason::Interrupted,
-        ];
-        let is_stopped = self.is_simulation || stops.iter().any(|it| it.sentence() == because);
-        // Only a search that has visited every state has a hash.
-        let is_cause = |reason: &str| report.states_hash.is_some() || because.contains(reason);
-        let answers = self.liveness(&report.name);
-        !is_stopped && answers.iter().filter_map(|it| it.reason.as_deref()).any(is_cause)
-    }
-
     fn vacuous(&self) -> String {
         let mut out = String::new();
-        for report in self.reports.iter().filter(|report| !report.properties_missed.is_empty()) {
+        for report in self.summaries().filter(|report| !report.properties_missed.is_empty()) {
             let missed = || report.properties_missed.iter();
             let names = missed().map(|property| property.name()).join(", ");
             let witnesses = missed().map(|property| property.witness().name()).join(", ");

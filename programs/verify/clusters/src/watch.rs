@@ -8,6 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
+use raft_checker::any_network::SearchError;
+use raft_checker::check::{Options, Report, check};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::{Control, Phase, StopReason};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::options::{ThreadsArgs, positive_duration};
@@ -165,6 +168,19 @@ impl<'a> Watch<'a> {
         self.progress.clear();
     }
 
+    /// Checks a configuration within the limits, and records the peak memory in its report.
+    pub fn check(
+        &mut self,
+        name: &str,
+        config: &BoundedConfig,
+        options: &Options<'_>,
+    ) -> Result<Report, SearchError> {
+        let (report, peak_bytes) = self.run(name, |control| check(config, options, control));
+        let mut report = report?;
+        report.summary.peak_bytes = peak_bytes;
+        Ok(report)
+    }
+
     /// Stops every running search that has reached a limit, or all running searches if `wanted` is false. Shows the
     /// progress of the earliest running search.
     fn look<'n>(
@@ -196,12 +212,11 @@ impl<'a> Watch<'a> {
         if self.limits.time_limit.is_some_and(|limit| elapsed >= limit) {
             control.stop(StopReason::TimeLimit);
         }
-        let is_too_large =
-            self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
+        if self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed)) {
+            control.stop(StopReason::GrowthLimit);
+        }
         let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
-        if is_too_large
-            || limit.into_iter().chain(self.ulimit.memory_limit()).any(|limit| memory >= limit)
-        {
+        if limit.into_iter().chain(self.ulimit.memory_limit()).any(|limit| memory >= limit) {
             control.stop(StopReason::MemoryLimit);
         }
     }

@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 
 use raft_support::file_kind::{Kind, mistaken};
 use raft_support::text;
-use raft_view::verdict::{Network, Report};
+use raft_view::verdict::{Network, Summary};
 use serde::{Deserialize, Serialize};
 
 use self::behaviour::{Behaviour, Class, Example, is_of_signals};
@@ -237,7 +237,7 @@ impl Baseline {
 
 impl Entry {
     /// Builds an entry from an exploration's report. Returns `None` if the exploration was incomplete.
-    pub fn new(report: &Report, behaviour: Behaviour) -> Option<Entry> {
+    pub fn new(report: &Summary, behaviour: Behaviour) -> Option<Entry> {
         let mut counts = BTreeMap::from([
             ("states".to_owned(), report.distinct_states),
             ("unfolded".to_owned(), report.orbit_states),

@@ -16,7 +16,6 @@ use crate::cluster::server::Server;
 use crate::node_properties::viewed_server::ViewedServer;
 use crate::query::closeness::Closeness;
 use crate::query::evaluation::State;
-use crate::query::reads::Reads;
 use crate::runs::choice::Kinds;
 use crate::runs::generator::{Partition, Phase};
 use crate::runs::lenient::nearest;
@@ -107,7 +106,7 @@ impl Walk {
     /// negated invariant.
     pub(super) fn closeness(&self, system: &BoundedCluster) -> Vec<Closeness> {
         let servers = self.servers().collect_vec();
-        system.goals().closeness(State::new(&servers, &self.history, Reads::of(&self.history)))
+        system.goals().closeness(State::new(&servers, &self.history))
     }
 
     /// Returns the highest term of any server. Runs exhaust the bound on terms before the other bounds.

@@ -62,11 +62,11 @@ fn the_page_and_the_configurations_are_there() {
 fn the_file_of_the_user_comes_first() {
     let catalog = Catalog::embedded().expect("they are sound");
     let mut own = catalog.all_with_queries().remove(1);
-    own.config.about = "Mine.".to_owned();
+    own.about = "Mine.".to_owned();
     let mut api = api();
     api.begin_with_configuration(own);
     let count = api.configs.len();
-    assert_eq!((count, api.configs[0].config.about.as_str()), (catalog.all().len(), "Mine."));
+    assert_eq!((count, api.configs[0].about.as_str()), (catalog.all().len(), "Mine."));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn the_invariants_of_a_configuration_are_judged_from_the_first_step_of_its_scrip
     let file = "script = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\ninvariants = ['not n1 at 1', 'n2 term < 2']";
     let mut api = api();
     api.begin_with_configuration(
-        QueriedConfig::parse("own.toml".as_ref(), file).expect("it is sound"),
+        BoundedConfig::parse("own.toml".as_ref(), file).expect("it is sound"),
     );
     let body = json!({ "start": { "configuration": "own" }, "actions": [] }).to_string();
     let answer = api.answer(&request("POST", "/api/view", body.as_bytes()));

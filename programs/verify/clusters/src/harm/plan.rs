@@ -177,19 +177,13 @@ impl Plan<'_> {
             members: if has.changes { memberships(settings.servers, voters) } else { Vec::new() },
             in_flight: usize::MAX,
         };
+        let network = Network::Bounded;
         BoundedConfig {
-            name: "custom".to_owned(),
-            tier: Tier::Smoke,
-            about: String::new(),
-            leaves_out: String::new(),
-            properties: None,
             settings,
-            network: Network::Bounded,
-            any_network_in: None,
+            network,
             bounds,
-            recover: false,
-            recover_on_any_graph: false,
-            script: Vec::new(),
+            omits_crashes: false,
+            ..BoundedConfig::named("custom")
         }
     }
 }

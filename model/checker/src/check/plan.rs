@@ -6,9 +6,9 @@
 //! limits allow.
 
 use itertools::Itertools as _;
-use raft_explore::any_network::{Scale, SearchError};
-use raft_explore::bounded_network::Counts;
-use raft_explore::control::{Control, Phase};
+use raft_explore::any_network::SearchError;
+use raft_explore::bounded_network::{Counts, stateright};
+use raft_explore::control::Phase;
 use raft_explore::merged::{Merged, Options as MergedOptions};
 use raft_explore::{Findings, System as _};
 use raft_support::quantity::count;
@@ -18,9 +18,10 @@ use raft_view::verdict::Network;
 use serde::Serialize;
 
 use super::exploration::{Explored, Look, by_simulation, over_any_network, over_bounded_network};
-use super::task::{Options, Task};
+use super::options::Options;
+use super::task::Task;
 use crate::cluster::server::Server;
-use crate::config::Engine;
+use crate::config::{BoundedConfig, Strategy};
 use crate::query::Query;
 use crate::search::action_coverage::ActionCoverage;
 use crate::search::bounded_cluster::{
@@ -60,30 +61,30 @@ pub struct MergedReport {
     pub suspicion: Option<String>,
 }
 
-/// Runs the search that the task and the options select. `scale` applies only to the exact search over any network.
+/// Runs the search that the task selects.
 pub(super) fn explore(
     task: &Task<'_>,
-    options: Options,
-    scale: &Scale,
-    control: &Control,
     look: &mut Look<'_>,
 ) -> Result<(Explored, Option<MergedReport>), SearchError> {
-    let network = options.network.unwrap_or(task.config.network);
-    let is_alone = scale.is_plain();
-    let may_merge = task.engine != Engine::Exact && is_alone && obstacle_to_merging(task).is_none();
-    let mut search = || match (options.strategy.simulation_seed(), network) {
-        (Some(seed), _) => {
-            Ok((by_simulation(task, network, (seed, options.threads), None, control).0, None))
-        }
-        (None, Network::Bounded) => Ok((over_bounded_network(task, options, control, look), None)),
-        (None, Network::Any) if may_merge => Merging { task, options, control }.explore(look),
-        (None, Network::Any) => {
-            Ok((over_any_network(task, options, scale, u64::MAX, control, look)?, None))
-        }
+    let Task { config, options, control, .. } = task;
+    let is_alone = options.scale.is_plain();
+    let may_merge = is_alone && obstacle_to_merging(config, options).is_none();
+    let mut search = || {
+        let explored = match task.strategy() {
+            Strategy::Simulation => by_simulation(task, (options.seed, options.threads), None).0,
+            Strategy::Level => over_bounded_network(task, None, look),
+            Strategy::Bfs => over_bounded_network(task, Some(stateright::Strategy::Bfs), look),
+            Strategy::Dfs => over_bounded_network(task, Some(stateright::Strategy::Dfs), look),
+            Strategy::Merged | Strategy::Automatic if may_merge => {
+                return Merging { task }.explore(look);
+            }
+            _ => over_any_network(task, u64::MAX, look)?,
+        };
+        Ok((explored, None))
     };
     // Nothing is cancelled in a checkpointed or distributed search: a checkpoint or another process would treat a
     // state whose evaluation was cancelled as checked.
-    if !is_alone || !task.config.recover && task.queries.is_empty() {
+    if !is_alone || !task.config.recover && task.config.queries.is_empty() {
         return search();
     }
     let (mut explored, merged) = task.cancellation.during(control, search)?;
@@ -91,18 +92,17 @@ pub(super) fn explore(
     Ok((explored, merged))
 }
 
-/// Returns what a task asks for that only the exact search can give, if anything.
-pub fn obstacle_to_merging(task: &Task<'_>) -> Option<&'static str> {
-    let config = task.config;
-    let required = config.properties.unwrap_or_default().without(task.skipped);
+/// Returns what a check asks for that only the exact search can give, if anything.
+pub fn obstacle_to_merging(config: &BoundedConfig, options: &Options<'_>) -> Option<&'static str> {
+    let required = config.properties.unwrap_or_default().without(options.skipped);
     [
-        (config.recover && !task.skipped.contains(Property::CanRecover), "can-recover"),
+        (config.recover && !options.skipped.contains(Property::CanRecover), "can-recover"),
         (
-            config.recover_on_any_graph && !task.skipped.contains(Property::RecoversOnAnyGraph),
+            config.recover_on_any_graph && !options.skipped.contains(Property::RecoversOnAnyGraph),
             "recovers-on-any-graph",
         ),
-        (task.queries.iter().any(|it| it.liveness.is_some()), "a liveness query"),
-        (task.counts_actions, "the counts of actions"),
+        (config.queries.iter().any(|it| it.liveness.is_some()), "a liveness query"),
+        (options.counts_actions, "the counts of actions"),
     ]
     .into_iter()
     .chain(WITH_SCHEDULES.map(|it| (required.contains(it), it.name())))
@@ -111,8 +111,6 @@ pub fn obstacle_to_merging(task: &Task<'_>) -> Option<&'static str> {
 
 struct Merging<'a> {
     task: &'a Task<'a>,
-    options: Options,
-    control: &'a Control,
 }
 
 type Cells<'a> = Merged<'a, BoundedCluster, RaftPartition>;
@@ -122,16 +120,19 @@ impl Merging<'_> {
         &self,
         look: &mut Look<'_>,
     ) -> Result<(Explored, Option<MergedReport>), SearchError> {
-        let Merging { task, options, control } = *self;
+        let (task, control) = (self.task, self.task.control);
         let mut report =
             MergedReport { config: task.config.name.clone(), ..MergedReport::default() };
         // The witnesses of real runs.
         let mut witnessed = 0;
-        if task.engine == Engine::Automatic {
-            let loses_nothing = task.queries.is_empty() && self.unchecked().is_empty();
-            let states =
-                task.max_exact_states.min(if loses_nothing { EARLY_SWITCH } else { u64::MAX });
-            let exact = over_any_network(task, options, &Scale::default(), states, control, look)?;
+        if task.strategy() == Strategy::Automatic {
+            let loses_nothing = task.config.queries.is_empty() && self.unchecked().is_empty();
+            let states = task.options.max_exact_states.min(if loses_nothing {
+                EARLY_SWITCH
+            } else {
+                u64::MAX
+            });
+            let exact = over_any_network(task, states, look)?;
             if exact.complete
                 || exact.findings.broken != 0
                 || exact.growing_counter.is_some()
@@ -145,7 +146,7 @@ impl Merging<'_> {
             (report.switched_after, witnessed) =
                 (Some(states), exact.findings.witnessed & self.needed());
         }
-        let steps = task.max_random_steps;
+        let steps = task.options.max_random_steps;
         for attempt in [(Detail::Disks, steps / 5), (Detail::Volatile, steps)] {
             report.is_refined = attempt.0 != Detail::Disks;
             let (explored, suspicion) = self.attempt(attempt, &mut witnessed, look);
@@ -158,33 +159,24 @@ impl Merging<'_> {
                     Some(MergedReport { counts_cells: true, unchecked, ..report }),
                 ));
             }
-            let states = task.max_exact_states.saturating_mul(CONFIRMATION_FACTOR);
+            let states = task.options.max_exact_states.saturating_mul(CONFIRMATION_FACTOR);
             if !report.is_refined && states > 0 {
-                let exact = over_any_network(
-                    task,
-                    options,
-                    &Scale::default(),
-                    states,
-                    control,
-                    &mut |_| {},
-                )?;
+                let exact = over_any_network(task, states, &mut |_| {})?;
                 if exact.violated {
                     return Ok((exact, Some(MergedReport { suspicion: None, ..report })));
                 }
             }
         }
-        Ok((
-            over_any_network(task, options, &Scale::default(), u64::MAX, control, look)?,
-            Some(report),
-        ))
+        Ok((over_any_network(task, u64::MAX, look)?, Some(report)))
     }
 
     /// Returns the witnesses that the verdict depends on, as bits.
     fn needed(&self) -> u64 {
-        let required = self.task.config.properties.unwrap_or_default().without(self.task.skipped);
-        required
-            .iter()
-            .fold(Query::goals(self.task.queries).witnesses(), |all, it| all | it.witness().bit())
+        let required =
+            self.task.config.properties.unwrap_or_default().without(self.task.options.skipped);
+        required.iter().fold(Query::goals(&self.task.config.queries).witnesses(), |all, it| {
+            all | it.witness().bit()
+        })
     }
 
     fn unchecked(&self) -> PropertySet {
@@ -197,7 +189,7 @@ impl Merging<'_> {
             .zip(applies)
             .filter_map(|(it, applies)| applies.then_some(it))
             .collect();
-        all.without(self.task.skipped)
+        all.without(self.task.options.skipped)
     }
 
     /// Runs the merged search with one key, and then random runs. Also returns a suspicion that they do not confirm.
@@ -207,7 +199,8 @@ impl Merging<'_> {
         witnessed: &mut u64,
         look: &mut Look<'_>,
     ) -> (Explored, Option<String>) {
-        let Merging { task, options: Options { threads, symmetry, .. }, control } = *self;
+        let (task, control) = (self.task, self.task.control);
+        let Options { threads, symmetry, .. } = task.options;
         control.progress.enter(if detail == Detail::Disks {
             Phase::Cells
         } else {
@@ -233,7 +226,6 @@ impl Merging<'_> {
         if is_stopped || !task.symmetry.holds(control) {
             return (of_cells, None);
         }
-        control.progress.enter(Phase::RandomRuns);
         let unchecked = self.unchecked().iter().fold(0, |all, it| all | it.witness().bit());
         // The cells do not tell whether all servers apply a command at once.
         let everywhere = Witness::AppliedEverywhere.bit();
@@ -256,7 +248,7 @@ impl Merging<'_> {
         // One thread makes the witnesses reproducible. Any run will do for a violation.
         let (aim, threads) =
             (Aim { max_steps, is_enough: &is_enough }, if outcome.complete { 1 } else { threads });
-        let (real, seen) = by_simulation(task, Network::Any, (0, threads), Some(aim), control);
+        let (real, seen) = by_simulation(task, (0, threads), Some(aim));
         *witnessed |= real.findings.witnessed & !unchecked;
         let findings = Findings { broken: real.findings.broken, witnessed: *witnessed };
         let mut explored = Explored {
@@ -277,22 +269,24 @@ impl Merging<'_> {
         } else if missing != 0 || self.idle_actions(&seen.effective_steps()) > idle {
             return (explored, Some(describe_missing(missing)));
         }
-        look(&mut transitions(&cells, task.mutant.is_some()).into_iter());
+        look(&mut transitions(&cells, task.options.mutant.is_some()).into_iter());
         explored.complete = true;
         (explored, None)
     }
 
     /// Returns how many kinds of actions must take effect, but do not in these steps.
     fn idle_actions(&self, transitions: &[(&Server, Action)]) -> usize {
-        let (config, protocol) = (self.task.config, &*self.task.protocol());
+        let (config, protocol) = (&self.task.config, &*self.task.protocol());
         let coverage = ActionCoverage { config, network: Network::Any, protocol, transitions };
-        if self.task.reports_idle_actions { coverage.idle_actions().len() } else { 0 }
+        if self.task.reports_idle_actions() { coverage.idle_actions().len() } else { 0 }
     }
 
     fn describe_alarm(&self, cells: &Cells<'_>, partition: &RaftPartition) -> String {
-        let (broken, goals) = (cells.outcome.findings.broken, Query::goals(self.task.queries));
+        let (broken, goals) =
+            (cells.outcome.findings.broken, Query::goals(&self.task.config.queries));
         let queries = self
             .task
+            .config
             .queries
             .iter()
             .filter(|it| goals.bit(&it.goal) & broken != 0)
