@@ -83,7 +83,7 @@ pub(crate) fn obstacle(report: &Report) -> Option<String> {
 }
 
 fn in_words(error: &DriverError) -> String {
-    match &error.differing_fields()[..] {
+    match &error.differing_fields[..] {
         [] => {
             error.problem.lines().next().unwrap_or_default().replace("the driver", "the solution")
         }

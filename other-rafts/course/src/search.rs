@@ -154,10 +154,10 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
     match obstacle {
         Obstacle::Grows(growth) if growth.field == DISK => Some(DISK),
         Obstacle::Grows(growth) => growth.field.strip_prefix("rf."),
-        Obstacle::Driver(error) if error.differing_fields() == [DISK] => Some(DISK),
+        Obstacle::Driver(error) if error.differing_fields == [DISK] => Some(DISK),
         // A field that is random from the first start on, such as a name for a log.
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
-            error.differing_fields().into_iter().find_map(|it| it.strip_prefix("rf."))
+            error.differing_fields.iter().find_map(|it| it.strip_prefix("rf."))
         }
         // A timer under a name that `inspect.go` does not know.
         Obstacle::Forgotten(it) => {
@@ -211,8 +211,7 @@ impl Connection for Until<'_, Box<dyn Connection + '_>> {
             return Err(DriverError {
                 problem: "time limit reached".to_owned(),
                 request: None,
-                advice: String::new(),
-            });
+                advice: String::new(), ..DriverError::default()});
         }
         self.0.ask(request)
     }

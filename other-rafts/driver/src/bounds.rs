@@ -68,6 +68,7 @@ impl Members {
 /// The states from which a recovery is tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum Recovery {
     /// None.
     None,

@@ -32,6 +32,7 @@ pub const LEASE_IS_NOT_JUDGED: &str = "Reads are not checked: the driver declare
 
 /// The reason why a check has no report.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum CheckError {
     /// The bounds make no sense.
     #[error("{0}")]

@@ -123,15 +123,11 @@ impl RunStep {
 
 /// Describes the input of a server as raft-view describes an action.
 pub fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
-    if let Some(input) = input.of_host() {
-        return format!("n{server} {}", printable_line(&input.to_string()));
-    }
     let message = message.map(Sent::line).unwrap_or_default();
     let what = match input {
         Input::Receive { from, .. } => &format!("<- n{from} {message}"),
-        Input::Fail { to, .. } if input.breaks_connection_to().is_some() => {
-            &format!("connection to n{to} breaks")
-        }
+        Input::Host(input) => &printable_line(&input.to_string()),
+        Input::Disconnect { peer } => &format!("connection to n{peer} breaks"),
         Input::Fail { to, .. } => &format!("call to n{to} fails: {message}"),
         Input::ElectionTimeout => "election timeout",
         Input::Heartbeat => "heartbeat",

@@ -30,6 +30,7 @@ pub struct Trace {
 
 /// The reason why a text is not a trace.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum TraceError {
     /// The first line does not have the schema.
     #[error("not a driver trace")]

@@ -67,6 +67,7 @@ pub struct History<O, A> {
 
 /// The reason why some input is not a history.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum HistoryError {
     /// The source cannot be read.
     #[error("cannot read the history after line {line}: {source}")]

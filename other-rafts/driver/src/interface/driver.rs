@@ -5,8 +5,8 @@ use std::fmt;
 use raft_support::printable::printable;
 use serde::{Deserialize, Serialize};
 
-use crate::interface::host::{HostOutput, Offers, on_the_wire};
-use crate::interface::input::Input;
+use crate::interface::host::{HostOutput, Offers};
+use crate::interface::input::{Input, on_the_wire};
 use crate::interface::output::Output;
 use crate::interface::view::View;
 
@@ -95,7 +95,7 @@ pub enum Answer {
 }
 
 /// A driver that does not answer as it should.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error, Serialize)]
 pub struct DriverError {
     /// What happened.
     pub problem: String,
@@ -103,34 +103,23 @@ pub struct DriverError {
     pub request: Option<String>,
     /// What to do.
     pub advice: String,
+    /// The fields in which two answers to one request differ, if that is the problem.
+    #[serde(skip)]
+    pub differing_fields: Vec<String>,
 }
 
-/// The released fields of [`DriverError`] have no place for a kind. So this one text is written and read here.
-const TWO_ANSWERS: &str =
-    "the driver is not deterministic: one request produced two different responses";
-
 impl DriverError {
-    /// Returns the problem of a driver that gives each of these fields two values.
-    pub(crate) fn two_answers<'d>(
-        fields: impl Iterator<Item = (&'d str, &'d [String; 2])>,
-    ) -> String {
-        let lines = fields.map(|(field, [a, b])| format!("\n  `{field}` is {a}, and then {b}"));
-        std::iter::once(TWO_ANSWERS.to_owned()).chain(lines).collect()
-    }
-
-    /// Returns the error of a driver that has given one request two answers, each with these fields.
+    /// Returns the error of a driver that has given one request two answers, which differ in these fields.
     pub fn not_deterministic(request: &Request, fields: &[(&str, [String; 2])]) -> DriverError {
-        let advice = "look for clocks, random numbers, hash map order, or state left by an earlier \
-            server. A Raft with its own threads needs `threads` in the handshake \
-            (docs/driver-host.md)";
-        let problem = DriverError::two_answers(fields.iter().map(|(field, both)| (*field, both)));
-        DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned() }
-    }
-
-    /// Returns the fields in which two answers to one request differ. Other errors have none.
-    pub fn differing_fields(&self) -> Vec<&str> {
-        let lines = self.problem.strip_prefix(TWO_ANSWERS).unwrap_or_default().lines();
-        lines.filter_map(|line| Some(line.strip_prefix("  `")?.split_once("` is ")?.0)).collect()
+        let problem = "the driver is not deterministic: one request produced two different responses";
+        let lines = fields.iter().map(|(field, [a, b])| format!("\n  `{field}` is {a}, and then {b}"));
+        let advice = "look for clocks, random numbers, hash map order, or state left by an earlier server";
+        DriverError {
+            problem: std::iter::once(problem.to_owned()).chain(lines).collect(),
+            request: Some(request.to_string()),
+            advice: advice.to_owned(),
+            differing_fields: fields.iter().map(|it| it.0.to_owned()).collect(),
+        }
     }
 }
 
@@ -141,19 +130,5 @@ impl fmt::Display for DriverError {
             writeln!(out, "  request: {request}")?;
         }
         write!(out, "  help: {}", self.advice)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::DriverError;
-
-    #[test]
-    fn the_fields_of_two_answers_are_told_from_their_values() {
-        let values = ["`a`".to_owned(), "`b` is".to_owned()];
-        let error = |problem| DriverError { problem, request: None, advice: String::new() };
-        let problem = DriverError::two_answers([("rf.x", &values), ("disk", &values)].into_iter());
-        assert_eq!(error(problem).differing_fields(), ["rf.x", "disk"]);
-        assert!(error("it says:\n  `x` is no field".to_owned()).differing_fields().is_empty());
     }
 }

@@ -5,7 +5,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::interface::input::Input;
 use crate::interface::view::is_default;
 
 /// What a driver offers of its host. Begin with the [default](Offers::default), which offers nothing, and set fields.
@@ -110,27 +109,6 @@ pub struct HostOutput {
     pub timer: Option<u64>,
 }
 
-/// [`Input`] is released, and can get no variant. So requests and runs carry a [`HostInput`] as the failure of a call to
-/// this server, which does not exist. Only the next two functions know that, and no driver sees it.
-const NOBODY: u64 = 0;
-
-impl From<HostInput> for Input {
-    fn from(input: HostInput) -> Input {
-        let message = serde_json::to_string(&input).expect("an input has only texts and numbers");
-        Input::Fail { to: NOBODY, message }
-    }
-}
-
-impl Input {
-    /// Returns the input of the host that this one was [made from](From), if it was.
-    pub fn of_host(&self) -> Option<HostInput> {
-        match self {
-            Input::Fail { to: NOBODY, message } => serde_json::from_str(message).ok(),
-            _ => None,
-        }
-    }
-}
-
 impl fmt::Display for HostInput {
     /// Writes the action as tables and scripts do, without its server.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -141,36 +119,5 @@ impl fmt::Display for HostInput {
             HostInput::Error { operation } => write!(out, "ERROR in its next step: {operation}"),
             HostInput::Wait { ms } => write!(out, "waits {ms} ms"),
         }
-    }
-}
-
-/// The inputs of a request as a pipe carries them: those of the host have their own names.
-pub(super) mod on_the_wire {
-    use std::sync::Arc;
-
-    use serde::de::Error as _;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    use super::{HostInput, Input};
-
-    #[derive(Serialize)]
-    #[serde(untagged)]
-    enum Written<'i> {
-        Raft(&'i Input),
-        Host(HostInput),
-    }
-
-    pub(crate) fn serialize<S: Serializer>(all: &[Arc<Input>], to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(all.iter().map(|it| it.of_host().map_or(Written::Raft(it), Written::Host)))
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
-    ) -> Result<Vec<Arc<Input>>, D::Error> {
-        let read = |value: &serde_json::Value| {
-            let of_host = |error| HostInput::deserialize(value).map(Input::from).or(Err(error));
-            Input::deserialize(value).or_else(of_host).map(Arc::new).map_err(D::Error::custom)
-        };
-        Vec::deserialize(from)?.iter().map(read).collect()
     }
 }

@@ -25,7 +25,7 @@ pub trait Raft {
     }
 
     /// Returns whether the Raft needs connections like those of TCP: they keep the order of messages, repeat none, and
-    /// lose some only when they [break](Input::broken_connection). A hunt keeps to that. A check does not.
+    /// lose some only when they [break](Input::Disconnect). A hunt keeps to that. A check does not.
     fn needs_order(&self) -> bool {
         false
     }
@@ -82,9 +82,9 @@ impl<'r, R: Raft> InProcess<'r, R> {
             let mut out = Output::default();
             for input in &request.inputs {
                 out = Output::default();
-                match input.of_host() {
-                    Some(input) => server.host_input(&input, &mut out),
-                    None => server.input(input, &mut out),
+                match &**input {
+                    Input::Host(input) => server.host_input(input, &mut out),
+                    input => server.input(input, &mut out),
                 }
                 self.host = server.host_output();
             }
@@ -93,8 +93,7 @@ impl<'r, R: Raft> InProcess<'r, R> {
         answer.unwrap_or_else(|text| Some(Answer::Panicked(text))).ok_or_else(|| DriverError {
             problem: "no server was started".to_owned(),
             request: Some(request.to_string()),
-            advice: "begin with a request that has `start`".to_owned(),
-        })
+            advice: "begin with a request that has `start`".to_owned(), ..DriverError::default()})
     }
 }
 

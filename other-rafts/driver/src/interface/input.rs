@@ -2,9 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::interface::host::HostInput;
+
 /// An input of a server. An input that is not possible changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "input", rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum Input {
     /// A message arrives.
     Receive {
@@ -31,8 +34,7 @@ pub enum Input {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         writes: Option<u64>,
     },
-    /// A call of this server gets an error instead of an answer. Without a request, a
-    /// [connection breaks](Input::broken_connection).
+    /// A call of this server gets an error instead of an answer.
     Fail {
         /// The server that was called.
         to: u64,
@@ -64,20 +66,55 @@ pub enum Input {
     LeaderSilent,
     /// The time for a transfer is over.
     EndTransfer,
+    /// The connection to another server has broken, and a new one is there at once. Only a Raft that
+    /// [needs order](crate::Raft::needs_order) gets this.
+    Disconnect {
+        /// The server at the other end.
+        peer: u64,
+    },
+    /// An input of the host, which goes to [`Server::host_input`](crate::Server::host_input). No trace contains one.
+    #[serde(skip)]
+    Host(HostInput),
 }
 
-impl Input {
-    /// Returns the input by which a server learns that its connection to another one has broken. A new connection is
-    /// there at once. Only a Raft that [needs order](crate::Raft::needs_order) gets it.
-    pub fn broken_connection(to: u64) -> Input {
-        Input::Fail { to, message: String::new() }
+impl From<HostInput> for Input {
+    fn from(input: HostInput) -> Input {
+        Input::Host(input)
+    }
+}
+
+/// The inputs of a request in protocol 1. Those of the host have their own names there, and a broken connection is a
+/// failed call without a request.
+pub(super) mod on_the_wire {
+    use std::sync::Arc;
+
+    use serde::de::Error as _;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::{HostInput, Input};
+
+    struct Written<'i>(&'i Input);
+
+    impl Serialize for Written<'_> {
+        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            match self.0 {
+                Input::Host(input) => input.serialize(to),
+                Input::Disconnect { peer } => Input::Fail { to: *peer, message: String::new() }.serialize(to),
+                input => input.serialize(to),
+            }
+        }
     }
 
-    /// Returns the server at the other end, if this is a [broken connection](Input::broken_connection).
-    pub fn breaks_connection_to(&self) -> Option<u64> {
-        match self {
-            Input::Fail { to, message } if message.is_empty() => Some(*to),
-            _ => None,
-        }
+    pub(crate) fn serialize<S: Serializer>(all: &[Arc<Input>], to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(all.iter().map(|it| Written(it)))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Arc<Input>>, D::Error> {
+        let read = |value: &serde_json::Value| match Input::deserialize(value) {
+            Ok(Input::Fail { to, message }) if message.is_empty() => Ok(Input::Disconnect { peer: to }),
+            Ok(input) => Ok(input),
+            Err(error) => HostInput::deserialize(value).map(Input::Host).or(Err(D::Error::custom(error))),
+        };
+        Vec::deserialize(from)?.iter().map(|it| read(it).map(Arc::new)).collect()
     }
 }

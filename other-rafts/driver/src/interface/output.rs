@@ -1,5 +1,7 @@
 //! What a server does at an input, as others see it.
 
+use std::fmt;
+
 use raft_support::printable::printable_line;
 use raft_view::properties::Property;
 use serde::{Deserialize, Serialize};
@@ -30,28 +32,65 @@ pub struct Output {
 
 /// A violation that a driver reports itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(try_from = "WrittenBroken", into = "WrittenBroken")]
+#[non_exhaustive]
 pub struct Broken {
     /// The property.
     pub property: Property,
+    /// The name of the driver's own check, if that has failed.
+    pub check: Option<String>,
     /// What happened, for people.
     pub text: String,
 }
 
-/// The words around the name of a driver's own check, in the text of a [`Broken`].
-const OWN_CHECK: [&str; 2] = ["The driver's check `", "` fails: "];
-
 impl Broken {
+    /// Returns the violation of a built-in property.
+    pub fn new(property: Property, text: impl Into<String>) -> Broken {
+        Broken { property, check: None, text: text.into() }
+    }
+
     /// Returns the failure of a check that the driver names itself. Like a failed assertion, it breaks
     /// [`Property::NobodyHalts`]. A hunt lists it under its own name.
     pub fn of_check(name: &str, text: &str) -> Broken {
-        let [before, after] = OWN_CHECK;
-        Broken { property: Property::NobodyHalts, text: format!("{before}{name}{after}{text}") }
+        Broken { check: Some(name.to_owned()), ..Broken::new(Property::NobodyHalts, text) }
     }
+}
 
-    /// Returns the name and the text, if this is the failure [of a driver's own check](Broken::of_check).
-    pub fn check(&self) -> Option<(&str, &str)> {
-        self.text.strip_prefix(OWN_CHECK[0])?.split_once(OWN_CHECK[1])
+impl fmt::Display for Broken {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.check {
+            Some(name) => write!(out, "The driver's check `{name}` fails: {}", self.text),
+            None => out.write_str(&self.text),
+        }
+    }
+}
+
+/// A [`Broken`] in protocol 1, which names either a property or a check.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "struct Broken")]
+struct WrittenBroken {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    property: Option<Property>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    check: Option<String>,
+    text: String,
+}
+
+impl From<Broken> for WrittenBroken {
+    fn from(Broken { property, check, text }: Broken) -> WrittenBroken {
+        WrittenBroken { property: check.is_none().then_some(property), check, text }
+    }
+}
+
+impl TryFrom<WrittenBroken> for Broken {
+    type Error = &'static str;
+
+    fn try_from(written: WrittenBroken) -> Result<Broken, Self::Error> {
+        match (written.property, written.check) {
+            (Some(property), None) => Ok(Broken::new(property, written.text)),
+            (None, Some(name)) => Ok(Broken::of_check(&name, &written.text)),
+            _ => Err("expected either `property` or `check`"),
+        }
     }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use itertools::Itertools as _;
 pub use raft_view::Role;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -27,6 +26,9 @@ pub struct View {
     /// The last entry that a snapshot replaces; index 0 without a snapshot.
     #[serde(skip_serializing_if = "is_default")]
     pub snapshot: Position,
+    /// The members that the snapshot stores. A hunt compares them with the log.
+    #[serde(skip_serializing_if = "is_default")]
+    pub snapshot_members: SnapshotMembers,
     /// The entries after the snapshot.
     pub log: Vec<Entry>,
     /// The highest index that it knows to be committed.
@@ -106,21 +108,26 @@ pub struct Call {
     pub message: String,
 }
 
-/// The name in [`View::more`] of the voters that a snapshot stores.
-const SNAPSHOT_VOTERS: &str = "voters of the snapshot";
+/// The members that a snapshot stores.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SnapshotMembers {
+    /// The voters, or `None` if the driver does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub voters: Option<Vec<u64>>,
+    /// In a joint configuration, the servers that voted before it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub old_voters: Vec<u64>,
+    /// The servers that only receive the log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub learners: Vec<u64>,
+}
 
 impl View {
     /// Says which voters the snapshot stores. There are old voters only in a joint configuration.
     pub fn set_snapshot_voters(&mut self, voters: &[u64], old_voters: &[u64]) {
-        let sets = [voters, old_voters].map(|ids| ids.iter().sorted().join(","));
-        self.more.insert(SNAPSHOT_VOTERS.to_owned(), sets.join(" after "));
-    }
-
-    /// Returns the voters and the old voters that [the snapshot stores](View::set_snapshot_voters), if the view says.
-    pub fn snapshot_voters(&self) -> Option<[Vec<u64>; 2]> {
-        let ids = |list: &str| list.split(',').filter_map(|id| id.parse().ok()).collect();
-        let (voters, old_voters) = self.more.get(SNAPSHOT_VOTERS)?.split_once(" after ")?;
-        Some([voters, old_voters].map(ids))
+        let members = &mut self.snapshot_members;
+        (members.voters, members.old_voters) = (Some(voters.to_vec()), old_voters.to_vec());
     }
 
     /// Adds something else that decides what the server does later.

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-use raft_view::properties::Property;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use crate::interface::driver::Answer;
 use crate::interface::host::{HostOutput, Offers};
 use crate::interface::output::{Broken, Output, ReadAnswer, Sent};
 use crate::interface::view::{
-    Call, Entry, Follower, Position, Role, View, as_optional_text, as_texts, is_default,
+    Call, Entry, Follower, Position, Role, SnapshotMembers, View, as_optional_text, as_texts, is_default,
 };
 
 /// The version of the protocol.
@@ -39,8 +38,8 @@ pub(crate) struct Greeting {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct AnswerLine {
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "view")]
-    view: Option<Box<View>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    view: Option<WrittenView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     sent: Vec<Sent>,
     writes: u64,
@@ -48,7 +47,7 @@ pub(crate) struct AnswerLine {
     reads: Vec<ReadAnswer>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     refused_reads: Vec<u64>,
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "broken")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     broken: Option<Broken>,
     #[serde(skip_serializing_if = "Option::is_none")]
     panic: Option<String>,
@@ -60,7 +59,7 @@ impl AnswerLine {
     pub(crate) fn new(answer: Answer, host: HostOutput) -> AnswerLine {
         match answer {
             Answer::Done(Output { sent, writes, reads, refused_reads, broken }, view) => {
-                let (view, panic) = (Some(view), None);
+                let (view, panic) = (Some(WrittenView::from(*view)), None);
                 AnswerLine { view, sent, writes, reads, refused_reads, broken, panic, host }
             }
             Answer::Panicked(text) => AnswerLine { panic: Some(text), ..AnswerLine::default() },
@@ -71,84 +70,66 @@ impl AnswerLine {
     pub(crate) fn answer(self) -> Option<Answer> {
         let AnswerLine { view, sent, writes, reads, refused_reads, broken, panic, .. } = self;
         let output = Output { sent, writes, reads, refused_reads, broken };
-        panic.map(Answer::Panicked).or_else(|| Some(Answer::Done(output, view?)))
+        panic.map(Answer::Panicked).or_else(|| Some(Answer::Done(output, Box::new(view?.into()))))
     }
 }
 
-/// A [`View`] as a driver writes it: its snapshot may name members.
-#[derive(Default, Deserialize)]
+/// A [`View`] in protocol 1, in which the members of the snapshot stand beside its position.
+#[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "struct View")]
 struct WrittenView {
     term: u64,
+    #[serde(skip_serializing_if = "is_default")]
     voted_for: Option<u64>,
     role: Role,
+    #[serde(skip_serializing_if = "is_default")]
     leader: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
     snapshot: WrittenSnapshot,
     log: Vec<Entry>,
     commit: u64,
     applied: u64,
     commands: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
     followers: BTreeMap<u64, Follower>,
+    #[serde(skip_serializing_if = "is_default")]
     calls: Vec<Call>,
-    #[serde(deserialize_with = "as_optional_text")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "as_optional_text")]
     disk: Option<String>,
-    #[serde(deserialize_with = "as_texts")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "as_texts")]
     more: BTreeMap<String, String>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "struct Position")]
 struct WrittenSnapshot {
     index: u64,
     term: u64,
+    #[serde(skip_serializing_if = "is_default")]
     voters: Option<Vec<u64>>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     old_voters: Vec<u64>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     learners: Vec<u64>,
 }
 
-fn view<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Box<View>>, D::Error> {
-    let Some(written) = Option::<WrittenView>::deserialize(from)? else { return Ok(None) };
-    let WrittenSnapshot { index, term, voters, old_voters, learners } = written.snapshot;
-    let mut view = Box::new(View {
-        term: written.term,
-        voted_for: written.voted_for,
-        role: written.role,
-        leader: written.leader,
-        snapshot: Position { index, term },
-        log: written.log,
-        commit: written.commit,
-        applied: written.applied,
-        commands: written.commands,
-        followers: written.followers,
-        calls: written.calls,
-        disk: written.disk,
-        more: written.more,
-    });
-    if let Some(voters) = voters {
-        view.set_snapshot_voters(&voters, &old_voters);
+impl From<WrittenView> for View {
+    fn from(it: WrittenView) -> View {
+        let WrittenSnapshot { index, term, voters, old_voters, learners } = it.snapshot;
+        View {
+            snapshot: Position { index, term },
+            snapshot_members: SnapshotMembers { voters, old_voters, learners },
+            term: it.term, voted_for: it.voted_for, role: it.role, leader: it.leader, log: it.log, commit: it.commit, applied: it.applied, commands: it.commands, followers: it.followers, calls: it.calls, disk: it.disk, more: it.more,
+        }
     }
-    if !learners.is_empty() {
-        view.more("learners of the snapshot", &learners);
-    }
-    Ok(Some(view))
 }
 
-/// A [`Broken`] as a driver writes it: of a property, or of a check of its own.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "struct Broken")]
-struct WrittenBroken {
-    property: Option<Property>,
-    check: Option<String>,
-    text: String,
-}
-
-fn broken<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Broken>, D::Error> {
-    let Some(written) = Option::<WrittenBroken>::deserialize(from)? else { return Ok(None) };
-    match (written.property, written.check) {
-        (Some(property), None) => Ok(Some(Broken { property, text: written.text })),
-        (None, Some(name)) => Ok(Some(Broken::of_check(&name, &written.text))),
-        _ => Err(serde::de::Error::custom("expected either `property` or `check`")),
+impl From<View> for WrittenView {
+    fn from(it: View) -> WrittenView {
+        let (Position { index, term }, SnapshotMembers { voters, old_voters, learners }) = (it.snapshot, it.snapshot_members);
+        WrittenView {
+            snapshot: WrittenSnapshot { index, term, voters, old_voters, learners },
+            term: it.term, voted_for: it.voted_for, role: it.role, leader: it.leader, log: it.log, commit: it.commit, applied: it.applied, commands: it.commands, followers: it.followers, calls: it.calls, disk: it.disk, more: it.more,
+        }
     }
 }

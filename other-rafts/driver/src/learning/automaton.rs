@@ -156,7 +156,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
             Observation::Done { output, view, restarted } => (output, view, restarted),
             Observation::Panicked(text) => {
                 let text = format!("n{server} panics: {text}");
-                let broken = Some(Broken { property: Property::NobodyHalts, text });
+                let broken = Some(Broken::new(Property::NobodyHalts, text));
                 let rest = Some(Arc::new(Output { broken, ..Output::default() }));
                 return Some(Transition { to: from, sent: Vec::new(), rest });
             }

@@ -89,16 +89,14 @@ impl ConsistencyCheck<'_, '_> {
     }
 
     pub(crate) fn not_deterministic(&self, path: &Path, differences: &[Difference]) -> DriverError {
-        let problem =
-            DriverError::two_answers(differences.iter().map(|it| (&*it.field, &it.values)));
-        let advice =
-            "look for clocks, random numbers, hash map order, or state left by an earlier server";
-        self.error(path, problem, advice)
+        let request = self.pool.request(self.table, Some(self.server), &path.events());
+        let fields: Vec<_> = differences.iter().map(|it| (&*it.field, it.values.clone())).collect();
+        DriverError::not_deterministic(&request, &fields)
     }
 
     pub(crate) fn error(&self, path: &Path, problem: String, advice: &str) -> DriverError {
         let request = self.pool.request(self.table, Some(self.server), &path.events());
-        DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned() }
+        DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned(), ..DriverError::default()}
     }
 
     pub(crate) fn words(&self, path: &Path) -> Vec<String> {

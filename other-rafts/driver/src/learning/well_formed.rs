@@ -3,7 +3,7 @@
 use crate::interface::driver::DriverError;
 use crate::interface::host::{HostOutput, Offers};
 use crate::interface::output::Output;
-use crate::interface::view::{Entry, View};
+use crate::interface::view::{Entry, SnapshotMembers, View};
 
 /// The highest term or index that a view may have. It keeps all arithmetic on them in range.
 const HIGHEST: u64 = 1 << 20;
@@ -65,6 +65,8 @@ pub fn normalise(
     output.sent.sort_by_key(|sent| sent.to);
     view.calls.sort_unstable();
     view.calls.dedup();
+    let SnapshotMembers { voters, old_voters, learners } = &mut view.snapshot_members;
+    voters.iter_mut().chain([old_voters, learners]).for_each(|set| set.sort_unstable());
     for Entry { voters, old_voters, learners, .. } in &mut view.log {
         voters.iter_mut().chain([old_voters, learners]).for_each(|set| set.sort_unstable());
     }
@@ -73,7 +75,7 @@ pub fn normalise(
 
 fn nonsense(problem: &str, advice: &str) -> DriverError {
     let problem = format!("invalid response from the driver: {problem}");
-    DriverError { problem, request: None, advice: advice.to_owned() }
+    DriverError { problem, request: None, advice: advice.to_owned(), ..DriverError::default()}
 }
 
 impl Offers {

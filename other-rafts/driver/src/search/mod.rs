@@ -351,7 +351,6 @@ impl Search<'_, '_, '_> {
             request: None,
             advice:
                 "if the driver is deterministic, this is a bug in the checker: please report it"
-                    .to_owned(),
-        })
+                    .to_owned(), ..DriverError::default()})
     }
 }

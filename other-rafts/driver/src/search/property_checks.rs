@@ -234,7 +234,7 @@ impl CheckedStep {
         }
         if let Some(broken) = &output.broken {
             self.broken.insert(broken.property);
-            self.detail = Some(broken.text.clone());
+            self.detail = Some(broken.to_string());
         }
     }
 }

@@ -113,7 +113,7 @@ impl Attempt<'_, '_, '_> {
     fn fail(self, property: Property, reason: String) -> Failure {
         let ends_in_violation = self.broken.is_some();
         let (property, reason) =
-            self.broken.map_or((property, reason), |it| (it.property, it.text));
+            self.broken.map_or((property, reason), |it| (it.property, it.to_string()));
         Failure { property, reason, ends_in_violation, steps: self.steps }
     }
 

@@ -28,6 +28,7 @@ const LONGEST: usize = 2000;
 
 /// The reason why a run cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ReplayError {
     /// The bounds make no sense, or the run has more than 2,000 steps.
     #[error("{0}")]

@@ -112,7 +112,7 @@ impl Cluster {
                 Response::Panicked(text) => format!("a server panics at its first start: {text}"),
             };
             let advice = "start each server as an idle follower".to_owned();
-            Err(DriverError { problem, request: None, advice })
+            Err(DriverError { problem, request: None, advice, ..DriverError::default()})
         };
         let servers: Vec<_> = (1..=topology.servers).map(start).try_collect()?;
         let views = servers.iter().map(|server| Arc::clone(&server.view)).collect_vec();
@@ -235,7 +235,7 @@ impl Cluster {
                     return writes.is_none() && !self.is_over && !self.conventions.never_crashes;
                 }
                 Input::Snapshot => view.applied > view.snapshot.index,
-                Input::Fail { to, .. } => self.conventions.is_ordered && to != server,
+                Input::Disconnect { peer } => self.conventions.is_ordered && peer != server,
                 Input::Transfer { to } => takes_requests && to != server,
                 Input::Propose { .. } | Input::Read { .. } | Input::ChangeMembers { .. } => {
                     takes_requests
@@ -349,7 +349,7 @@ impl Cluster {
                 (Arc::new(Input::Fail { to: packet.to, message }), Some(packet), trigger)
             }
         };
-        if let Some(peer) = input.breaks_connection_to() {
+        if let Input::Disconnect { peer } = *input {
             self.network.break_connection(server, peer);
         }
         self.record(server, &input, &trigger);
@@ -489,8 +489,8 @@ impl Cluster {
         own.has_failed = intended.is_some() || (own.has_failed && !is_restart(input));
         own.held.retain(|_| !is_restart(input));
         if let Some(broken) = output.broken.as_ref().filter(|_| crash_after.is_none()) {
-            let breach = match broken.check() {
-                Some((name, text)) => Breach::new(Check::Own(name.to_owned()), text.to_owned()),
+            let breach = match &broken.check {
+                Some(name) => Breach::new(Check::Own(name.clone()), broken.text.clone()),
                 None => Breach::new(broken.property, broken.text.clone()),
             };
             self.violations.record_later(&breach, self.steps);

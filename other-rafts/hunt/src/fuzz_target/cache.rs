@@ -28,7 +28,10 @@ impl Cache {
     pub(super) fn insert(&mut self, path: &Path, response: &Arc<Response>) {
         if let (Some(previous), None) = (self.previous.remove(&path.key), &self.difference) {
             let fields = previous.differences(response);
-            let error = || DriverError::not_deterministic(&path.request(None), &fields);
+            let error = || {
+ let mut error = DriverError::not_deterministic(&path.request(None), &fields);
+ error.advice += ". A Raft with its own threads needs `threads` in the handshake (docs/driver-host.md)";
+ error };
             self.difference = (!fields.is_empty()).then(error);
         }
         if self.current.len() == CAPACITY {

@@ -62,7 +62,7 @@ impl Packet {
         Arc::new(Packet {
             from,
             to,
-            arrival: Arc::new(Input::broken_connection(from)),
+            arrival: Arc::new(Input::Disconnect { peer: from }),
             words: Arc::default(),
             kind: 0,
             term: 0,
@@ -80,7 +80,7 @@ impl Packet {
     }
 
     pub(crate) fn is_reset(&self) -> bool {
-        self.arrival.breaks_connection_to().is_some()
+        matches!(*self.arrival, Input::Disconnect { .. })
     }
 
     /// Returns whether `other` could be the response to this request, sent in the responder's current term. An RPC response

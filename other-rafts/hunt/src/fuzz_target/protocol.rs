@@ -40,7 +40,6 @@ impl ProtocolError {
         DriverError {
             problem: format!("the driver's response violates the protocol: {self}"),
             request: Some(path.request(None).to_string()),
-            advice: advice.to_owned(),
-        }
+            advice: advice.to_owned(), ..DriverError::default()}
     }
 }

@@ -78,7 +78,8 @@ impl Response {
 
 /// Clears the fields that the fuzzer never reads, because they may differ between replays.
 fn comparable(view: &View) -> View {
-    View { disk: None, more: std::collections::BTreeMap::new(), ..view.clone() }
+    let (disk, more, snapshot_members) = Default::default();
+    View { disk, more, snapshot_members, ..view.clone() }
 }
 
 fn json(value: &impl serde::Serialize) -> String {

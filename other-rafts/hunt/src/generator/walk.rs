@@ -230,7 +230,7 @@ impl Walk<'_, '_> {
         if !network.is_ordered {
             network.lose(envelope);
         } else if network.envelopes[envelope].delivery == Delivery::InFlight {
-            self.give(to, Input::broken_connection(from))?;
+            self.give(to, Input::Disconnect { peer: from })?;
         }
         Ok(())
     }

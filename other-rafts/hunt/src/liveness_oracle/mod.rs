@@ -349,7 +349,7 @@ impl Attempt<'_, '_> {
             if !network.is_ordered {
                 network.lose(envelope);
             } else if network.in_flight().contains(&envelope) && self.recovery.up.contains(&to) {
-                self.step(to, Input::broken_connection(from).into())?;
+                self.step(to, Input::Disconnect { peer: from }.into())?;
             }
         }
         Ok(())

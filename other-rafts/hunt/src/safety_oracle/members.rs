@@ -120,9 +120,10 @@ pub(crate) fn candidate_knows_them(ghost: &GhostState, step: &Step<'_>) -> Resul
 pub(crate) fn snapshot_has_them(ghost: &GhostState, step: &Step<'_>) -> Result<(), Breach> {
     let index = Index(step.shown.snapshot.index);
     let is_judged = !log(step.after).is_empty() && index > Index::ZERO && !ghost.members_are_hidden;
-    let Some(stored) = step.shown.snapshot_voters().filter(|_| is_judged) else { return Ok(()) };
+    let stored = &step.shown.snapshot_members;
+    let Some(voters) = stored.voters.as_ref().filter(|_| is_judged) else { return Ok(()) };
     let [voters, old_voters] =
-        stored.map(|ids| ids.into_iter().map(NodeId).collect::<BTreeSet<_>>());
+        [voters, &stored.old_voters].map(|ids| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>());
     let right = ghost.latest(up_to(log(step.after), index));
     if (&voters, &old_voters) == (&right.voters, &right.old_voters) {
         return Ok(());

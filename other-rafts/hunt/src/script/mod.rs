@@ -269,7 +269,7 @@ impl Script {
                 Trigger::Arrival(it) | Trigger::Failure(it) => vec![it.peer],
                 Trigger::Host(_) => Vec::new(),
                 Trigger::Local(input) => match &**input {
-                    Input::Transfer { to } | Input::Fail { to, .. } => vec![*to],
+                    Input::Transfer { to } | Input::Disconnect { peer: to } => vec![*to],
                     Input::ChangeMembers { voters, learners } => [&**voters, learners].concat(),
                     _ => Vec::new(),
                 },
@@ -330,7 +330,7 @@ fn trigger(text: &str) -> Result<Trigger, String> {
     } else if let Some((peer, words)) = between("call to n", " fails") {
         return mention(peer, words.trim_start_matches(':')).map(Trigger::Failure);
     } else if let Some((peer, "")) = between("connection to n", " breaks") {
-        Input::broken_connection(server(peer)?)
+        Input::Disconnect { peer: server(peer)? }
     } else if after(text, "<- client: read") == Some("") {
         return Err("a read needs a number, as in `n1 <- client: read 1`".to_owned());
     } else if let Some(id) = after(text, "<- client: read ") {

@@ -24,7 +24,7 @@ fn numbering(it: &mut Hosted, input: &Input, out: &mut Output) {
                 out,
             );
         }
-        Input::Fail { to, .. } => it.numbers[at(may_skip, *to)] = 1,
+        Input::Disconnect { peer } => it.numbers[at(may_skip, *peer)] = 1,
         Input::Restart { .. } => {
             it.numbers[at(may_skip, 0)..].fill(1);
             it.server.input(input, out);
