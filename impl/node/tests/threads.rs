@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
@@ -262,28 +262,25 @@ async fn a_node_answers_while_a_state_machine_that_was_quick_hangs() {
 async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_so() {
     let place = tempfile::tempdir().unwrap();
     let [one, two] = [1, 2].map(NodeId);
-    let leader = TcpListener::bind("127.0.0.1:0").unwrap();
-    let leader_address = leader.local_addr().unwrap().to_string();
-    // Like release 0.1.0, it hangs up at an inquiry.
-    std::thread::spawn(move || {
-        leader.incoming().flatten().for_each(|mut it| drop(it.read(&mut [0; 4096])));
+    let addresses = raft_testing::Ports::for_this_thread(2);
+    let founders: BTreeMap<_, _> = [one, two].into_iter().zip(addresses).collect();
+    // The real n2 answers the inquiries about the server in whose name the test speaks.
+    let [(node, _), (_leader, disk)] = [one, two].map(|id| {
+        let (address, data) = (founders[&id].parse().unwrap(), place.path().join(id.to_string()));
+        let options = Options::new("test", id, founders.clone(), address, data);
+        RunningNode::create_data(&options).unwrap();
+        let disk = RunningNode::stored_identity(&options).unwrap().unwrap().disk;
+        (RunningNode::start(options, Box::new(Echo::default())).unwrap(), disk)
     });
-    let founders = BTreeMap::from([one, two].map(|id| (id, leader_address.clone())));
-    let address = ([127, 0, 0, 1], 0).into();
-    let options = Options::new("test", one, founders, address, place.path().to_owned());
-    RunningNode::create_data(&options).unwrap();
-    // Such a server is accepted only if it was met before.
-    std::fs::write(place.path().join("peers"), "2 0000000000000002\n").unwrap();
-    let node = RunningNode::start(options, Box::new(Echo::default())).unwrap();
 
     let hello = Hello {
         cluster: "test".to_owned(),
         from: two,
         to: one,
-        address: leader_address,
+        address: founders[&two].clone(),
         founders: [one, two].into(),
         backup: None,
-        disk: 2,
+        disk,
         purpose: Purpose::Messages,
     };
     let context = Bytes::from("of a later release");
@@ -299,12 +296,12 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
     let mut frames = Vec::new();
     wire::encode(&Frame::Hello(hello), &mut frames);
     wire::encode(&Frame::Raft(Message::AppendEntries(append)), &mut frames);
-    // Like a real leader, it dials until it gets an answer. At its first start, a server takes a moment to give one.
-    let _stream = raft_testing::wait_for("an answer to the handshake", || {
-        // A closed port means that it has stopped already.
-        let Ok(mut stream) = TcpStream::connect(node.address) else { return Some(None) };
+    // The real n2 may replace this connection by its own. A closed port means that n1 has stopped.
+    raft_testing::wait_for("the end of n1", || {
+        let Ok(mut stream) = TcpStream::connect(node.address) else { return Some(()) };
         stream.write_all(&frames).ok()?;
-        stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0).then_some(Some(stream))
+        stream.read_to_end(&mut Vec::new()).ok();
+        None
     });
 
     tokio::time::timeout(raft_testing::PATIENCE, node.handle.ended()).await.expect("it stops");

@@ -211,7 +211,9 @@ impl Connection for Until<'_, Box<dyn Connection + '_>> {
             return Err(DriverError {
                 problem: "time limit reached".to_owned(),
                 request: None,
-                advice: String::new(), ..DriverError::default()});
+                advice: String::new(),
+                ..DriverError::default()
+            });
         }
         self.0.ask(request)
     }

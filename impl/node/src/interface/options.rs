@@ -19,6 +19,7 @@ const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
 
 /// How a server is set up. [`Options::new`] has defaults for everything that need not be said.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Options {
     /// The name of the cluster; servers of other clusters are refused. At most
     /// [`MAX_CLUSTER_NAME`](crate::types::MAX_CLUSTER_NAME) bytes.

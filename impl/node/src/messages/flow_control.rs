@@ -5,17 +5,15 @@
 //!
 //! - A large frame travels in *fragments*. Raft's messages and forwarded calls each have a *lane*, and take turns.
 //! - The fragments of an AppendEntries have heartbeats between them, which the follower answers at once.
-//! - Calls have a window. A [`PING`] follows each 64 KiB of them, and the receiver answers it with one byte,
+//! - Calls have a window. A [ping](Frame::Ping) follows each 64 KiB of them, and the receiver answers it with one byte,
 //!   a *pong*. So calls wait here, where Raft's messages pass them, and not in the buffers of the network.
 //! - Each lane is bounded in bytes, because queued entries outlive the compaction of the log. The excess is dropped, as a
 //!   network may drop it, and is sent again later.
-//!
-//! Earlier releases ignore a ping, and know no fragments. So frames stay whole until the first pong.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use raft_core::{Message, Term};
+use raft_core::Message;
 
 use super::forwarded::Forwarded;
 use super::tag;
@@ -24,9 +22,6 @@ use crate::types::Scratch;
 
 /// The bytes of a frame in one fragment: 26 ms at 20 Mbit/s.
 const FRAGMENT: usize = 64 << 10;
-
-/// Asks for a pong, unless it is the first frame of its connection: that one asks for health reports.
-pub const PING: Frame = Frame::LeaderAlive(Term::ZERO);
 
 /// The window is [`LEAST_WINDOW`] fragments, and as many as were answered within this time. So on a link of any speed,
 /// calls delay a message by about this much at most.
@@ -71,8 +66,7 @@ pub struct Outbox {
     begun: [Option<(Scratch, usize)>; 2],
     /// What goes between the fragments of Raft's lane.
     heartbeat: Option<Frame>,
-    /// None until the first pong.
-    window: Option<Window>,
+    window: Window,
 }
 
 #[derive(Debug, Default)]
@@ -98,7 +92,7 @@ impl Window {
             self.bytes -= FRAGMENT;
             self.unanswered_pings += 1;
             self.counts.push_back(true);
-            wire::encode(&PING, out);
+            wire::encode(&Frame::Ping, out);
         }
     }
 }
@@ -115,14 +109,14 @@ impl Outbox {
     pub fn with_limit(limit: usize) -> Outbox {
         Outbox {
             limit,
-            frames: [PING].into(),
+            frames: VecDeque::new(),
             calls: VecDeque::new(),
             entry_bytes: 0,
             call_bytes: 0,
             has_gap: false,
             begun: Default::default(),
             heartbeat: None,
-            window: None,
+            window: Window::default(),
         }
     }
 
@@ -172,17 +166,15 @@ impl Outbox {
         }
     }
 
-    /// Appends a ping that takes no room in the window. Before the first pong, one is in flight anyway.
+    /// Appends a ping that takes no room in the window.
     pub(crate) fn keepalive(&mut self, out: &mut Vec<u8>) {
-        if let Some(window) = &mut self.window {
-            window.counts.push_back(false);
-            wire::encode(&PING, out);
-        }
+        self.window.counts.push_back(false);
+        wire::encode(&Frame::Ping, out);
     }
 
     /// Notes that the receiver has answered a ping.
     pub fn pong(&mut self, now: Duration) {
-        let window = self.window.get_or_insert_default();
+        let window = &mut self.window;
         if window.counts.pop_front() == Some(true) {
             window.unanswered_pings -= 1;
             window.pongs.push_back(now);
@@ -193,7 +185,7 @@ impl Outbox {
     pub fn write(&mut self, now: Duration, out: &mut Vec<u8>) -> bool {
         let start = out.len();
         self.write_raft(out);
-        if self.window.as_mut().is_none_or(|window| window.is_open(now)) {
+        if self.window.is_open(now) {
             self.write_calls(out);
         }
         out.len() > start
@@ -221,16 +213,14 @@ impl Outbox {
             self.begin(Lane::Calls, out, |out| calls.encode(out));
         }
         self.write_fragment(Lane::Calls, out);
-        if let Some(window) = &mut self.window {
-            window.count(out.len() - start, out);
-        }
+        self.window.count(out.len() - start, out);
     }
 
     /// Appends a frame to `out`, unless it has to travel in fragments.
     fn begin(&mut self, lane: Lane, out: &mut Vec<u8>, encode: impl FnOnce(&mut Vec<u8>)) {
         let mut frame = Scratch::default();
         encode(&mut frame);
-        if self.window.is_some() && frame.len() > FRAGMENT {
+        if frame.len() > FRAGMENT {
             self.begun[lane as usize] = Some((frame, 0));
         } else {
             out.extend_from_slice(&frame);
@@ -282,7 +272,7 @@ impl Reassembly {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{AppendEntries, Entry, Index, LogPosition, Message, Payload, ReadRound};
+    use raft_core::{AppendEntries, Entry, Index, LogPosition, Message, Payload, ReadRound, Term};
 
     use super::*;
     use crate::messages::forwarded::{Ask, Part};
@@ -321,27 +311,9 @@ mod tests {
         arrived
     }
 
-    fn after_the_first_pong() -> Outbox {
-        let mut outbox = Outbox::default();
-        assert_eq!(arrivals(&mut outbox), [Some(PING)]);
-        outbox.pong(NOW);
-        outbox
-    }
-
-    #[test]
-    fn an_earlier_release_gets_whole_frames_and_a_heartbeat_after_each_large_entry() {
-        let (mut outbox, large, small) =
-            (Outbox::default(), append(1, &[1 << 20]), append(2, &[1]));
-        outbox.push_calls(call(1 << 20));
-        outbox.push_frame(large.clone());
-        outbox.push_frame(small.clone());
-        let expected = [Some(PING), None, Some(large), Some(append(2, &[])), Some(small)];
-        assert!(arrivals(&mut outbox) == expected, "other frames arrive");
-    }
-
     #[test]
     fn the_heartbeats_between_fragments_name_the_position_before_the_entries() {
-        let (mut outbox, large) = (after_the_first_pong(), append(4, &[2 * FRAGMENT]));
+        let (mut outbox, large) = (Outbox::default(), append(4, &[2 * FRAGMENT]));
         outbox.push_frame(large.clone());
         assert!(
             arrivals(&mut outbox) == [append(4, &[]), append(4, &[]), large].map(Some),
@@ -351,9 +323,9 @@ mod tests {
 
     #[test]
     fn a_message_passes_the_calls_that_wait_for_a_pong() {
-        let mut outbox = after_the_first_pong();
+        let mut outbox = Outbox::default();
         outbox.push_calls(call(1 << 20));
-        assert_eq!(arrivals(&mut outbox), [PING; LEAST_WINDOW].map(Some));
+        assert_eq!(arrivals(&mut outbox), [const { Frame::Ping }; LEAST_WINDOW].map(Some));
         outbox.push_frame(append(1, &[]));
         assert_eq!(arrivals(&mut outbox), [Some(append(1, &[]))]);
     }
@@ -366,7 +338,7 @@ mod tests {
         }
         assert_eq!(
             arrivals(&mut outbox),
-            [PING, append(1, &[200]), append(3, &[]), append(4, &[])].map(Some)
+            [append(1, &[200]), append(3, &[]), append(4, &[])].map(Some)
         );
         outbox.push_frame(append(2, &[1]));
         assert_eq!(arrivals(&mut outbox), [Some(append(2, &[1]))]);
@@ -375,7 +347,7 @@ mod tests {
     #[test]
     fn fragments_that_are_no_frame_or_more_than_one_are_refused() {
         let mut two = Vec::new();
-        wire::encode(&PING, &mut two);
+        wire::encode(&Frame::Ping, &mut two);
         two.extend_from_within(..);
         for (lane, bytes) in [(0_u8, &two[..]), (0, &two[..3]), (0, &two[1..]), (2, &two[..HEADER])]
         {

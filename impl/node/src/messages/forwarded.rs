@@ -1,7 +1,6 @@
 //! Calls that a server forwards to its leader, and the leader's replies.
 //!
-//! They travel on the connections for messages, and may be lost like these. Earlier releases end a connection at such
-//! a frame, so a server says in its health reports that it takes them.
+//! They travel on the connections for messages, and may be lost like these.
 
 use raft_core::{Bytes, Index};
 use serde::{Deserialize, Serialize};

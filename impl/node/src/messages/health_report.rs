@@ -1,23 +1,19 @@
 //! The health report, which a server sends to all others several times a second.
 //!
-//! Earlier releases of the same wire format end a connection at a frame that they do not know. So a server gets
-//! health reports only while its own connection has begun with [`WANTS_REPORTS`], which those releases ignore.
+//! The fields have a fixed order on the wire. A release may append fields, which its predecessor ignores.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::{Bytes, Index, NodeId, Term};
+use raft_core::{Bytes, Index, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::digest::{ComparisonId, Digest};
 use super::release::{Announcement, Release};
-use super::server_health::ServerHealth;
+use super::server_health::{CommitHealth, LogHealth, PaceHealth, ServerHealth, SpeedHealth};
 use super::tag;
-use super::wire::{self, Frame};
+use super::wire;
 use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
-
-/// The frame by which a server asks for health reports. Nobody leads term 0.
-pub(crate) const WANTS_REPORTS: Frame = Frame::LeaderAlive(Term::ZERO);
 
 /// The time between two reports, and the time for which a report is valid.
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
@@ -38,27 +34,40 @@ pub struct HealthReport {
     pub(crate) client_address: Option<String>,
     /// The members that it reaches at another address than the one in the log.
     pub(crate) reached: BTreeMap<NodeId, String>,
-    /// Encoded after the other fields, because earlier releases do not send it.
+    // The other fields travel in the `Tail`.
     #[serde(skip)]
     pub(crate) health: Option<ServerHealth>,
-    /// Encoded after `health`, for the same reason.
     #[serde(skip)]
     pub(crate) release: Option<Release>,
-    /// Whether it takes [forwarded calls](crate::messages::forwarded). Encoded after `release`, for the same reason.
-    #[serde(skip)]
-    pub(crate) takes_calls: bool,
-    /// What its digest leaves out. Encoded after `takes_calls`, for the same reason.
+    /// What its digest leaves out.
     #[serde(skip)]
     pub(crate) order: Order,
-    /// The server of whose state its own is a copy. Encoded after `order`, for the same reason.
+    /// The server of whose state its own is a copy.
     #[serde(skip)]
     pub(crate) copied_from: Option<NodeId>,
     /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
     pub(crate) schema: Option<Bytes>,
-    /// Whether it reads commands of format 2, with sessions and in raftd. Release 0.6.0 does not. Encoded last.
+    /// Whether it reads commands of format 2, with sessions and in raftd. Release 0.6.0 does not, and ends before this.
     #[serde(skip)]
     pub(crate) reads_format_2: bool,
+}
+
+/// The second part of a health report on the wire.
+#[derive(Serialize, Deserialize)]
+struct Tail {
+    health: Option<ServerHealth>,
+    release: Option<Release>,
+    /// Always true. Release 0.6.0 forwards no calls without it.
+    takes_calls: bool,
+    /// A digest that leaves out the order. The first part has [`Digest::Missing`] in its place.
+    unordered: Option<(Digest, Order)>,
+    log: LogHealth,
+    pace: PaceHealth,
+    copied_from: Option<NodeId>,
+    speed: SpeedHealth,
+    schema: Option<Bytes>,
+    commits: CommitHealth,
 }
 
 impl HealthReport {
@@ -74,8 +83,6 @@ impl HealthReport {
 
     /// Appends the health report to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        // Earlier releases compare every digest that they see with their own. So one that leaves out the order is
-        // missing for them, and travels at the end.
         let mut first = self.clone();
         let unordered = match &mut first.digest {
             Some((_, digest @ Digest::Known { .. })) if self.order != Order::InDigest => {
@@ -84,50 +91,35 @@ impl HealthReport {
             _ => None,
         };
         let ServerHealth { log, pace, speed, commits, .. } = self.health.unwrap_or_default();
-        wire::encode_body(
-            &(
-                tag::HEALTH_REPORT,
-                first,
-                self.health,
-                &self.release,
-                self.takes_calls,
-                unordered,
-                log,
-                (pace, self.copied_from, speed, &self.schema, commits, self.reads_format_2),
-            ),
-            out,
-        );
+        let tail = Tail {
+            health: self.health,
+            release: self.release.clone(),
+            takes_calls: true,
+            unordered,
+            log,
+            pace,
+            copied_from: self.copied_from,
+            speed,
+            schema: self.schema.clone(),
+            commits,
+        };
+        wire::encode_body(&(tag::HEALTH_REPORT, first, tail, self.reads_format_2), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<HealthReport> {
-        let (report, rest) =
+        let ((first, tail), rest) =
             postcard::take_from_bytes(body.strip_prefix(&[tag::HEALTH_REPORT])?).ok()?;
-        let (health, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (release, rest): (Option<Release>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        let release = release.filter(Release::is_sound);
-        let (takes_calls, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (unordered, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (log, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (pace, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (copied_from, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (speed, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (schema, rest): (Option<Bytes>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        let (commits, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let reads_format_2 = postcard::from_bytes(rest).unwrap_or_default();
-        let schema = schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA);
-        let health =
-            Option::map(health, |health| ServerHealth { log, pace, speed, commits, ..health });
+        let Tail {
+            health, release, unordered, log, pace, copied_from, speed, schema, commits, ..
+        } = tail;
         let mut report = HealthReport {
-            health,
-            release,
-            takes_calls,
+            health: health.map(|health| ServerHealth { log, pace, speed, commits, ..health }),
+            release: release.filter(Release::is_sound),
             copied_from,
-            schema,
-            reads_format_2,
-            ..report
+            schema: schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA),
+            reads_format_2: postcard::from_bytes(rest).unwrap_or_default(),
+            ..first
         };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered

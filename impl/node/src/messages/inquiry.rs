@@ -1,8 +1,7 @@
 //! The question by which a server learns who runs at an address, and the answer.
 //!
 //! Every connection begins with an inquiry. It ends after the answer, unless the sender is a peer whose
-//! handshake follows. Releases before 0.2.0 end it at once. Both frames begin with what 0.2.0 sends, each later release
-//! appends its fields, and each ignores the rest.
+//! handshake follows. A release may append fields to both frames, which its predecessor ignores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::index_gap;
 use super::initial_state::Basis;
 use super::tag;
-use super::wire;
+use super::wire::{self, WireError};
 pub use crate::types::Addresses;
 use crate::types::MAX_ADDRESS;
 
@@ -33,8 +32,8 @@ pub type Disks = BTreeMap<NodeId, u64>;
 pub(crate) struct Inquiry {
     pub(crate) cluster: String,
     pub(crate) sender: Sender,
-    /// The address that was dialled. Releases up to 0.4.0 do not name it.
-    pub(crate) to: Option<String>,
+    /// The address that was dialled.
+    pub(crate) to: String,
 }
 
 /// Who sends an inquiry.
@@ -48,7 +47,7 @@ pub(crate) enum Sender {
     Bootstrap(BTreeSet<u64>),
     /// The first seed, which bootstraps a cluster if it finds the requested servers empty.
     Confirming,
-    /// A member whose handshake follows on this connection. Releases up to 0.4.0 take it for an anonymous sender.
+    /// A member whose handshake follows on this connection.
     Peer(Profile),
 }
 
@@ -92,9 +91,9 @@ pub struct Report {
     /// Whether its cluster has removed the sender of the inquiry for good. It travels at the end of the frame.
     #[serde(skip)]
     pub(crate) has_removed_asker: bool,
-    /// The first of its seeds. They travel at the end of the frame. Releases up to 0.4.0 do not name them.
+    /// The first of its seeds. They travel at the end of the frame.
     #[serde(skip)]
-    pub(crate) seeds: Option<BTreeSet<String>>,
+    pub(crate) seeds: BTreeSet<String>,
 }
 
 /// The identity of a server with data, and that of its cluster.
@@ -103,8 +102,8 @@ pub struct Report {
 /// one cluster to the next, but the names of disks are random.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Profile {
-    /// Unknown if it runs release 0.2.0.
-    pub(crate) id: Option<NodeId>,
+    #[serde(with = "as_some")]
+    pub(crate) id: NodeId,
     pub(crate) disk: u64,
     /// Its address, by its own configuration.
     pub(crate) address: String,
@@ -117,9 +116,23 @@ pub struct Profile {
     #[serde(skip)]
     pub(crate) founder_disks: Disks,
     /// The addresses that initial members advertise, where it knows them by others. They travel at the end of the frame.
-    /// Releases up to 0.5.0 do not name them.
     #[serde(skip)]
-    pub(crate) aliases: Option<BTreeSet<String>>,
+    pub(crate) aliases: BTreeSet<String>,
+}
+
+/// The wire has an optional id, which is always present.
+mod as_some {
+    use raft_core::NodeId;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(super) fn serialize<S: Serializer>(id: &NodeId, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_some(id)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<NodeId, D::Error> {
+        Option::deserialize(from)?.ok_or_else(|| D::Error::missing_field("id"))
+    }
 }
 
 /// What a server with data is doing. Variants keep their order.
@@ -135,38 +148,15 @@ pub(crate) enum Status {
     WithLeader,
 }
 
-impl Report {
-    /// Returns whether the server takes a handshake after this answer, and answers pings. Those up to 0.4.0 may not.
-    pub(crate) fn takes_handshake(&self) -> bool {
-        self.seeds.is_some()
-    }
-
-    /// Returns its seeds, in order. For an earlier release, those with which its cluster was bootstrapped.
-    pub(crate) fn seeds(&self) -> BTreeSet<&String> {
-        self.seeds
-            .as_ref()
-            .map_or_else(|| self.founders.values().collect(), |it| it.iter().collect())
-    }
-}
-
 impl Profile {
     /// Returns the address that the server advertises.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    pub(crate) fn aliases(&self) -> impl Iterator<Item = &String> {
-        self.aliases.iter().flatten()
-    }
-
     /// Returns whether the server has met an initial member that advertised this address behind NAT or a gateway.
     pub(crate) fn has_alias(&self, address: &str) -> bool {
-        self.aliases().any(|it| it == address)
-    }
-
-    /// Returns whether the server sends and accepts progress bytes. Releases up to 0.5.0 do neither.
-    pub(crate) fn knows_progress_bytes(&self) -> bool {
-        self.aliases.is_some()
+        self.aliases.contains(address)
     }
 
     pub(crate) fn has_leader(&self) -> bool {
@@ -174,7 +164,7 @@ impl Profile {
     }
 
     pub(crate) fn is_founder(&self) -> bool {
-        self.id.is_some_and(|id| self.founders.contains(&id))
+        self.founders.contains(&self.id)
     }
 
     pub(crate) fn has_empty_log(&self) -> bool {
@@ -202,7 +192,7 @@ impl Profile {
 
     /// Returns whether the other server has the id of an initial member that began with another disk.
     pub(crate) fn knows_other_disk_of(&self, other: &Profile) -> bool {
-        other.id.and_then(|id| self.founder_disks.get(&id)).is_some_and(|it| *it != other.disk)
+        self.founder_disks.get(&other.id).is_some_and(|it| *it != other.disk)
     }
 
     /// Returns whether the two servers know some initial member with the same disk, or none if they know of no common one.
@@ -213,7 +203,7 @@ impl Profile {
     }
 
     /// Adds the fields from the end of a frame.
-    fn with_tail(self, mut founder_disks: Disks, aliases: Option<BTreeSet<String>>) -> Profile {
+    fn with_tail(self, mut founder_disks: Disks, aliases: BTreeSet<String>) -> Profile {
         founder_disks.retain(|id, _| self.founders.contains(id));
         Profile { founder_disks, aliases, ..self }
     }
@@ -247,7 +237,7 @@ impl Profile {
     }
 }
 
-/// The answer of release 0.2.0.
+/// The first part of an answer on the wire. Only its `founders` are read, but release 0.6.0 expects all of it.
 #[derive(Serialize, Deserialize)]
 enum Summary {
     Empty {
@@ -264,34 +254,40 @@ enum Summary {
 
 impl Inquiry {
     pub(crate) fn new(cluster: &str, sender: Sender) -> Inquiry {
-        Inquiry { cluster: cluster.to_owned(), sender, to: None }
+        Inquiry { cluster: cluster.to_owned(), sender, to: String::new() }
     }
 
     /// Appends the inquiry for an address to `out`, as a frame.
     pub(crate) fn encode(&self, to: &str, out: &mut Vec<u8>) {
         let (disks, aliases) = match &self.sender {
-            Sender::Member(it) | Sender::Peer(it) => (&it.founder_disks, &it.aliases),
-            _ => (&Disks::new(), &None),
+            Sender::Member(it) | Sender::Peer(it) => (&it.founder_disks, Some(&it.aliases)),
+            _ => (&Disks::new(), None),
         };
         wire::encode_body(&(tag::INQUIRY, &self.cluster, &self.sender, disks, to, aliases), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8]) -> Option<Inquiry> {
-        let (cluster, rest) =
-            postcard::take_from_bytes(body.strip_prefix(&[tag::INQUIRY])?).ok()?;
-        let (sender, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (disks, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (to, rest) = postcard::take_from_bytes(rest).ok().unzip();
-        let aliases = postcard::from_bytes(rest.unwrap_or_default()).unwrap_or_default();
+    pub(crate) fn decode(body: &[u8]) -> Result<Inquiry, WireError> {
+        let (cluster, rest) = head(body)?;
+        let (sender, disks, to, aliases): (_, _, _, Option<_>) =
+            postcard::from_bytes(rest).or(Err(WireError::OldRelease))?;
+        let whole = |profile: Profile| {
+            let profile = profile.with_tail(disks, aliases.unwrap_or_default());
+            is_address(&profile.address).then_some(profile).ok_or(WireError::Body)
+        };
         let sender = match sender {
-            Sender::Member(it) | Sender::Peer(it) if !is_address(&it.address) => return None,
-            Sender::Member(profile) => Sender::Member(profile.with_tail(disks, aliases)),
-            Sender::Peer(profile) => Sender::Peer(profile.with_tail(disks, aliases)),
+            Sender::Member(profile) => Sender::Member(whole(profile)?),
+            Sender::Peer(profile) => Sender::Peer(whole(profile)?),
             sender => sender,
         };
-        Some(Inquiry { cluster, sender, to })
+        Ok(Inquiry { cluster, sender, to })
     }
+}
+
+/// Reads the part of an inquiry or an answer that every release with inquiries sends, and returns the bytes after it.
+fn head<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<(T, &[u8]), WireError> {
+    let body = body.strip_prefix(&[tag::INQUIRY]).ok_or(WireError::Body)?;
+    postcard::take_from_bytes(body).or(Err(WireError::Body))
 }
 
 impl Answer {
@@ -320,58 +316,30 @@ impl Answer {
         };
         let end = match self {
             Answer::Member(Report { profile, has_removed_asker, seeds, .. }) => {
-                (&profile.founder_disks, *has_removed_asker, seeds, &profile.aliases)
+                (&profile.founder_disks, *has_removed_asker, Some(seeds), Some(&profile.aliases))
             }
-            _ => (&Disks::new(), false, &None, &None),
+            _ => (&Disks::new(), false, None, None),
         };
         wire::encode_body(&(tag::INQUIRY, summary, self, end), out);
     }
 
-    /// Reads the body of a frame from the address that was `asked`. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8], asked: &str) -> Option<Answer> {
-        let (summary, rest) =
-            postcard::take_from_bytes(body.strip_prefix(&[tag::INQUIRY])?).ok()?;
-        match (summary, postcard::take_from_bytes(rest)) {
-            (Summary::InCluster { founders, .. }, Ok((Answer::Member(report), rest))) => {
-                let ((disks, has_removed_asker), rest) =
-                    postcard::take_from_bytes(rest).unwrap_or_default();
-                let (seeds, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-                let aliases = postcard::from_bytes(rest).unwrap_or_default();
+    /// Reads the body of a frame. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8]) -> Result<Answer, WireError> {
+        let (summary, rest) = head(body)?;
+        let (answer, disks, has_removed_asker, seeds, aliases) =
+            postcard::from_bytes(rest).or(Err(WireError::OldRelease))?;
+        match (summary, answer, seeds, aliases) {
+            (
+                Summary::InCluster { founders, .. },
+                Answer::Member(report),
+                Some(seeds),
+                Some(aliases),
+            ) if is_address(&report.profile.address) => {
                 let profile = report.profile.with_tail(disks, aliases);
-                let report = Report { profile, founders, has_removed_asker, seeds, ..report };
-                is_address(&report.profile.address).then_some(Answer::Member(report))
+                Ok(Answer::Member(Report { profile, founders, has_removed_asker, seeds, ..report }))
             }
-            (Summary::Empty { .. }, Ok((answer @ Answer::Empty(_), _))) => Some(answer),
-            (Summary::Empty { id, address, seeds }, _) => {
-                let (awaits_request, callers) = Default::default();
-                Some(Answer::Empty(EmptyServer { id, address, seeds, awaits_request, callers }))
-            }
-            (Summary::InCluster { founders, members }, _) => {
-                let profile = Profile {
-                    id: None,
-                    disk: 0,
-                    address: asked.to_owned(),
-                    founders: founders.keys().copied().collect(),
-                    recoveries: None,
-                    last: LogPosition::default(),
-                    status: if members.is_empty() {
-                        Status::Leaderless
-                    } else {
-                        Status::WithLeader
-                    },
-                    founder_disks: Disks::new(),
-                    aliases: None,
-                };
-                Some(Answer::Member(Report {
-                    profile,
-                    founders,
-                    members,
-                    learners: [].into(),
-                    basis: None,
-                    has_removed_asker: false,
-                    seeds: None,
-                }))
-            }
+            (Summary::Empty { .. }, answer @ Answer::Empty(_), ..) => Ok(answer),
+            _ => Err(WireError::Body),
         }
     }
 }
@@ -399,7 +367,7 @@ mod tests {
     fn report(founder_disks: Disks) -> Report {
         let founders: Addresses = [(NodeId(1), "one".to_owned())].into();
         let profile = Profile {
-            id: Some(NodeId(1)),
+            id: NodeId(1),
             disk: 7,
             address: "one".to_owned(),
             founders: founders.keys().copied().collect(),
@@ -407,7 +375,7 @@ mod tests {
             last: LogPosition::default(),
             status: Status::Leaderless,
             founder_disks,
-            aliases: None,
+            aliases: BTreeSet::new(),
         };
         let (members, learners, basis, has_removed_asker, seeds) = Default::default();
         Report { profile, founders, members, learners, basis, has_removed_asker, seeds }
@@ -422,37 +390,49 @@ mod tests {
     #[test]
     fn both_frames_carry_the_disks_and_the_aliases_of_the_initial_members() {
         let mut report = Report { has_removed_asker: true, ..report([(NodeId(1), 7)].into()) };
-        report.profile.aliases = Some(["private".to_owned()].into());
+        report.profile.aliases = ["private".to_owned()].into();
         let (profile, answer) = (report.profile.clone(), Answer::Member(report));
-        assert_eq!(Answer::decode(&body(|out| answer.encode(out)), "one"), Some(answer));
+        assert_eq!(Answer::decode(&body(|out| answer.encode(out))), Ok(answer));
         let inquiry = Inquiry::new("", Sender::Member(profile.clone()));
         let received = Inquiry::decode(&body(|out| inquiry.encode("two", out))).unwrap();
-        assert_eq!(received.to.as_deref(), Some("two"));
+        assert_eq!(received.to, "two");
         assert!(matches!(received.sender, Sender::Member(it) if it == profile));
     }
 
     #[test]
-    fn an_answer_of_release_0_3_0_names_no_disk_and_no_removal() {
-        let answer = Answer::Member(report(Disks::new()));
-        let mut bytes = body(|out| answer.encode(out));
-        let tail = bytes.split_off(bytes.len() - 4);
-        assert_eq!(tail, [0; 4], "no disks, false, no seeds, and no aliases");
-        assert_eq!(Answer::decode(&bytes, "one"), Some(answer));
+    fn frames_that_end_before_the_aliases_are_those_of_an_old_release() {
+        let report = report(Disks::new());
+        let inquiry = Inquiry::new("", Sender::Peer(report.profile.clone()));
+        let (asked, answered) = (
+            body(|out| inquiry.encode("two", out)),
+            body(|out| Answer::Member(report).encode(out)),
+        );
+        // An empty set of aliases takes two bytes.
+        for missing in 2..6 {
+            assert_eq!(
+                Inquiry::decode(&asked[..asked.len() - missing]).err(),
+                Some(WireError::OldRelease)
+            );
+            assert_eq!(
+                Answer::decode(&answered[..answered.len() - missing]),
+                Err(WireError::OldRelease)
+            );
+        }
     }
 
     #[test]
-    fn the_longest_inquiry_and_answer_fit_into_the_limits_of_every_release() {
+    fn the_longest_inquiry_and_answer_fit_into_the_limits_of_a_greeting() {
         let ids = || (0..crate::types::MAX_VOTERS as u64).map(|it| NodeId(u64::MAX - it));
         let address = |id: NodeId| format!("{:1$}", id.0, MAX_ADDRESS);
         let mut report = report(ids().map(|id| (id, u64::MAX)).collect());
         report.founders = ids().map(|id| (id, address(id))).collect();
         (report.members, report.learners) = (report.founders.clone(), ids().collect());
-        report.seeds = Some(ids().take(NAMED_SEEDS).map(address).collect());
+        report.seeds = ids().take(NAMED_SEEDS).map(address).collect();
         let profile = &mut report.profile;
         (profile.address, profile.founders) = (address(NodeId(1)), ids().collect());
         profile.recoveries = Some((0..128).map(|it| u64::MAX - it).collect());
         profile.status = Status::WithLeader;
-        profile.aliases = Some(named_aliases(&report.founders));
+        profile.aliases = named_aliases(&report.founders);
         let inquiry = Inquiry::new(&address(NodeId(0)), Sender::Peer(profile.clone()));
         assert!(body(|out| inquiry.encode(&address(NodeId(2)), out)).len() <= 4096);
         assert!(body(|out| Answer::Member(report).encode(out)).len() <= 32 << 10);

@@ -30,7 +30,7 @@ impl Release {
 pub struct Announcement {
     /// Its [`Release::commands`].
     pub version: u32,
-    /// A description of its command type, which the node does not read. It is empty up to 0.2.0.
+    /// A description of its command type, which the node does not read.
     pub schema: Bytes,
     /// That of the schema, because announcements are compared for each command.
     checksum: u32,

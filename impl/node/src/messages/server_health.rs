@@ -34,16 +34,13 @@ pub struct ServerHealth {
     pub(crate) takes_snapshot: bool,
     /// The space on its disk, and an index that it had applied before that was measured.
     pub(crate) space: Option<(Space, Index)>,
-    /// A health report has it at its end, because earlier releases do not send it.
+    // A health report carries the other fields at places of their own.
     #[serde(skip)]
     pub(crate) log: LogHealth,
-    /// It follows `log`, for the same reason.
     #[serde(skip)]
     pub(crate) pace: PaceHealth,
-    /// It follows `pace`, for the same reason.
     #[serde(skip)]
     pub(crate) speed: SpeedHealth,
-    /// It comes last. Releases up to 0.4.0 do not send it, so it reads as zero.
     #[serde(skip)]
     pub(crate) commits: CommitHealth,
 }
@@ -61,7 +58,7 @@ pub(crate) struct CommitHealth {
 /// How fast a server works.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SpeedHealth {
-    /// False for releases up to 0.2.0, whose times all read as zero.
+    /// False for the default, which stands for a server that has not reported.
     pub(crate) is_known: bool,
     pub(crate) disk: JobHealth,
     pub(crate) machine: JobHealth,

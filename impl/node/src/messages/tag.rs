@@ -8,7 +8,6 @@ enum Tag {
     Inquiry = 0x7b,
     Fragment = 0x7c,
     Forwarded = 0x7d,
-    Removed = 0x7e,
     HealthReport = 0x7f,
 }
 
@@ -18,7 +17,5 @@ pub(super) const INQUIRY: u8 = Tag::Inquiry as u8;
 pub(super) const FRAGMENT: u8 = Tag::Fragment as u8;
 /// [Forwarded](super::forwarded) calls or replies.
 pub(super) const FORWARDED: u8 = Tag::Forwarded as u8;
-/// The whole body of the frame that follows the refusal of a removed server. Only releases up to 0.4.0 read it.
-pub(crate) const REMOVED: u8 = Tag::Removed as u8;
 /// A [health report](super::health_report).
 pub(super) const HEALTH_REPORT: u8 = Tag::HealthReport as u8;

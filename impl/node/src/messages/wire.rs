@@ -63,7 +63,13 @@ pub enum Frame {
     SnapshotChunk(Chunk),
     /// The receiver has stored the snapshot durably.
     SnapshotStored,
+    /// Asks for a pong, unless it is the first frame after the welcome.
+    #[serde(skip)]
+    Ping,
 }
+
+/// The encoding of [`Frame::Ping`]. Nobody leads term 0.
+const PING: Frame = Frame::LeaderAlive(Term::ZERO);
 
 /// The greeting of the server that dials: its identity, and the purpose of the connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,6 +126,12 @@ pub enum WireError {
     /// The first byte is not [`VERSION`].
     #[error("unsupported wire format version {0}; this binary uses version {VERSION}")]
     Version(u8),
+    /// An inquiry or its answer lacks the fields that release 0.6.0 sends.
+    #[error(
+        "a server runs a release before 0.6.0, which cannot be in one cluster with a later one. Upgrade \
+         the whole cluster to 0.6.0 first, or stop all servers before you upgrade"
+    )]
+    OldRelease,
     /// The body is longer than [`MAX_BODY`].
     #[error("frame too large: {0} bytes, but the limit is {MAX_BODY}")]
     TooLong(u32),
@@ -135,7 +147,7 @@ impl WireError {
     /// Returns a label for metrics.
     pub fn label(self) -> &'static str {
         match self {
-            WireError::Version(_) => "version",
+            WireError::Version(_) | WireError::OldRelease => "version",
             WireError::TooLong(_) => "too_long",
             WireError::Checksum => "checksum",
             WireError::Body => "body",
@@ -149,7 +161,7 @@ impl WireError {
 ///
 /// If the body is longer than [`MAX_BODY`]. Callers limit commands, batches and chunks before.
 pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
-    encode_body(frame, out);
+    encode_body(if matches!(frame, Frame::Ping) { &PING } else { frame }, out);
 }
 
 /// Appends a frame with any body to `out`.
@@ -203,7 +215,7 @@ impl Header {
             return Err(WireError::Checksum);
         }
         match postcard::take_from_bytes(body) {
-            Ok((frame, [])) => Ok(frame),
+            Ok((frame, [])) => Ok(if frame == PING { Frame::Ping } else { frame }),
             _ => Err(WireError::Body),
         }
     }

@@ -5,14 +5,13 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHal
 use super::stream::Stream;
 use super::{LARGE, MAX_GREETING, NetError};
 use crate::messages::flow_control::Reassembly;
-use crate::messages::tag;
 use crate::messages::wire::{self, Frame, HEADER, Header, WireError};
 use crate::types::Scratch;
 
 /// A single byte from the server that has accepted a connection. No frame begins with one of these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Signal {
-    /// The answer to a [ping](crate::messages::flow_control::PING).
+    /// The answer to a [ping](Frame::Ping).
     Pong = 0,
     /// A [progress byte](super::progress).
     Progress = 0xff,
@@ -22,10 +21,6 @@ pub(super) enum Signal {
 pub(crate) struct Connection {
     pub(super) reader: Reader,
     pub(super) writer: Writer,
-    /// Whether the other end is known to answer keepalives.
-    pub(super) answers_pings: bool,
-    /// Whether the other end is known to send and accept progress bytes.
-    pub(super) knows_progress_bytes: bool,
 }
 
 pub(super) struct Reader {
@@ -38,8 +33,6 @@ pub(super) struct Reader {
 pub(super) struct Writer {
     stream: WriteHalf<Box<dyn Stream>>,
     buffer: Vec<u8>,
-    /// The bytes that were sent since the last keepalive.
-    pub(super) unprobed: usize,
 }
 
 impl Connection {
@@ -47,9 +40,7 @@ impl Connection {
         let (reading, writing) = tokio::io::split(stream);
         Connection {
             reader: Reader { stream: BufReader::new(reading), body: Vec::new() },
-            writer: Writer { stream: writing, buffer: Vec::new(), unprobed: 0 },
-            answers_pings: false,
-            knows_progress_bytes: false,
+            writer: Writer { stream: writing, buffer: Vec::new() },
         }
     }
 
@@ -65,17 +56,6 @@ impl Connection {
     /// Receives one frame, whose body is at most `limit` bytes long.
     pub(super) async fn receive(&mut self, limit: usize) -> Result<Frame, NetError> {
         self.reader.receive(limit).await
-    }
-
-    /// Refuses a greeting.
-    pub(super) async fn refuse(&mut self, why: String, is_removed: bool) -> Result<(), NetError> {
-        let encode = |out: &mut Vec<u8>| {
-            wire::encode(&Frame::Refused(why), out);
-            if is_removed {
-                wire::encode_body(&tag::REMOVED, out);
-            }
-        };
-        self.writer.send_other(encode).await
     }
 
     /// Ends the sending direction, and waits until the other side closes the connection or has sent as
@@ -99,14 +79,6 @@ impl Writer {
         self.send_other(|out| out.push(signal as u8)).await
     }
 
-    pub(super) async fn send_keepalive(
-        &mut self,
-        encode: impl FnOnce(&mut Vec<u8>),
-    ) -> Result<(), NetError> {
-        self.unprobed = 0;
-        self.send_other(encode).await
-    }
-
     /// Sends the bytes that `encode` writes.
     pub(super) async fn send_other(
         &mut self,
@@ -116,7 +88,6 @@ impl Writer {
         encode(&mut self.buffer);
         self.stream.write_all(&self.buffer).await?;
         self.stream.flush().await?;
-        self.unprobed = self.unprobed.saturating_add(self.buffer.len());
         // The memory for a large batch must not be kept forever.
         self.buffer.clear();
         self.buffer.shrink_to(2 * LARGE);

@@ -86,8 +86,8 @@ impl Connector {
         let asking = async {
             connection.writer.send_other(|out| inquiry.encode(address, out)).await?;
             match connection.receive(MAX_ANSWER).await {
-                Err(error @ NetError::Wire(WireError::Body)) => {
-                    let answer = Answer::decode(&connection.reader.body, address).ok_or(error)?;
+                Err(NetError::Wire(WireError::Body)) => {
+                    let answer = Answer::decode(&connection.reader.body)?;
                     Ok((connection, answer))
                 }
                 Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),

@@ -7,12 +7,9 @@
 //!    | -- Hello -----------------------------> |   the receiver checks the identity
 //!    | <-- Welcome or Refused ---------------- |
 //! ```
-//!
-//! Releases up to 0.4.0 end the connection after the answer, so their `Hello` takes a second one.
 
 use std::time::Instant;
 
-use super::listen::GreetingError;
 use super::refusals::Origin;
 use super::resolver::OnLookupError;
 use super::{
@@ -21,9 +18,6 @@ use super::{
 use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::messages::inquiry::{Answer, Inquiry, Report, Sender};
 use crate::messages::wire::{Frame, Hello};
-
-/// The number of unanswered inquiries after which a peer that accepts handshakes counts as a release before 0.2.0.
-const INQUIRIES: usize = 3;
 
 /// One attempt to connect to a server at an address.
 pub(super) struct Handshake<'h> {
@@ -40,21 +34,20 @@ impl Handshake<'_> {
         self.connector.first_lookup(self.address).await?;
         let (mut connection, report) = match self.introduce().await {
             Ok(introduced) => introduced,
-            Err(error) if error.is_closed() || matches!(error, NetError::Refused(_)) => {
-                return self.run_without_answer().await;
+            // It has another cluster name. It gets a hello, so that it can tell its own operator who has dialled.
+            Err(NetError::Refused(why)) => {
+                return Err(
+                    match greet_unidentified(self.address, self.hello, self.connector).await {
+                        Err(NetError::Refused(more_exact)) => NetError::Stranger(more_exact),
+                        _ => NetError::Stranger(why),
+                    },
+                );
             }
             Err(error) => return Err(error),
         };
         let mismatch = match self.recognize(&report) {
-            Ok(()) if report.takes_handshake() => {
-                greet(&mut connection, self.hello).await?;
-                connection.answers_pings = true;
-                connection.knows_progress_bytes = report.profile.knows_progress_bytes();
-                return self.compare_initial_states(&report).map(|()| connection);
-            }
             Ok(()) => {
-                let connection =
-                    greet_unidentified(self.address, self.hello, self.connector).await?;
+                greet(&mut connection, self.hello).await?;
                 return self.compare_initial_states(&report).map(|()| connection);
             }
             Err(mismatch) => mismatch,
@@ -62,41 +55,12 @@ impl Handshake<'_> {
         // The other end is sure to find these too. It gets the hello, so that it can tell its own operator.
         let is_mutual =
             matches!(mismatch, Mismatch::WrongAddress { .. } | Mismatch::OtherIdentity { .. });
-        if is_mutual
-            && report.takes_handshake()
-            && let Err(NetError::Refused(why)) = greet(&mut connection, self.hello).await
-        {
+        if is_mutual && let Err(NetError::Refused(why)) = greet(&mut connection, self.hello).await {
             // The server with the right id may know more, such as that the two were restored from different backups.
-            let has_id = report.profile.id == Some(self.hello.to);
+            let has_id = report.profile.id == self.hello.to;
             return Err(NetError::Stranger(if has_id { why } else { mismatch.to_string() }));
         }
         Err(mismatch.into())
-    }
-
-    /// Greets a server that has not said who it is. It has another cluster name, runs a release before 0.2.0, or has just
-    /// restarted.
-    async fn run_without_answer(&self) -> Result<Connection, NetError> {
-        let connection = match greet_unidentified(self.address, self.hello, self.connector).await {
-            Err(NetError::Refused(why)) => return Err(NetError::Stranger(why)),
-            greeted => greeted?,
-        };
-        for _ in 0..INQUIRIES {
-            match self.introduce().await {
-                Err(error) if error.is_closed() => {}
-                introduced => {
-                    let (_, report) = introduced?;
-                    self.recognize(&report)?;
-                    return self.compare_initial_states(&report).map(|()| connection);
-                }
-            }
-        }
-        // A rolling upgrade from such a release needs this. A server that this one has never met has to say who it is.
-        let has_met = self.lifecycle.known_peers.disk(self.hello.to).is_some();
-        if has_met {
-            Ok(connection)
-        } else {
-            Err(GreetingError::Unidentified(self.hello.to).into())
-        }
     }
 
     async fn introduce(&self) -> Result<(Connection, Report), NetError> {
@@ -113,9 +77,7 @@ impl Handshake<'_> {
     fn recognize(&self, Report { profile, .. }: &Report) -> Result<(), Mismatch> {
         match (self.lifecycle.recognize(profile), profile.id, self.hello.to) {
             (Err(mismatch @ Mismatch::OtherIdentity { .. }), ..) => Err(mismatch),
-            (_, Some(here), wanted) if here != wanted => {
-                Err(Mismatch::WrongAddress { here, wanted })
-            }
+            (_, here, wanted) if here != wanted => Err(Mismatch::WrongAddress { here, wanted }),
             (recognized, ..) => recognized,
         }
     }
@@ -134,7 +96,7 @@ impl Handshake<'_> {
     }
 }
 
-/// Opens a connection that begins with the hello, as releases up to 0.4.0 do. A later receiver asks back who has dialled.
+/// Opens a connection that begins with the hello, without an inquiry. The receiver asks back who has dialled.
 pub(crate) async fn greet_unidentified(
     address: &str,
     hello: &Hello,

@@ -60,16 +60,20 @@ impl Incoming {
     ) -> Result<Incoming, NetError> {
         let mut connection = Connection::new(stream);
         let opening = match connection.receive(MAX_GREETING).await {
-            Ok(Frame::Hello(hello)) => Opening::Hello(hello),
-            Ok(_) => return Err(NetError::OutOfTurn),
-            Err(error @ NetError::Wire(WireError::Body)) => {
-                Opening::Inquiry(Inquiry::decode(&connection.reader.body).ok_or(error)?)
-            }
-            Err(error @ NetError::Wire(WireError::Version(_))) => {
+            Ok(Frame::Hello(hello)) => Ok(Opening::Hello(hello)),
+            Ok(_) => Err(NetError::OutOfTurn),
+            Err(NetError::Wire(WireError::Body)) => Inquiry::decode(&connection.reader.body)
+                .map(Opening::Inquiry)
+                .map_err(NetError::Wire),
+            Err(error) => Err(error),
+        };
+        let opening = match opening {
+            Ok(opening) => opening,
+            Err(error @ NetError::Wire(WireError::Version(_) | WireError::OldRelease)) => {
                 // A server of this version reads the reason. A server of another version sees in the
                 // first byte of the answer which version this is.
                 warn!(%error, "rejected a peer connection");
-                connection.refuse(error.to_string(), false).await?;
+                connection.send(&Frame::Refused(error.to_string())).await?;
                 connection.finish().await;
                 return Err(error);
             }
@@ -87,9 +91,9 @@ impl Incoming {
         }
     }
 
-    /// Returns the address that the sender of an inquiry has dialled, if it says so.
+    /// Returns the address that the sender of an inquiry has dialled.
     pub(crate) fn dialled(&self) -> Option<&str> {
-        if let Opening::Inquiry(it) = &self.opening { it.to.as_deref() } else { None }
+        if let Opening::Inquiry(it) = &self.opening { Some(&it.to) } else { None }
     }
 
     /// Answers the inquiry of a peer, and returns the hello that follows, unless the peer hangs up.
@@ -108,7 +112,7 @@ impl Incoming {
             self.connection.writer.send_other(|out| answer.encode(out)).await?;
         } else {
             self.connection
-                .refuse(format!("cluster name mismatch: this is {cluster:?}"), false)
+                .send(&Frame::Refused(format!("cluster name mismatch: this is {cluster:?}")))
                 .await?;
         }
         self.connection.finish().await;

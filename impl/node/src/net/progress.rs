@@ -45,17 +45,15 @@ impl Arrivals {
 pub(super) struct Responder {
     pub(super) writer: Writer,
     arrivals: Arrivals,
-    /// An earlier release would take a progress byte for an error.
-    sends_progress: bool,
     ticks: Interval,
 }
 
 impl Responder {
-    pub(super) fn new(writer: Writer, arrivals: Arrivals, sends_progress: bool) -> Responder {
+    pub(super) fn new(writer: Writer, arrivals: Arrivals) -> Responder {
         let mut ticks =
             tokio::time::interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Responder { writer, arrivals, sends_progress, ticks }
+        Responder { writer, arrivals, ticks }
     }
 
     pub(super) async fn send_pong(&mut self) -> Result<(), NetError> {
@@ -79,9 +77,7 @@ impl Responder {
             }
             if self.arrivals.take() {
                 silence = Duration::ZERO;
-                if self.sends_progress {
-                    self.writer.send_signal(Signal::Progress).await?;
-                }
+                self.writer.send_signal(Signal::Progress).await?;
             } else {
                 silence += PROGRESS_INTERVAL;
             }

@@ -78,7 +78,7 @@ impl SharedLifecycle {
 
     pub(crate) fn alarms(&self) -> Vec<(NodeId, Alarm)> {
         let (node, member, own) = (self.node(), self.member.borrow().clone(), self.identity.node);
-        let about = |other: Profile| Some((other.id.unwrap_or(own), member.alarm(&node, &other)?));
+        let about = |other: Profile| Some((other.id, member.alarm(&node, &other)?));
         let fenced = member.obstacle().map(|reason| (own, Alarm::Fenced(reason)));
         fenced.into_iter().chain(self.recently_seen().into_iter().filter_map(about)).collect()
     }

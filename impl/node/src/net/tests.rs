@@ -1,8 +1,8 @@
 //! Greetings over real sockets, with and without certificates.
 
-mod earlier_releases;
 mod silence;
 mod slow_links;
+mod unidentified;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,8 +28,6 @@ use super::{
 };
 use crate::decisions::lifecycle::{NodeView, Record};
 use crate::interface::options::{Network, Options};
-use crate::messages::flow_control::PING;
-use crate::messages::health_report::WANTS_REPORTS;
 use crate::messages::inquiry::{Inquiry, Sender};
 use crate::messages::peer_message::FromPeer;
 use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
@@ -506,7 +504,7 @@ async fn a_receiver_that_is_still_reading_its_part_says_so_before_the_sender_giv
     let mut sender = Connection::new(Box::new(near));
     sender.send(&Frame::SnapshotOffer(offer(2))).await.unwrap();
     let Connection { reader, writer, .. } = Connection::new(Box::new(far));
-    let responder = Responder::new(writer, Arrivals::default(), false);
+    let responder = Responder::new(writer, Arrivals::default());
     let received = reception.receive(reader, responder, TWO, &store, &inbox);
     super::within(LONG_SILENCE, received).await.unwrap();
     assert!(matches!(sender.receive(MAX_GREETING).await, Ok(Frame::Refused(_))));
@@ -527,10 +525,10 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
 }
 
 #[tokio::test]
-async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_byte() {
+async fn the_first_ping_of_a_connection_gets_no_pong() {
     let one = One::listens(None);
     let mut connection = one.dialler(hello(TWO, 2), None).dial().await.unwrap();
-    for frame in [WANTS_REPORTS, PING] {
+    for frame in [Frame::Ping, Frame::Ping] {
         connection.send(&frame).await.unwrap();
     }
     let (mut stream, mut answers) = (connection.into_stream(), Vec::new());

@@ -15,6 +15,7 @@ use super::incoming::{Credentials, GREETINGS, Incoming, Opening, Places, greetin
 use super::progress::Arrivals;
 use super::stream::{Peer, Stream};
 use super::{GREETING, NetError, within};
+use crate::messages::wire::Frame;
 use crate::threads::lock::Locked as _;
 
 type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
@@ -87,10 +88,9 @@ impl Transport {
                 (None, Opening::Inquiry(_)) => {
                     incoming
                         .connection
-                        .refuse(
+                        .send(&Frame::Refused(
                             "no service with this name is running at that address".to_owned(),
-                            false,
-                        )
+                        ))
                         .await?;
                 }
                 // For a member, this server is down. A refusal would end its `join`.

@@ -14,6 +14,7 @@ use crate::types::SnapshotError;
 
 /// An error that prevents a node from starting, or that stopped it.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum NodeError {
     /// The options are invalid.
     #[error("invalid configuration: {0}")]

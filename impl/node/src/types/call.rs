@@ -59,8 +59,7 @@ pub enum Call {
     ChangeMember(MemberChange),
     /// Store a snapshot of all that this server has applied. The reply is the [`Index`](Reply::Index) of the snapshot.
     Snapshot,
-    /// As [`Command`](Call::Command). The reply is an [`IndexedAnswer`](Reply::IndexedAnswer), unless the leader runs an
-    /// earlier release.
+    /// As [`Command`](Call::Command). The reply is an [`IndexedAnswer`](Reply::IndexedAnswer).
     IndexedCommand(Option<Name>, Bytes),
     /// As [`Read`](Call::Read), without the wait until this server has applied the index.
     #[doc(hidden)]
@@ -139,15 +138,9 @@ pub enum CallError {
          is harmless, set `Config::consistency_alarm_only`"
     )]
     Differs,
-    /// The leader runs an older release that does not accept forwarded requests.
-    #[error(
-        "the leader {0} runs an older release that does not accept forwarded requests; send the \
-         request to the leader, or upgrade it"
-    )]
-    EarlierRelease(NodeId),
     /// The node was started without sessions, so it cannot deduplicate retried commands.
     #[error(
-        "this node has no client sessions; start it with `RunningNode::start_with_sessions` to \
+        "this node has no client sessions; set `Options::sessions` to \
          submit commands at any server"
     )]
     NoSessions,

@@ -5,7 +5,8 @@ use raft_core::{NodeId, TransferRefusal};
 use super::MAX_COMMAND;
 
 /// The reason why a command was not applied, or why its outcome is unknown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ProposeError {
     /// This server does not lead. The command was not and will not be applied.
     #[error("this server is not the leader")]
@@ -36,10 +37,14 @@ pub enum ProposeError {
          is harmless"
     )]
     Unknown,
+    /// A node with sessions has refused the command for this reason. The command was not and will not be applied.
+    #[error(transparent)]
+    Failed(super::call::CallError),
 }
 
 /// The reason why a read was not served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ReadError {
     /// This server does not lead, or stopped leading during the read.
     #[error("this server is not the leader")]
@@ -66,6 +71,7 @@ pub enum ReadError {
 
 /// The reason why the leadership was not handed over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum TransferError {
     /// This server does not lead.
     #[error("this server is not the leader")]

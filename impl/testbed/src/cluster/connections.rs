@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::protocol::flow_control::{Outbox, PING, Reassembly};
+use raft_node::protocol::flow_control::{Outbox, Reassembly};
 use raft_node::protocol::forwarded::Forwarded;
 use raft_node::protocol::wire::{HEADER, Header};
 
@@ -58,11 +58,7 @@ impl<A: Application> Cluster<A> {
             let latency = self.network.latency(from, to, &mut self.random);
             let outbox = Outbox::with_limit(self.options.bounds.link_bytes(self.hosts.len() - 1));
             let fragments = Reassembly::default();
-            let mut connection =
-                Connection { id, latency, busy_until: self.now, outbox, fragments };
-            // In production, a connection is opened before it is needed.
-            connection.outbox.pong(self.now);
-            connection
+            Connection { id, latency, busy_until: self.now, outbox, fragments }
         });
         match bytes.get(HEADER..).and_then(Forwarded::decode) {
             Some(calls) => connection.outbox.push_calls(calls),
@@ -109,7 +105,9 @@ impl<A: Application> Cluster<A> {
         let Some(connection) = self.connections.get(id) else { return Ok(()) };
         let whole = if Reassembly::is_fragment(&frame[HEADER..]) {
             connection.fragments.add(&frame[HEADER..])?.map(|(_, whole)| whole)
-        } else if frames(frame).is_ok_and(|frames| frames == [PING]) {
+        } else if frames(frame)
+            .is_ok_and(|frames| frames == [raft_node::protocol::wire::Frame::Ping])
+        {
             self.events.push(self.now + connection.latency, Event::Pong(id));
             None
         } else {

@@ -122,7 +122,6 @@ impl<A: Application> Cluster<A> {
         let Monitoring { monitor, connected, .. } = &mut self.hosts[place(to)].monitoring;
         if is_open && connected.insert(from) {
             monitor.set_connected(from, true);
-            monitor.asks_for_reports(from);
         } else if !is_open && connected.remove(&from) {
             monitor.set_connected(from, false);
         }

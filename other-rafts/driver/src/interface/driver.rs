@@ -111,9 +111,12 @@ pub struct DriverError {
 impl DriverError {
     /// Returns the error of a driver that has given one request two answers, which differ in these fields.
     pub fn not_deterministic(request: &Request, fields: &[(&str, [String; 2])]) -> DriverError {
-        let problem = "the driver is not deterministic: one request produced two different responses";
-        let lines = fields.iter().map(|(field, [a, b])| format!("\n  `{field}` is {a}, and then {b}"));
-        let advice = "look for clocks, random numbers, hash map order, or state left by an earlier server";
+        let problem =
+            "the driver is not deterministic: one request produced two different responses";
+        let lines =
+            fields.iter().map(|(field, [a, b])| format!("\n  `{field}` is {a}, and then {b}"));
+        let advice =
+            "look for clocks, random numbers, hash map order, or state left by an earlier server";
         DriverError {
             problem: std::iter::once(problem.to_owned()).chain(lines).collect(),
             request: Some(request.to_string()),

@@ -93,7 +93,9 @@ impl<'r, R: Raft> InProcess<'r, R> {
         answer.unwrap_or_else(|text| Some(Answer::Panicked(text))).ok_or_else(|| DriverError {
             problem: "no server was started".to_owned(),
             request: Some(request.to_string()),
-            advice: "begin with a request that has `start`".to_owned(), ..DriverError::default()})
+            advice: "begin with a request that has `start`".to_owned(),
+            ..DriverError::default()
+        })
     }
 }
 

@@ -99,7 +99,9 @@ pub(super) mod on_the_wire {
         fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
             match self.0 {
                 Input::Host(input) => input.serialize(to),
-                Input::Disconnect { peer } => Input::Fail { to: *peer, message: String::new() }.serialize(to),
+                Input::Disconnect { peer } => {
+                    Input::Fail { to: *peer, message: String::new() }.serialize(to)
+                }
                 input => input.serialize(to),
             }
         }
@@ -109,11 +111,17 @@ pub(super) mod on_the_wire {
         to.collect_seq(all.iter().map(|it| Written(it)))
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Arc<Input>>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Vec<Arc<Input>>, D::Error> {
         let read = |value: &serde_json::Value| match Input::deserialize(value) {
-            Ok(Input::Fail { to, message }) if message.is_empty() => Ok(Input::Disconnect { peer: to }),
+            Ok(Input::Fail { to, message }) if message.is_empty() => {
+                Ok(Input::Disconnect { peer: to })
+            }
             Ok(input) => Ok(input),
-            Err(error) => HostInput::deserialize(value).map(Input::Host).or(Err(D::Error::custom(error))),
+            Err(error) => {
+                HostInput::deserialize(value).map(Input::Host).or(Err(D::Error::custom(error)))
+            }
         };
         Vec::deserialize(from)?.iter().map(|it| read(it).map(Arc::new)).collect()
     }

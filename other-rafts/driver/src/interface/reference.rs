@@ -100,7 +100,9 @@ impl Server for RaftCoreServer {
             Input::Snapshot if self.applied() > self.node.log.base().index => {
                 Core::SnapshotTaken { index: self.applied(), handle: encode(&self.state_machine) }
             }
-            Input::Snapshot | Input::Fail { .. } | Input::Disconnect { .. } | Input::Host(_) => return,
+            Input::Snapshot | Input::Fail { .. } | Input::Disconnect { .. } | Input::Host(_) => {
+                return;
+            }
             Input::CheckQuorum => Core::CheckQuorum,
             Input::LeaderSilent => Core::LeaderSilent,
         };

@@ -9,7 +9,8 @@ use crate::interface::driver::Answer;
 use crate::interface::host::{HostOutput, Offers};
 use crate::interface::output::{Broken, Output, ReadAnswer, Sent};
 use crate::interface::view::{
-    Call, Entry, Follower, Position, Role, SnapshotMembers, View, as_optional_text, as_texts, is_default,
+    Call, Entry, Follower, Position, Role, SnapshotMembers, View, as_optional_text, as_texts,
+    is_default,
 };
 
 /// The version of the protocol.
@@ -119,17 +120,40 @@ impl From<WrittenView> for View {
         View {
             snapshot: Position { index, term },
             snapshot_members: SnapshotMembers { voters, old_voters, learners },
-            term: it.term, voted_for: it.voted_for, role: it.role, leader: it.leader, log: it.log, commit: it.commit, applied: it.applied, commands: it.commands, followers: it.followers, calls: it.calls, disk: it.disk, more: it.more,
+            term: it.term,
+            voted_for: it.voted_for,
+            role: it.role,
+            leader: it.leader,
+            log: it.log,
+            commit: it.commit,
+            applied: it.applied,
+            commands: it.commands,
+            followers: it.followers,
+            calls: it.calls,
+            disk: it.disk,
+            more: it.more,
         }
     }
 }
 
 impl From<View> for WrittenView {
     fn from(it: View) -> WrittenView {
-        let (Position { index, term }, SnapshotMembers { voters, old_voters, learners }) = (it.snapshot, it.snapshot_members);
+        let (Position { index, term }, SnapshotMembers { voters, old_voters, learners }) =
+            (it.snapshot, it.snapshot_members);
         WrittenView {
             snapshot: WrittenSnapshot { index, term, voters, old_voters, learners },
-            term: it.term, voted_for: it.voted_for, role: it.role, leader: it.leader, log: it.log, commit: it.commit, applied: it.applied, commands: it.commands, followers: it.followers, calls: it.calls, disk: it.disk, more: it.more,
+            term: it.term,
+            voted_for: it.voted_for,
+            role: it.role,
+            leader: it.leader,
+            log: it.log,
+            commit: it.commit,
+            applied: it.applied,
+            commands: it.commands,
+            followers: it.followers,
+            calls: it.calls,
+            disk: it.disk,
+            more: it.more,
         }
     }
 }

@@ -96,7 +96,12 @@ impl ConsistencyCheck<'_, '_> {
 
     pub(crate) fn error(&self, path: &Path, problem: String, advice: &str) -> DriverError {
         let request = self.pool.request(self.table, Some(self.server), &path.events());
-        DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned(), ..DriverError::default()}
+        DriverError {
+            problem,
+            request: Some(request.to_string()),
+            advice: advice.to_owned(),
+            ..DriverError::default()
+        }
     }
 
     pub(crate) fn words(&self, path: &Path) -> Vec<String> {

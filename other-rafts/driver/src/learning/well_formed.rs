@@ -75,7 +75,7 @@ pub fn normalise(
 
 fn nonsense(problem: &str, advice: &str) -> DriverError {
     let problem = format!("invalid response from the driver: {problem}");
-    DriverError { problem, request: None, advice: advice.to_owned(), ..DriverError::default()}
+    DriverError { problem, request: None, advice: advice.to_owned(), ..DriverError::default() }
 }
 
 impl Offers {

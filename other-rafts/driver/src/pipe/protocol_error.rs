@@ -75,7 +75,12 @@ impl ProtocolError {
         for line in &tail.lines {
             let _ = write!(problem, "\n    | {line}");
         }
-        DriverError { problem, request: request.map(Request::to_string), advice: advice.to_owned(), ..DriverError::default()}
+        DriverError {
+            problem,
+            request: request.map(Request::to_string),
+            advice: advice.to_owned(),
+            ..DriverError::default()
+        }
     }
 
     fn problem_and_advice(self, is_greeting: bool) -> (String, &'static str) {

@@ -351,6 +351,8 @@ impl Search<'_, '_, '_> {
             request: None,
             advice:
                 "if the driver is deterministic, this is a bug in the checker: please report it"
-                    .to_owned(), ..DriverError::default()})
+                    .to_owned(),
+            ..DriverError::default()
+        })
     }
 }

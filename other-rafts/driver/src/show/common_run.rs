@@ -59,7 +59,8 @@ fn state((id, view, restarted): (u64, &View, &View)) -> ServerState {
     }
     details.extend(view.calls.iter().map(|call| format!("waits for a response from n{}", call.to)));
     let voters = view.snapshot_members.voters.iter().filter(|_| view.snapshot.index > 0);
-    details.extend(voters.map(|ids| format!("voters of the snapshot: {}", itertools::join(ids, ","))));
+    details
+        .extend(voters.map(|ids| format!("voters of the snapshot: {}", itertools::join(ids, ","))));
     details.extend(view.more.iter().map(|(name, value)| format!("{name}: {value}")));
     details.push(format!("after a restart: {}", describe(id, restarted)));
     ServerState { details, ..ServerState::of(&server(id, view, restarted)) }

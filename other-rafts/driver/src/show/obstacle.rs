@@ -34,7 +34,7 @@ struct Text {
 
 impl Text {
     /// Quotes and the request stay in one line each, so that they can be copied.
-    fn driver(&mut self, DriverError { problem, request, advice, ..}: &DriverError) {
+    fn driver(&mut self, DriverError { problem, request, advice, .. }: &DriverError) {
         let mut lines = problem.lines();
         self.title(lines.next().unwrap_or_default());
         self.lines.extend(lines.map(str::to_owned));

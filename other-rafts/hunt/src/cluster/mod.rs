@@ -112,7 +112,7 @@ impl Cluster {
                 Response::Panicked(text) => format!("a server panics at its first start: {text}"),
             };
             let advice = "start each server as an idle follower".to_owned();
-            Err(DriverError { problem, request: None, advice, ..DriverError::default()})
+            Err(DriverError { problem, request: None, advice, ..DriverError::default() })
         };
         let servers: Vec<_> = (1..=topology.servers).map(start).try_collect()?;
         let views = servers.iter().map(|server| Arc::clone(&server.view)).collect_vec();

@@ -29,9 +29,10 @@ impl Cache {
         if let (Some(previous), None) = (self.previous.remove(&path.key), &self.difference) {
             let fields = previous.differences(response);
             let error = || {
- let mut error = DriverError::not_deterministic(&path.request(None), &fields);
- error.advice += ". A Raft with its own threads needs `threads` in the handshake (docs/driver-host.md)";
- error };
+                let mut error = DriverError::not_deterministic(&path.request(None), &fields);
+                error.advice += ". A Raft with its own threads needs `threads` in the handshake (docs/driver-host.md)";
+                error
+            };
             self.difference = (!fields.is_empty()).then(error);
         }
         if self.current.len() == CAPACITY {

@@ -41,5 +41,10 @@ impl<'c> Deadline<'c> {
 
 pub(crate) fn out_of_time() -> DriverError {
     let problem = "the hunt reached its time limit".to_owned();
-    DriverError { problem, request: None, advice: "give the hunt more time".to_owned(), ..DriverError::default()}
+    DriverError {
+        problem,
+        request: None,
+        advice: "give the hunt more time".to_owned(),
+        ..DriverError::default()
+    }
 }

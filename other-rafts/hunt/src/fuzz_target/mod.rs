@@ -168,7 +168,9 @@ impl<'d> Target<'d> {
             problem: "a run of the multithreaded driver does not reproduce on fresh servers"
                 .to_owned(),
             request: Some(last.request(None).to_string()),
-            advice: "make the driver wait until all threads are idle before it responds".to_owned(), ..DriverError::default()})
+            advice: "make the driver wait until all threads are idle before it responds".to_owned(),
+            ..DriverError::default()
+        })
     }
 
     fn ask(&mut self, path: &Path) -> Result<Response, DriverError> {

@@ -40,6 +40,8 @@ impl ProtocolError {
         DriverError {
             problem: format!("the driver's response violates the protocol: {self}"),
             request: Some(path.request(None).to_string()),
-            advice: advice.to_owned(), ..DriverError::default()}
+            advice: advice.to_owned(),
+            ..DriverError::default()
+        }
     }
 }

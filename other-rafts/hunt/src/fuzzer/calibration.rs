@@ -110,7 +110,9 @@ impl Calibration<'_, '_> {
             problem: "the driver is not deterministic: the same inputs lead to different views"
                 .to_owned(),
             request: None,
-            advice: "`raftcheck check --driver` shows the first difference".to_owned(), ..DriverError::default()}))
+            advice: "`raftcheck check --driver` shows the first difference".to_owned(),
+            ..DriverError::default()
+        }))
     }
 
     /// Adds the features that the handshake declares. `sizes` are the cluster sizes that were tried.

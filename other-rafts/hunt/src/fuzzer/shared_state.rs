@@ -108,7 +108,12 @@ impl<'b> SharedState<'b> {
         let problem = format!("a run violated {name}, but does not reproduce on fresh servers");
         Some(match difference.clone() {
             Some(it) => DriverError { problem: format!("{}\n{problem}", it.problem), ..it },
-            None => DriverError { problem, request: None, advice: UNREPEATED.to_owned(), ..DriverError::default()},
+            None => DriverError {
+                problem,
+                request: None,
+                advice: UNREPEATED.to_owned(),
+                ..DriverError::default()
+            },
         })
     }
 

@@ -122,8 +122,8 @@ pub(crate) fn snapshot_has_them(ghost: &GhostState, step: &Step<'_>) -> Result<(
     let is_judged = !log(step.after).is_empty() && index > Index::ZERO && !ghost.members_are_hidden;
     let stored = &step.shown.snapshot_members;
     let Some(voters) = stored.voters.as_ref().filter(|_| is_judged) else { return Ok(()) };
-    let [voters, old_voters] =
-        [voters, &stored.old_voters].map(|ids| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>());
+    let [voters, old_voters] = [voters, &stored.old_voters]
+        .map(|ids| ids.iter().copied().map(NodeId).collect::<BTreeSet<_>>());
     let right = ghost.latest(up_to(log(step.after), index));
     if (&voters, &old_voters) == (&right.voters, &right.old_voters) {
         return Ok(());

@@ -186,7 +186,8 @@ fn without_that_word_the_error_has_the_request_and_both_answers() {
     };
     let error = hunt(&Host { input, ..Host::plain() }, &steps(3_000)).error.unwrap();
     assert!(
-        error.differing_fields.iter().any(|it| it == "panic") && error.problem.contains("only once"),
+        error.differing_fields.iter().any(|it| it == "panic")
+            && error.problem.contains("only once"),
         "{error}"
     );
     assert!(error.request.unwrap().ends_with(r#"{"input":"heartbeat"}]}"#));

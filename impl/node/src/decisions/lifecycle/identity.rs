@@ -43,7 +43,6 @@ pub(super) struct Described<'p>(pub(super) &'p Profile);
 impl fmt::Display for Described<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Profile { id, address, founders, founder_disks, recoveries, .. } = self.0;
-        let id = id.map_or_else(|| "a server".to_owned(), |it| it.to_string());
         let drawn = founders.first().filter(|it| is_drawn(**it)).map(|it| &it.0);
         let Some(origin) = drawn.or(founder_disks.values().next()) else {
             return write!(f, "{id} at {address:?}, of no cluster yet");
@@ -92,9 +91,8 @@ impl<'d> Deployment<'d> {
 
     /// Returns whether the configuration, the log or the aliases of a server with data have an address of this deployment.
     pub(super) fn knows(&self, report: &Report) -> bool {
-        let (profile, configured) =
-            (&report.profile, report.members.values().chain(report.seeds()));
-        self.has_any(configured.chain(profile.aliases()).chain([&profile.address]))
+        let (profile, configured) = (&report.profile, report.members.values().chain(&report.seeds));
+        self.has_any(configured.chain(&profile.aliases).chain([&profile.address]))
             || profile.has_alias(&self.settings.address)
             || self.was_added_by(report)
     }
@@ -103,7 +101,7 @@ impl<'d> Deployment<'d> {
     /// initial member behind NAT, that address may be the only one in common.
     fn was_added_by(&self, report: &Report) -> bool {
         let new_member = self.own.filter(|it| it.has_empty_log() && !it.is_founder());
-        let recorded = new_member.and_then(|it| report.members.get(&it.id?));
+        let recorded = new_member.and_then(|it| report.members.get(&it.id));
         self.settings.assigns_address() && recorded == Some(&self.settings.address)
     }
 

@@ -42,16 +42,16 @@ impl Survey {
         });
         let mut survey = Survey::default();
         for (at, report) in peers.clone() {
-            let Profile { id: Some(id), address, .. } = &report.profile else { continue };
+            let Profile { id, address, .. } = &report.profile;
             let is_elsewhere = members.get(id).is_some_and(|in_log| in_log != at);
-            if Some(*id) != own.id && at == address && is_elsewhere {
+            if *id != own.id && at == address && is_elsewhere {
                 survey.moved.insert(*id, at.clone());
             }
         }
         for (_, report) in peers.clone() {
             let here = report.members.iter().filter(|(_, at)| **at == own.address);
-            for (id, _) in here.filter(|(id, _)| Some(**id) != own.id) {
-                if peers.clone().any(|(_, it)| it.profile.id == Some(*id)) {
+            for (id, _) in here.filter(|(id, _)| **id != own.id) {
+                if peers.clone().any(|(_, it)| it.profile.id == *id) {
                     survey.alive.insert(*id);
                 } else if report.learners.contains(id) && report.profile.has_leader() {
                     survey.dead_learners.insert(*id);
@@ -72,7 +72,7 @@ pub(super) fn new_contacts(
     let working = reports(answers)
         .filter(|(_, it)| it.profile.has_leader() && own.shares_cluster(&it.profile));
     let (_, first) = working.clone().next()?;
-    let is_stored = |it: &Profile| it.id.is_none_or(|id| stored.contains_key(&id));
+    let is_stored = |it: &Profile| stored.contains_key(&it.id);
     // Like a newcomer, it takes no side in a split brain.
     let falls_back = working
         .clone()

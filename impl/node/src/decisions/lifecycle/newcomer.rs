@@ -202,7 +202,7 @@ impl Newcomer {
         let Settings { seeds, .. } = &*self.settings;
         let is_configured = |(at, it): &(&String, &Report)| {
             seeds.contains(*at)
-                || it.seeds().into_iter().eq(seeds.iter().take(NAMED_SEEDS))
+                || it.seeds.iter().eq(seeds.iter().take(NAMED_SEEDS))
                 || !self.settings.has(Guard::Identity)
         };
         // What is left of a cluster that was restored elsewhere has no leader.

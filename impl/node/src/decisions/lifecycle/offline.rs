@@ -126,7 +126,7 @@ fn empty_disks(founders: &Addresses, answers: &Answers) -> Result<BTreeSet<u64>,
         return Err(Refusal::HasMetCluster(at));
     }
     let disk = |(id, at): (&NodeId, &String)| {
-        let is_meant = |it: &&Profile| it.id == Some(*id) && it.founders.iter().eq(founders.keys());
+        let is_meant = |it: &&Profile| it.id == *id && it.founders.iter().eq(founders.keys());
         match answers.get(at) {
             Some(Answer::Silent(why)) => Err(Obstacle::Silent(at.clone(), why.clone())),
             answer => (answer.and_then(Answer::profile).filter(is_meant).map(|it| it.disk))
@@ -216,7 +216,7 @@ pub fn confirm_move(
 ) -> Result<Record, Refusal> {
     let (mut record, answers) = (member.record().clone(), ask(member.addresses_to_ask(node)));
     let original = reports(&answers)
-        .find(|(at, it)| it.profile.status != Status::Fenced && member.is_original(node, at, it));
+        .find(|(_, it)| it.profile.status != Status::Fenced && member.is_original(node, it));
     if let Some(fence) =
         record.fence.clone().or(original.map(|(at, _)| Fence::Duplicate(at.clone())))
     {

@@ -59,7 +59,7 @@ pub(super) fn contacts<'a>(
     let mut contacts: Addresses = members.clone().flat_map(|(_, it)| it.members.clone()).collect();
     // A server that has just moved is not where the logs say.
     let present = members.filter(|(at, it)| **at == it.profile.address);
-    contacts.extend(present.filter_map(|(at, it)| Some((it.profile.id?, at.clone()))));
+    contacts.extend(present.map(|(at, it)| (it.profile.id, at.clone())));
     contacts.retain(|_, at| at != own);
     contacts
 }
@@ -90,19 +90,16 @@ pub(super) fn is_wiped(answer: &Answer) -> bool {
     }
 }
 
-/// Returns whether a server has an empty log and no vote. Release 0.2.0 names neither its id nor the end of its log.
+/// Returns whether a server has an empty log and no vote.
 fn is_bystander(server: &Profile) -> bool {
-    server.id.is_some()
-        && server.has_empty_log()
-        && (server.recoveries.is_none() || server.status == Status::Fenced)
+    server.has_empty_log() && (server.recoveries.is_none() || server.status == Status::Fenced)
 }
 
 /// Returns whether a majority of the voters in a report have answered, and take part in that cluster.
 pub(super) fn has_answering_majority(answers: &Answers, report: &Report) -> bool {
     let voters = report.members.keys().filter(|id| !report.learners.contains(id));
     let peers = active(answers).filter(|(_, it)| it.profile.shares_cluster(&report.profile));
-    let answering =
-        voters.clone().filter(|id| peers.clone().any(|(_, it)| it.profile.id == Some(**id)));
+    let answering = voters.clone().filter(|id| peers.clone().any(|(_, it)| it.profile.id == **id));
     2 * answering.count() > voters.count()
 }
 

@@ -89,7 +89,7 @@ impl Monitor {
     pub fn new(node: &Node, start: u64, epoch: Duration, stored: StoredAlarms) -> Monitor {
         let started_with = node.log.last_index();
         let own = HealthReport { start, started_with, ..HealthReport::default() };
-        let own = HealthReport { takes_calls: true, reads_format_2: true, ..own };
+        let own = HealthReport { reads_format_2: true, ..own };
         let alarms = Alarms::new(epoch, stored);
         Monitor { own, alarms, last_entry: node.log.last(), ..Monitor::default() }
     }
@@ -97,12 +97,8 @@ impl Monitor {
     /// Notes that a connection for messages from a server has opened or closed.
     pub fn set_connected(&mut self, from: NodeId, is_open: bool) {
         self.peers.set_connected(from, is_open);
-    }
-
-    /// Notes that a connected server has asked for health reports.
-    pub fn asks_for_reports(&mut self, from: NodeId) {
-        self.peers.asks_for_reports(from);
-        self.is_urgent = true;
+        // The new peer needs a report at once.
+        self.is_urgent |= is_open;
     }
 
     /// Takes the health report of a connected server.
@@ -212,7 +208,7 @@ impl Monitor {
         alarms::log_slowness(&self.own.health.replace(health).unwrap_or_default(), &health);
         (self.own.copied_from, self.own.restores) =
             (self.stored_alarms().copied_from, replica.restores());
-        let receivers = links.dialled().filter(|id| self.peers.wants_reports(*id));
+        let receivers = links.dialled().filter(|id| self.peers.is_connected(*id));
         MonitorEffect::Report(receivers.collect(), Box::new(self.own.clone()))
     }
 

@@ -24,7 +24,6 @@ enum Age {
 #[derive(Debug, Default)]
 struct Peer {
     connections: usize,
-    wants_reports: bool,
     /// Whether it has announced its program on the present connection.
     has_announced: bool,
     latest: Option<HealthReport>,
@@ -47,10 +46,6 @@ impl PeerReports {
         } else {
             peer.connections -= 1;
         }
-    }
-
-    pub(super) fn asks_for_reports(&mut self, from: NodeId) {
-        self.0.entry(from).or_default().wants_reports = true;
     }
 
     /// Returns the announcement in a report, if it is news.
@@ -98,17 +93,13 @@ impl PeerReports {
         self.connected(server).is_some()
     }
 
-    /// Returns whether a server is connected, and sends reports if its release has them.
+    /// Returns whether a server is connected, and has a fresh report.
     pub(super) fn is_reporting(&self, server: NodeId) -> bool {
-        self.connected(server).is_some_and(|peer| !peer.wants_reports || peer.age != Age::Stale)
+        self.connected(server).is_some_and(|peer| peer.age != Age::Stale)
     }
 
     pub(super) fn has_reported(&self, server: NodeId) -> bool {
         self.0.get(&server).is_some_and(|peer| peer.latest.is_some())
-    }
-
-    pub(super) fn wants_reports(&self, server: NodeId) -> bool {
-        self.connected(server).is_some_and(|peer| peer.wants_reports)
     }
 
     /// Returns the latest health report of a server, if it is fresh.
@@ -121,19 +112,9 @@ impl PeerReports {
         self.0.keys().filter_map(move |other| self.report(*other)?.reached.get(&server))
     }
 
-    /// Returns whether a server has said that it runs a release without forwarded calls.
-    pub(crate) fn refuses_calls(&self, server: NodeId) -> bool {
-        self.report(server).is_some_and(|report| !report.takes_calls)
-    }
-
-    /// Returns whether a forwarded call may be sent to a server. One that joins has not heard from any.
-    pub(crate) fn may_take_calls(&self, server: NodeId) -> bool {
-        !self.is_connected(server) || self.wants_reports(server) && !self.refuses_calls(server)
-    }
-
-    /// Returns whether a server has applied the log up to `due`. A release without health reports is believed to have.
+    /// Returns whether a server has applied the log up to `due`. One that is not connected is not judged.
     pub(super) fn has_applied(&self, server: NodeId, due: Index) -> bool {
-        !self.wants_reports(server)
+        !self.is_connected(server)
             || self.report(server).is_some_and(|report| report.applied >= due && !report.restores)
     }
 }

@@ -90,29 +90,6 @@ fn alarms_after(rounds: &[[u32; 3]], two_copied_from: Option<u64>) -> Vec<(u64, 
 }
 
 #[test]
-fn a_server_that_comes_back_with_an_earlier_release_gets_no_reports() {
-    let mut monitor = connected_to_two();
-    monitor.asks_for_reports(TWO);
-    assert!(monitor.peers.wants_reports(TWO));
-    monitor.set_connected(TWO, true);
-    assert!(!monitor.peers.wants_reports(TWO));
-}
-
-#[test]
-fn a_server_whose_reports_end_before_the_word_on_calls_is_sent_none() {
-    let mut monitor = connected_to_two();
-    assert!(!monitor.peers.may_take_calls(TWO), "it may know no reports");
-    monitor.asks_for_reports(TWO);
-    let body = body(&HealthReport { takes_calls: true, ..report(1, 0, 0) });
-    // All later fields are zero.
-    let word = body.iter().rposition(|byte| *byte == 1).unwrap();
-    for (end, takes_calls) in [(word, false), (word + 1, true)] {
-        monitor.receive_report(TWO, HealthReport::decode(&body[..end]).unwrap());
-        assert_eq!(monitor.peers.may_take_calls(TWO), takes_calls);
-    }
-}
-
-#[test]
 fn a_report_expires_three_seconds_after_the_monitor_has_seen_it() {
     let mut monitor = connected_to_two();
     monitor.receive_report(TWO, report(1, 0, 0));
@@ -174,7 +151,6 @@ fn a_state_may_go_back_at_a_start_and_a_log_may_not() {
 #[test]
 fn a_server_has_applied_what_it_says_unless_it_restores() {
     let mut monitor = connected_to_two();
-    monitor.asks_for_reports(TWO);
     let has = |monitor: &Monitor, index| monitor.peers.has_applied(TWO, Index(index));
     assert!(!has(&monitor, 1));
     monitor.receive_report(TWO, report(1, 0, 50));

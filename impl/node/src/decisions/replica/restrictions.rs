@@ -94,7 +94,7 @@ impl Restrictions {
         use Message::{PreVote, RequestVote, TimeoutNow};
         match (self.participation, message) {
             (Participation::None, _) => false,
-            // A handshake does not always tell the two apart: a server may have had no log then, or run an earlier release.
+            // A handshake does not always tell the two apart: a server may have had no log then.
             (_, PeerMessage::Message(it)) if index_gap::is_foreign(it, log, self.backup) => {
                 if self.of_former_cluster.insert(from) {
                     tracing::warn!(

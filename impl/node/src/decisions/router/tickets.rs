@@ -2,7 +2,7 @@
 //!
 //! A change has no session, so a late copy of a refused attempt could succeed. Therefore each attempt travels under a
 //! number of its own, its *ticket*, and is taken at most once. A ticket names the leader's term, because a restart
-//! forgets which ones were taken. To earlier releases it is the number of a call like any other.
+//! forgets which ones were taken.
 //!
 //! A server that is not a member knows no leader, and sends its contacts tickets that name term 0. Those are valid in
 //! every term, so a contact that has restarted takes a late copy again. The refusal of such a ticket is not final, and

@@ -84,7 +84,7 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// As for `submit`. A leader of an earlier release applies the command, and the error is [`CallError::AnswerLost`].
+    /// As for `submit`.
     #[doc(hidden)]
     pub async fn submit_indexed(
         &self,
@@ -94,7 +94,6 @@ impl NodeHandle {
         let command = self.admit(command)?;
         match self.call(Call::IndexedCommand(name, command), CallError::Unknown).await? {
             Reply::IndexedAnswer(index, answer) => Ok((index, answer)),
-            Reply::Answer(_) => Err(CallError::AnswerLost),
             _ => Err(CallError::Unknown),
         }
     }
@@ -127,11 +126,10 @@ impl NodeHandle {
             CallError::TooLarge => ProposeError::TooLarge,
             CallError::Stopped => ProposeError::Stopped,
             CallError::Overloaded | CallError::LogFull => ProposeError::Overloaded,
-            // No other variant is true of these.
-            error => {
-                tracing::warn!(%error, "a proposal has failed; `submit` returns the reason");
+            CallError::Unknown | CallError::AnswerLost | CallError::Overtaken => {
                 ProposeError::Unknown
             }
+            definite => ProposeError::Failed(definite),
         })
     }
 
@@ -284,6 +282,8 @@ mod tests {
             (CallError::Unknown, ProposeError::Unknown),
             (CallError::AnswerLost, ProposeError::Unknown),
             (CallError::Overtaken, ProposeError::Unknown),
+            (CallError::Unavailable, ProposeError::Failed(CallError::Unavailable)),
+            (CallError::Differs, ProposeError::Failed(CallError::Differs)),
             (CallError::TooLarge, ProposeError::TooLarge),
             (CallError::Stopped, ProposeError::Stopped),
             (CallError::Overloaded, ProposeError::Overloaded),
@@ -293,14 +293,6 @@ mod tests {
             let (result, ()) = tokio::join!(leader.handle.propose("x".into()), replied);
             assert_eq!(result, Err(expected), "{reason:?}");
         }
-    }
-
-    #[tokio::test]
-    async fn a_command_that_was_applied_without_telling_its_index_has_lost_its_answer() {
-        let mut leader = Leader::new();
-        let replied = reply(&mut leader.calls, Ok(Reply::Answer("done".into())));
-        let (result, ()) = tokio::join!(leader.handle.submit_indexed(None, "x".into()), replied);
-        assert_eq!(result, Err(CallError::AnswerLost));
     }
 
     #[tokio::test]

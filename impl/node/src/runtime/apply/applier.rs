@@ -20,6 +20,7 @@ use crate::types::{
 
 /// The reason why the state machine cannot continue.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ApplyError {
     /// The state machine returned an error.
     #[error("the state machine failed: {0}")]

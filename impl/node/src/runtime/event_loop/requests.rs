@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::EventLoop;
 use crate::interface::handle::{PendingCall, Request};
-use crate::types::{Call, CallError};
+use crate::types::Call;
 
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {
@@ -39,17 +39,8 @@ impl EventLoop {
     pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
         // The caller may have seen the fence already, in an alarm or as the result of `join`.
         self.follow_lifecycle();
-        let leader = self.replica.stepper().node().known_leader();
-        match (&call, leader) {
-            (Call::Command(..) | Call::IndexedCommand(..), _) => self.polling.note_command(now),
-            (Call::Read | Call::ChangeMember(_), Some(leader))
-                if !self.replica.leads()
-                    && self.lifecycle.monitor.lock().peers.refuses_calls(leader) =>
-            {
-                let _ = caller.send(Err(CallError::EarlierRelease(leader)));
-                return;
-            }
-            _ => {}
+        if matches!(call, Call::Command(..) | Call::IndexedCommand(..)) {
+            self.polling.note_command(now);
         }
         self.router.call(&self.replica, now, call, caller);
     }
@@ -62,8 +53,7 @@ impl EventLoop {
             let _ = caller.send(reply);
         }
         for (to, forwarded) in self.router.take_messages() {
-            let takes_it = self.lifecycle.monitor.lock().peers.may_take_calls(to);
-            if let Some(peer) = self.peers.connect(&self.replica, to).filter(|_| takes_it) {
+            if let Some(peer) = self.peers.connect(&self.replica, to) {
                 peer.link.forward(forwarded);
             }
         }

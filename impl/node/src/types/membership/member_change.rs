@@ -13,6 +13,7 @@ use crate::types::{MAX_ADDRESS, MAX_VOTERS};
 
 /// A change of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum MemberChange {
     /// A server receives the log from now on, and does not vote yet (a *learner*). If it is a member already,
     /// only its addresses change.
@@ -43,6 +44,7 @@ pub enum MemberChange {
 
 /// The reason why a member was not changed, or why the outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum MemberChangeError {
     /// This server does not lead, and has not begun the change.
     #[error("this server is not the leader")]

@@ -40,7 +40,7 @@ impl Member {
             return None;
         }
         if self.settings.has(Guard::CopyCheck) {
-            if self.is_original(node, address, report) {
+            if self.is_original(node, report) {
                 return Some(Fence::Duplicate(other.address.clone()));
             }
             if let Some(successor) = self.successor(node, report)
@@ -111,7 +111,7 @@ impl Member {
             && (report.has_removed_asker || other.knows_other_disk_of(own))
     }
 
-    /// Returns whether the server that has answered at an address is no stranger: the address is in this server's
+    /// Returns whether the server that has answered is no stranger: the address is in this server's
     /// configuration or log, and both descend from one bootstrap.
     pub(super) fn believes(&self, node: &NodeView, address: &str, other: &Profile) -> bool {
         let own = self.profile(node);
@@ -121,17 +121,10 @@ impl Member {
     }
 
     /// Returns whether this directory is a copy of the one that has answered at an address.
-    pub(in super::super) fn is_original(
-        &self,
-        node: &NodeView,
-        address: &str,
-        report: &Report,
-    ) -> bool {
+    pub(in super::super) fn is_original(&self, node: &NodeView, report: &Report) -> bool {
         let (own, other) = (self.profile(node), &report.profile);
         if self.phase == Phase::Moving {
-            // Release 0.2.0 does not say who it is.
-            let is_unnamed = other.id.is_none() && own.shares_cluster(other);
-            return own.is_twin_of(other) || (is_unnamed && address == self.record.address);
+            return own.is_twin_of(other);
         }
         // Both have been admitted, because one could not reach the other. The later log decides.
         let members = if other.last > own.last { &report.members } else { &self.members(node) };

@@ -1,0 +1,107 @@
+//! Handshakes with a server that begins with its hello, or does not answer an inquiry.
+
+use super::*;
+use crate::messages::wire::WireError;
+use crate::net::{Incoming, Opening, greet_unidentified};
+
+/// Returns the way to a server that answers inquiries. Its cluster began with the disk `origin`.
+fn answering(id: NodeId, origin: u64) -> Transport {
+    let lifecycle = lifecycle_of(&hello(id, origin), origin).0;
+    serving(move |incoming: Incoming| {
+        let answer = lifecycle.member.borrow().answer(&lifecycle.node(), None);
+        async move { incoming.answer("test", &answer).await }
+    })
+}
+
+/// Returns the way to a server of a release before 0.6.0, whose answers lack the aliases.
+fn of_old_release(id: NodeId) -> Transport {
+    let lifecycle = lifecycle_of(&hello(id, 1), 1).0;
+    serving(move |mut incoming: Incoming| {
+        let mut frame = Vec::new();
+        lifecycle.member.borrow().answer(&lifecycle.node(), None).encode(&mut frame);
+        let body = frame[wire::HEADER..frame.len() - 2].to_vec();
+        let encode = move |out: &mut Vec<u8>| wire::encode_body(&Unframed(body), out);
+        async move { incoming.connection.writer.send_other(encode).await }
+    })
+}
+
+/// Bytes that are encoded as they are.
+struct Unframed(Vec<u8>);
+
+impl serde::Serialize for Unframed {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        use serde::ser::SerializeTuple as _;
+        let mut tuple = to.serialize_tuple(self.0.len())?;
+        self.0.iter().try_for_each(|it| tuple.serialize_element(it))?;
+        tuple.end()
+    }
+}
+
+/// Returns the way to a proxy without a backend, or to release 0.1.0. Both close an inquiry.
+fn closing_inquiries() -> Transport {
+    serving(|mut incoming: Incoming| async move {
+        match incoming.opening {
+            Opening::Hello(_) => incoming.connection.send(&Frame::Welcome).await,
+            Opening::Inquiry(_) => Ok(()),
+        }
+    })
+}
+
+fn serving<F: Future<Output = Result<(), NetError>> + Send + 'static>(
+    greet: impl Fn(Incoming) -> F + Clone + Send + Sync + 'static,
+) -> Transport {
+    let accepting = Transport::new(|_| async { Ok(tokio::io::empty()) });
+    let (port, _) =
+        Connector::Program(accepting.clone()).listen("test", ([127, 0, 0, 1], 0).into()).unwrap();
+    tokio::spawn(port.serve(greet).unwrap());
+    leading_to(accepting)
+}
+
+fn leading_to(accepting: Transport) -> Transport {
+    Transport::new(move |_| {
+        let (near, far) = tokio::io::duplex(MAX_GREETING);
+        accepting.accept(far, Peer::Trusted);
+        std::future::ready(Ok(near))
+    })
+}
+
+/// Greets n1 as n4, whose address leads to `transport`.
+async fn greet(transport: Transport, disk: u64, was_met: bool) -> Result<(), String> {
+    let one = One::listens_on(tempfile::tempdir().unwrap(), &Connector::Program(transport.clone()));
+    assert!(!was_met || one.known_peers.store(&hello(FOUR, disk)).unwrap());
+    let to_one = Connector::Program(leading_to(transport));
+    let greeted = greet_unidentified("host:1", &hello(FOUR, disk), &to_one).await;
+    assert_eq!(one.known_peers.disk(FOUR).is_some(), was_met || greeted.is_ok());
+    greeted.map(drop).map_err(|it| it.to_string())
+}
+
+#[tokio::test]
+async fn a_dialler_that_begins_with_its_hello_is_welcome_only_if_its_address_shows_the_same_cluster()
+ {
+    for (origin, disk, is_own) in [(1, 1, true), (0xbeef, 0xbeef, false), (1, 0xbeef, false)] {
+        assert_eq!(greet(answering(FOUR, origin), disk, false).await.is_ok(), is_own);
+    }
+}
+
+#[tokio::test]
+async fn a_dialler_of_an_old_release_is_told_to_upgrade_even_if_it_was_met_before() {
+    for transport in [of_old_release(FOUR), closing_inquiries()] {
+        let why = greet(transport, 1, true).await.unwrap_err();
+        assert!(why.contains("to 0.6.0 first"), "{why}");
+    }
+}
+
+#[tokio::test]
+async fn a_receiver_of_an_old_release_is_named_as_such() {
+    let dialler = dialler("host:1", hello(TWO, 2), Connector::Program(of_old_release(ONE)));
+    assert!(matches!(dialler.dial().await, Err(NetError::Wire(WireError::OldRelease))));
+}
+
+#[tokio::test]
+async fn a_receiver_that_closes_inquiries_gets_no_connection_even_if_it_was_met_before() {
+    let mut dialler = dialler("host:1", hello(TWO, 2), Connector::Program(closing_inquiries()));
+    let met = One::listens(None);
+    assert!(met.known_peers.store(&hello(ONE, 1)).unwrap());
+    Arc::get_mut(&mut dialler.lifecycle).unwrap().known_peers = met.known_peers.clone();
+    assert!(dialler.dial().await.is_err());
+}
