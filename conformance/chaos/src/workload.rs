@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use checked_raft::node::Locked as _;
+use checked_raft::node::internal::Locked as _;
 use raft_linearizability::{Answer, KvModel, Limit, Operation, Recorder, check};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;

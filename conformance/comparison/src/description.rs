@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::comparison::Difference;
 
 /// The most writes under way that get a line each.
-const MOST_WRITES: u64 = 5000;
+const MAX_WRITES: u64 = 5000;
 
 /// A field in which two answers differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -54,7 +54,7 @@ impl Difference {
                 let mut node = node.clone();
                 let (more, DiskProgress { issued, durable, .. }) =
                     (volatile(&node), &mut node.disk);
-                durable.0 = durable.0.max(issued.0.saturating_sub(MOST_WRITES));
+                durable.0 = durable.0.max(issued.0.saturating_sub(MAX_WRITES));
                 let config = ("config", vec![config(&node.config)]);
                 let stimulus = Stimulus::Input(input.clone(), Vec::new());
                 let step = raft_steps::Case::new(LoneServer::of(node), stimulus);

@@ -9,7 +9,7 @@ use std::io::Read;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use raft_core::{Bytes, Entry, Index, PersistentState};
-use raft_node::startup::start;
+use raft_node::internal::startup::start;
 use raft_node::{SnapshotView, StateMachine, StateMachineError};
 
 use raft_simulated_store::disk::Disk;

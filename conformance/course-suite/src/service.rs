@@ -14,10 +14,10 @@ use raft_simulation::cluster::Span;
 const MS: Duration = Duration::from_millis(1);
 
 /// The most Raft state that a server may hold, in encoded bytes.
-const MOST_RAFT_STATE: usize = 8000;
+const MAX_RAFT_STATE: usize = 8000;
 
 /// The most bytes of a snapshot with one key and one session.
-const MOST_SNAPSHOT: u64 = 500;
+const MAX_SNAPSHOT: u64 = 500;
 
 /// The longest time until clients are answered once crashes and partitions have ended.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -131,7 +131,7 @@ impl Serving<'_> {
 
     fn sizes_are_right(&self) -> Result<(), Stop> {
         if self.tester.conditions.snapshots == Snapshots::EveryThousandBytes {
-            return self.tester.logs_are_within(MOST_RAFT_STATE + 1);
+            return self.tester.logs_are_within(MAX_RAFT_STATE + 1);
         }
         Ok(())
     }
@@ -285,7 +285,7 @@ pub(super) fn snapshot_size(tester: &mut Tester) -> Result<(), Stop> {
     serving.sizes_are_right()?;
     for id in serving.tester.all() {
         let bytes = serving.tester.snapshot_bytes(id);
-        demand((1..=MOST_SNAPSHOT).contains(&bytes), "snapshots take 1 to 500 bytes", || {
+        demand((1..=MAX_SNAPSHOT).contains(&bytes), "snapshots take 1 to 500 bytes", || {
             format!("{id}'s snapshot takes {bytes} bytes")
         })?;
     }

@@ -6,7 +6,7 @@ use super::tester::{ELECTION, Tester};
 use super::{Stop, demand};
 
 /// A log must take fewer encoded bytes than this.
-const MOST_LOG_BYTES: usize = 2000;
+const MAX_LOG_BYTES: usize = 2000;
 
 /// The fate of the server that is to miss commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) fn install(tester: &mut Tester, fate: Victim) -> Result<(), Stop> {
         let count = tester.random.random_range(5..15);
         tester.start_many(sender, count);
         tester.one("round", with, true)?;
-        tester.logs_are_within(MOST_LOG_BYTES)?;
+        tester.logs_are_within(MAX_LOG_BYTES)?;
         if fate != Victim::Stays {
             tester.bring_up(victim)?;
             tester.one("together", servers, true)?;

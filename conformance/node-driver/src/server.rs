@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use raft_core::{Membership, Message, NodeId};
 use raft_driver::{HostInput, HostOutput, Input, Output, Role, Server, View};
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::protocol::wire::Frame;
-use raft_node::replica::effect::IdleWorkers;
-use raft_node::replica::timers::Timer;
-use raft_node::replica::{APPLY_DELAY, HOUSEKEEPING};
-use raft_node::startup::start_with_sessions;
-use raft_node::storage::snapshot_store::SnapshotError;
-use raft_node::{
-    Address, Call, CallError, Locked as _, MemberChange, REMEMBERED, StateMachine as _,
-};
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::protocol::wire::Frame;
+use raft_node::internal::replica::effect::IdleWorkers;
+use raft_node::internal::replica::timers::Timer;
+use raft_node::internal::replica::{APPLY_DELAY, HOUSEKEEPING};
+use raft_node::internal::startup::start_with_sessions;
+use raft_node::internal::storage::snapshot_store::SnapshotError;
+use raft_node::internal::{Call, Locked as _};
+use raft_node::{Address, CallError, MemberChange, REMEMBERED, StateMachine as _};
 use raft_testbed::application::{ExchangeId, Frontend as _, Proposed};
 use raft_testbed::disk::{Disk, Moment};
 use raft_testbed::failure::Failure;

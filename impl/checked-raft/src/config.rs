@@ -7,9 +7,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use raft_node::lifecycle::Mode;
-use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
-use raft_node::{Bounds, HostPort, Network, NodeError, Options, Transport};
+use raft_node::internal::HostPort;
+use raft_node::internal::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
+use raft_node::{Bounds, NodeError, Options, Transport};
 
 /// Comes before the name of a service in that of its cluster. So a node without sessions neither opens its data nor
 /// talks to its servers.
@@ -30,14 +30,9 @@ pub struct Config {
     folder: PathBuf,
     /// The working directory at the first use of this configuration or a clone of it.
     base: Arc<OnceLock<PathBuf>>,
-    pub(crate) is_strict: bool,
-    pub(crate) tolerates_divergence: bool,
     pub(crate) heals: bool,
-    transport: Option<Transport>,
     #[cfg(feature = "tls")]
     pub(crate) tls: crate::tls::Tls,
-    /// With seeds, discovery replaces the id and the founders in `options`.
-    pub(crate) seeds: Option<BTreeSet<String>>,
     pub(crate) discovery_timeout: Duration,
 }
 
@@ -60,20 +55,17 @@ impl Config {
             founders.into_iter().map(|(id, address)| (NodeId(id), address.into())).collect();
         let (id, folder, nowhere) = (NodeId(id), folder.into(), (Ipv4Addr::LOCALHOST, 0).into());
         let address = founders.get(&id).cloned().unwrap_or_default();
-        let options = Options::new(name, id, founders, nowhere, folder.join("raft"));
+        let mut options = Options::new(name, id, founders, nowhere, folder.join("raft"));
+        (options.address, options.sessions) = (address, true);
         Config {
-            options: Options { address, ..options },
+            options,
             listen: None,
             memory_budget: None,
             folder,
             base: Arc::default(),
-            is_strict: false,
-            tolerates_divergence: false,
             heals: false,
-            transport: None,
             #[cfg(feature = "tls")]
             tls: crate::tls::Tls::default(),
-            seeds: None,
             discovery_timeout: Duration::from_mins(5),
         }
     }
@@ -94,8 +86,10 @@ impl Config {
         folder: impl Into<PathBuf>,
         seeds: impl IntoIterator<Item = impl Into<String>>,
     ) -> Config {
-        let seeds = Some(seeds.into_iter().map(Into::into).collect());
-        Config { seeds, ..Config::new(name, 0, folder, [(0, address)]) }
+        // Discovery replaces this id and this initial member.
+        let mut config = Config::new(name, 0, folder, [(0, address)]);
+        config.options.seeds = Some(seeds.into_iter().map(Into::into).collect());
+        config
     }
 
     /// Makes a server that uses [discovery](Config::discover) replace itself if it finds its data damaged at startup. It
@@ -112,16 +106,18 @@ impl Config {
     ///
     /// A power loss alone never loses an acknowledged entry. But by default, if the disk also damages what was written in
     /// the last second before the power loss, that looks like a torn write and is discarded.
-    pub fn strict_durability(self) -> Config {
-        Config { is_strict: true, ..self }
+    pub fn strict_durability(mut self) -> Config {
+        self.options.strict_durability = true;
+        self
     }
 
     /// Keeps this server in service if the consistency check finds that its state [differs](crate::Alarm::Differs) from the
     /// others'. The alarm is still raised, but the server answers queries, leads and sends snapshots as usual.
     ///
     /// A real divergence then reaches clients, and can spread. If you can, leave only the harmless field out of the check.
-    pub fn consistency_alarm_only(self) -> Config {
-        Config { tolerates_divergence: true, ..self }
+    pub fn consistency_alarm_only(mut self) -> Config {
+        self.options.tolerates_divergence = true;
+        self
     }
 
     /// Limits the memory that the server uses besides its state, in bytes: the log, idempotency keys, and every queue and buffer. The default
@@ -141,8 +137,9 @@ impl Config {
 
     /// Uses the application's transport instead of opening a port. An address is then any string that the transport can
     /// dial.
-    pub fn transport(self, transport: &Transport) -> Config {
-        Config { transport: Some(transport.clone()), ..self }
+    pub fn transport(mut self, transport: &Transport) -> Config {
+        self.options.transport = Some(transport.clone());
+        self
     }
 
     /// Sets the advertised address, at which peers reach this server. Required unless it is an initial member.
@@ -183,8 +180,8 @@ impl Config {
         key: impl Into<PathBuf>,
     ) -> Result<Config, NodeError> {
         let (authority, certificate, key) = (authority.into(), certificate.into(), key.into());
-        let files = raft_node::certificates::PemFiles { authority, certificate, key };
-        self.tls = crate::tls::Tls::from_files(&files, &mut self.options, self.seeds.is_some())?;
+        let files = raft_node::internal::certificates::PemFiles { authority, certificate, key };
+        self.tls = crate::tls::Tls::from_files(&files, &mut self.options)?;
         Ok(self)
     }
 
@@ -213,7 +210,7 @@ impl Config {
                 "the service name must be 1 to {longest} bytes long"
             )));
         }
-        if address.is_empty() && self.seeds.is_none() {
+        if address.is_empty() && self.options.seeds.is_none() {
             let why = format!(
                 "{id} is not an initial member, so its address must be set with `Config::address`"
             );
@@ -232,18 +229,17 @@ impl Config {
         let listen = self.listen_address()?;
         let data = self.resolve(&self.options.data);
         let trace_log = self.options.trace_log.as_deref().map(|path| self.resolve(path));
-        Ok(Options {
-            cluster: format!("{PREFIX}{cluster}"),
-            listen,
-            data,
-            trace_log,
-            ..self.options.clone()
-        })
+        let mut options = self.options.clone();
+        (options.cluster, options.listen) = (format!("{PREFIX}{cluster}"), listen);
+        (options.data, options.trace_log) = (data, trace_log);
+        Ok(options)
     }
 
     fn listen_address(&self) -> Result<SocketAddr, NodeError> {
         let address = &self.options.address;
-        if let Some(listen) = self.listen.or(self.transport.as_ref().map(|_| self.options.listen)) {
+        if let Some(listen) =
+            self.listen.or(self.options.transport.as_ref().map(|_| self.options.listen))
+        {
             return Ok(listen);
         }
         HostPort::parse(address).map_err(|error| NodeError::Config(error.to_string()))?;
@@ -263,7 +259,7 @@ impl Config {
         // No other error is worth a wait.
         self.clone().listen(self.options.listen).options()?;
         let (own, began) = (HostPort::parse(&self.options.address), Instant::now());
-        let may_wait = own.is_ok() && (self.seeds.is_some() || self.has_data());
+        let may_wait = own.is_ok() && (self.options.seeds.is_some() || self.has_data());
         let listen = loop {
             match self.listen_address() {
                 Err(error)
@@ -275,7 +271,7 @@ impl Config {
                 listen => break listen?,
             }
         };
-        if self.transport.is_none() {
+        if self.options.transport.is_none() {
             let warning = |it| {
                 HostPort::parse(it).map_or_else(|error| Some(error.to_string()), HostPort::warning)
             };
@@ -297,47 +293,37 @@ impl Config {
         }
         let resolved = self.clone().listen(listen);
         // The node checks this too, but only after the data was created or moved aside.
-        let exposure = resolved.network().exposure(&resolved.options()?);
+        let exposure = resolved.options()?.exposure();
         exposure.map_or(Ok(resolved), |why| Err(NodeError::Config(why)))
     }
 
     fn addresses(&self) -> BTreeSet<&String> {
         let Options { founders, address, .. } = &self.options;
-        founders.values().chain([address]).chain(self.seeds.iter().flatten()).collect()
+        founders.values().chain([address]).chain(self.options.seeds.iter().flatten()).collect()
     }
 
     fn has_data(&self) -> bool {
         self.resolve(&self.options.data).is_dir()
     }
 
-    pub(crate) fn network(&self) -> Network {
-        Network {
-            transport: self.transport.clone(),
-            mode: if self.seeds.is_some() { Mode::Discovery } else { Mode::FixedIds },
-            seeds: self.seeds.clone().unwrap_or_default(),
-            seat: None,
-            tolerates_divergence: self.tolerates_divergence,
-        }
-    }
-
     /// Says what is wrong with the addresses, or with the way to them.
     fn complaint(&self) -> Option<String> {
-        if self.seeds.as_ref().is_some_and(|it| !(1..=MAX_VOTERS).contains(&it.len())) {
+        if self.options.seeds.as_ref().is_some_and(|it| !(1..=MAX_VOTERS).contains(&it.len())) {
             return Some(format!("discovery needs 1 to {MAX_VOTERS} seeds"));
         }
-        if self.seeds.is_none() && self.heals {
+        if self.options.seeds.is_none() && self.heals {
             return Some(
                 "`self_healing` needs `Config::discover`, because a healed server takes a new id"
                     .to_owned(),
             );
         }
-        if self.options.security.is_some() && self.transport.is_some() {
+        if self.options.security.is_some() && self.options.transport.is_some() {
             let why = "`Config::tls` and `tls_files` apply only to the built-in listener; a `Transport` \
                  provides its own TLS. Remove one of the two";
             return Some(why.to_owned());
         }
         self.addresses().into_iter().find_map(|address| {
-            if let (Err(error), None) = (HostPort::parse(address), &self.transport)
+            if let (Err(error), None) = (HostPort::parse(address), &self.options.transport)
                 && !(error.was_tolerated() && self.has_data())
             {
                 return Some(error.to_string());

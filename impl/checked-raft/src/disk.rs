@@ -6,7 +6,7 @@
 use std::io;
 
 pub use raft_core::{Bytes, Entry, Index, Payload};
-pub use raft_node::storage::directory::{Directory, File};
+pub use raft_node::internal::storage::directory::{Directory, File};
 pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
 /// The version of redb that [`redb_backend`] fits.
 pub use redb;

@@ -1,6 +1,6 @@
 //! The error of the calls that concern a server as a whole.
 
-use raft_node::discovery::LifecycleError;
+use raft_node::LifecycleError;
 use raft_node::{BackupError, CallError, NodeError};
 
 /// An error from opening, backing up, restoring or recovering a server.
@@ -34,8 +34,8 @@ impl From<BackupError> for ServiceError {
     }
 }
 
-impl ServiceError {
-    pub(crate) fn of_lifecycle(error: LifecycleError) -> ServiceError {
+impl From<LifecycleError> for ServiceError {
+    fn from(error: LifecycleError) -> ServiceError {
         match error {
             LifecycleError::Node(error) => ServiceError::Node(error),
             LifecycleError::GaveUp(obstacle) => ServiceError::NoCluster(obstacle.to_string()),

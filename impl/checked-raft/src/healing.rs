@@ -1,6 +1,6 @@
 //! Self-healing: a server whose data is damaged moves it aside, and joins its cluster again under a new id.
 //!
-//! [`raft_node::lifecycle::offline::heal`] decides whether that is safe. The data goes into `damaged-1`, `damaged-2` and
+//! [`raft_node::internal::lifecycle::offline::heal`] decides whether that is safe. The data goes into `damaged-1`, `damaged-2` and
 //! so on inside the server's directory, which may be a mount point.
 
 use std::fs;
@@ -9,9 +9,9 @@ use std::path::Path;
 use std::time::Instant;
 
 use raft_node::NodeError;
-use raft_node::discovery::{LifecycleError, operations};
-use raft_node::storage::ballast;
-use raft_node::storage::set_aside::{PREFIX, move_aside, move_durably};
+use raft_node::internal::discovery::{LifecycleError, operations};
+use raft_node::internal::storage::ballast;
+use raft_node::internal::storage::set_aside::{PREFIX, move_aside, move_durably};
 use tracing::error;
 
 use crate::config::{Config, STATE_DIRECTORY};
@@ -36,11 +36,11 @@ pub(crate) fn heal(
     if !config.heals {
         return Ok(None);
     }
-    let (options, network, began) = (config.options()?, config.network(), Instant::now());
+    let (options, began) = (config.options()?, Instant::now());
     let Some(damaged) = operations::find_damage(&options)? else { return Ok(None) };
     error!(damage = %damaged.error, "this server's data is corrupt or missing; looking for a quorum to self-heal from");
     let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
-    match damaged.permit_healing(&options, &network, attempts(config), &gives_up) {
+    match damaged.permit_healing(&options, attempts(config), &gives_up) {
         Ok(()) => {}
         Err(LifecycleError::Node(error)) => return Err(error),
         Err(_) if is_cancelled() => return Err(damaged.error),

@@ -132,8 +132,8 @@ pub use raft_node::Security;
 #[cfg(feature = "metrics")]
 pub use raft_node::metrics::{metrics_0_24, metrics_0_25};
 pub use raft_node::{
-    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress, Role, Salvage,
-    Transport, Watch,
+    Alarm, AlarmKind, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress,
+    Role, Salvage, Transport, Watch,
 };
 pub use replicated::{Opened, Replicated};
 pub use service::Service;

@@ -4,10 +4,8 @@ use std::io::Read;
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{
-    EntryRef, Locked as _, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
-    announce_entry,
-};
+use raft_node::internal::{Locked as _, announce_entry};
+use raft_node::{EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError};
 
 use crate::encoding::{EncodingError, ORDERED, Turn, Workspace};
 use crate::memory_view::{Content, Value, View, restore, restore_stored};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raft_node::storage::directory::Directory;
+use raft_node::internal::storage::directory::Directory;
 use raft_node::{StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

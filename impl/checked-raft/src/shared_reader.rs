@@ -5,9 +5,9 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
+use raft_node::internal::announce_entry;
 use raft_node::{
     CallError, EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
-    announce_entry,
 };
 
 use crate::encoding::decode_command;

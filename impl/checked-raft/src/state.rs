@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::sync::{Arc, RwLock};
 
-use raft_node::storage::directory::Directory;
+use raft_node::internal::storage::directory::Directory;
 use raft_node::{StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

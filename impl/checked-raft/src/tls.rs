@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use raft_node::certificates::{Certificates, PemFiles, expiry_alarm};
+use raft_node::internal::certificates::{Certificates, PemFiles, expiry_alarm};
+use raft_node::internal::{certificate_name, host};
 use raft_node::metrics::ServiceScope;
-use raft_node::{Alarm, NodeError, Options, certificate_name, host};
+use raft_node::{Alarm, NodeError, Options};
 
 /// The certificates from PEM files, unless the application has built its own `Security` or uses no TLS.
 #[derive(Clone, Debug, Default)]
@@ -12,12 +13,8 @@ pub(crate) struct Tls(Option<Arc<Certificates>>);
 
 impl Tls {
     /// Starts to watch the files, and makes `options` use them.
-    pub(crate) fn from_files(
-        files: &PemFiles,
-        options: &mut Options,
-        uses_discovery: bool,
-    ) -> Result<Tls, NodeError> {
-        let name = if uses_discovery {
+    pub(crate) fn from_files(files: &PemFiles, options: &mut Options) -> Result<Tls, NodeError> {
+        let name = if options.seeds.is_some() {
             host(&options.address).to_owned()
         } else {
             certificate_name(options.id)

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use checked_raft::{CallError, Config, Service, ServiceError, block_on};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 
 use crate::support::{Site, Sum};
 
@@ -23,7 +23,7 @@ fn bootstrap(site: &Site, timeout: Duration) -> Result<(), ServiceError> {
 fn without_two_volumes() -> Site {
     let site = Site::of(3);
     let servers = [1, 2, 3].map(|id| Service::<Sum>::start(site.config(id)).unwrap());
-    bootstrap(&site, PATIENCE).unwrap();
+    bootstrap(&site, WAIT_TIMEOUT).unwrap();
     block_on(servers[0].submit(50)).unwrap();
     assert_eq!(block_on(servers[2].query(())), Ok(50));
     drop(servers);
@@ -51,7 +51,7 @@ fn a_bootstrap_is_not_done_while_an_initial_member_is_down_or_has_data() {
     assert!(matches!(silent, Err(ServiceError::NoCluster(_))), "{silent:?}");
     assert_eq!(block_on(one.submit(7)), Err(CallError::NoCluster));
     let _three = start(&site, 3);
-    let refused = bootstrap(&site, PATIENCE);
+    let refused = bootstrap(&site, WAIT_TIMEOUT);
     assert!(matches!(refused, Err(ServiceError::Refused(_))), "{refused:?}");
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use checked_raft::node::{MAX_CALL, MAX_NAME, NodeError, Options, ProposeError, RunningNode};
 use checked_raft::{Alarm, CallError, Config, NodeId, Service, State, block_on, encode};
-use raft_testing::{PATIENCE, wait_for};
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::queue::{Command, Queue};
@@ -220,7 +220,10 @@ fn a_service_does_not_open_the_data_of_a_node_without_sessions() {
     let (founders, data) = ([(NodeId(1), site.address(1))].into(), site.home.path().join("1/raft"));
     let options = Options::new("test", NodeId(1), founders, site.address(1).parse().unwrap(), data);
     RunningNode::create_data(&options).unwrap();
-    assert!(matches!(Service::<Sum>::start(site.config(1)), Err(NodeError::OpenLog { .. })));
+    assert!(matches!(
+        Service::<Sum>::start(site.config(1)),
+        Err(checked_raft::ServiceError::Node(NodeError::OpenLog { .. }))
+    ));
 }
 
 #[test]
@@ -228,7 +231,7 @@ fn a_proposal_at_the_node_is_applied_by_the_leader_and_redirected_by_a_follower(
     let site = Site::of(2);
     let servers = site.start_all::<Sum>();
     for server in servers.values() {
-        block_on(server.join(PATIENCE)).unwrap();
+        block_on(server.join(WAIT_TIMEOUT)).unwrap();
     }
     let (leader, five) = (leader(&servers), encode(&5).unwrap());
     let propose = |id| block_on(servers[&id].node().propose(five.clone()));
@@ -267,7 +270,7 @@ fn query_behind_a_held_command() -> Option<Result<(), CallError>> {
     let site = Site::initialized(1);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Slow>::start(config).unwrap();
-    block_on(server.join(PATIENCE)).unwrap();
+    block_on(server.join(WAIT_TIMEOUT)).unwrap();
     let mut context = Context::from_waker(Waker::noop());
     let query = wait_for("a query that waits for its read index", || {
         let mut query = Box::pin(server.query(()));
@@ -280,7 +283,7 @@ fn query_behind_a_held_command() -> Option<Result<(), CallError>> {
     let (sender, ended) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
         scope.spawn(move || sender.send(block_on(query)));
-        let result = ended.recv_timeout(PATIENCE);
+        let result = ended.recv_timeout(WAIT_TIMEOUT);
         MEETING.wait();
         let result = result.expect("the query ends");
         (result != Err(CallError::Unavailable)).then_some(result)

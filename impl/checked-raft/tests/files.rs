@@ -23,7 +23,10 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 fn a_second_start_is_refused_before_it_opens_the_state() {
     let site = Site::of(1);
     let _first = site.start::<Sum>(1);
-    assert!(matches!(Service::<Queue>::start(site.config(1)), Err(NodeError::OpenLog { .. })));
+    assert!(matches!(
+        Service::<Queue>::start(site.config(1)),
+        Err(checked_raft::ServiceError::Node(NodeError::OpenLog { .. }))
+    ));
     assert!(files(&site.home.path().join("1/state")).is_empty());
 }
 

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use checked_raft::node::Bounds;
 use checked_raft::proptest::prelude::*;
 use checked_raft::{CallError, Cause, Check, Service, State, block_on};
-use raft_testing::{PATIENCE, wait_for};
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::support::Site;
@@ -134,7 +134,7 @@ fn a_watch_shows_how_far_a_snapshot_is_received_and_restored() {
     let [_first, second] = [1, 2].map(|id| Service::<Texts<RIGHT>>::start(slow(id)).unwrap());
     let (mut watch, mut seen) = (second.watch(), Vec::new());
     std::thread::scope(|scope| {
-        scope.spawn(|| block_on(second.join(PATIENCE)).inspect_err(|_| drop(second.stop())));
+        scope.spawn(|| block_on(second.join(WAIT_TIMEOUT)).inspect_err(|_| drop(second.stop())));
         let end = block_on(watch.until(|it| {
             seen.extend(it.restore);
             it.applied >= index

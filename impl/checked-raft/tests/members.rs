@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use checked_raft::node::MemberChangeError;
 use checked_raft::{CallError, NodeId, Role, Service, block_on};
-use raft_testing::{PATIENCE, wait_for};
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 
 use crate::support::{Site, Sum, leader};
 
@@ -15,7 +15,7 @@ fn a_server_votes_when_its_join_returns_also_under_a_leader_that_is_no_founder()
     block_on(servers[&1].submit_as("early", 7)).unwrap();
     for id in [3, 4] {
         let new = site.start::<Sum>(id);
-        block_on(new.join(PATIENCE)).unwrap();
+        block_on(new.join(WAIT_TIMEOUT)).unwrap();
         assert!(new.watch().now().members.is_voter(NodeId(id)));
         assert_eq!(new.query_stale(()), Ok(7));
         assert_eq!(block_on(new.submit_as("early", 7)), Ok(7));
@@ -36,7 +36,7 @@ fn a_server_that_removes_itself_sees_that_and_its_id_is_not_taken_again() {
     assert!(block_on(leaving.watch().until(|it| it.is_removed)).is_some());
     let other = &servers[&(first % 3 + 1)];
     let refusal = CallError::Members(MemberChangeError::WasRemoved(NodeId(first)));
-    assert_eq!(block_on(other.add_server(first, &site.address(first), PATIENCE)), Err(refusal));
+    assert_eq!(block_on(other.add_server(first, &site.address(first), WAIT_TIMEOUT)), Err(refusal));
     assert_eq!(block_on(other.submit(1)), Ok(1));
 }
 
@@ -45,7 +45,7 @@ fn a_server_that_does_not_run_never_votes() {
     let site = Site::initialized(1);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Sum>::start(config).unwrap();
-    block_on(server.join(PATIENCE)).unwrap();
+    block_on(server.join(WAIT_TIMEOUT)).unwrap();
     let added = wait_for("a request that the leader has begun", || {
         let added = block_on(server.add_server(2, &site.address(2), Duration::ZERO));
         (added != Err(CallError::Unavailable)).then_some(added)
@@ -71,7 +71,7 @@ fn a_watch_shows_the_leader_and_the_applied_index_and_ends_with_its_server() {
 fn three_members(site: &Site) -> Vec<Service<Sum>> {
     let servers: Vec<Service<Sum>> = (1..=3).map(|id| site.start(id)).collect();
     for server in &servers {
-        block_on(server.join(PATIENCE)).unwrap();
+        block_on(server.join(WAIT_TIMEOUT)).unwrap();
     }
     servers
 }
@@ -81,7 +81,7 @@ fn a_founder_has_its_state_again_when_its_join_returns() {
     let site = Site::of(1);
     block_on(site.start::<Sum>(1).submit(7)).unwrap();
     let server = site.start::<Sum>(1);
-    block_on(server.join(PATIENCE)).unwrap();
+    block_on(server.join(WAIT_TIMEOUT)).unwrap();
     assert_eq!(server.query_stale(()), Ok(7));
 }
 
@@ -98,7 +98,7 @@ fn a_join_says_that_its_server_was_removed_while_it_was_down() {
     servers.pop();
     block_on(servers[0].remove_server(3)).unwrap();
     let removed = CallError::Members(MemberChangeError::WasRemoved(NodeId(3)));
-    assert_eq!(block_on(site.start::<Sum>(3).join(PATIENCE)), Err(removed));
+    assert_eq!(block_on(site.start::<Sum>(3).join(WAIT_TIMEOUT)), Err(removed));
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn a_join_says_why_the_others_refuse_its_server() {
     block_on(servers[&2].submit(1)).unwrap();
     servers.remove(&2);
     std::fs::remove_dir_all(site.home.path().join("2")).unwrap();
-    let joined = block_on(site.start::<Sum>(2).join(PATIENCE));
+    let joined = block_on(site.start::<Sum>(2).join(WAIT_TIMEOUT));
     assert!(
         matches!(&joined, Err(CallError::Refused(why)) if why.contains("new id")),
         "{joined:?}"

@@ -11,7 +11,7 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use checked_raft::{CallError, Config, NodeId, Peer, Service, State, Transport, block_on};
-use raft_testing::{PATIENCE, repository, size, wait_for};
+use raft_testing::{WAIT_TIMEOUT, repository, size, wait_for};
 use tokio::runtime::Runtime;
 
 use crate::support::Site;
@@ -82,7 +82,7 @@ impl<S: AnyLedger> Reopened<S> {
             let directory = site.home.path().join(number.to_string());
             let config = Config::discover("test", address, directory, seeds.clone())
                 .transport(&transports[address])
-                .tune(|it| it.bounds.request_timeout = PATIENCE);
+                .tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT);
             Service::start(config).unwrap()
         };
         let servers: Vec<Service<S>> = (1..).zip(&seeds).map(start).collect();
@@ -104,11 +104,11 @@ impl<S: AnyLedger> Reopened<S> {
         } else {
             Config::new("test", 1, directory, [(1, address)])
         };
-        let config = config.tune(|it| it.bounds.request_timeout = PATIENCE);
+        let config = config.tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT);
         let backup = File::open(site.home.path().join("backup")).unwrap();
         block_on(Service::<S>::restore(config.clone(), backup)).unwrap();
         let server = Service::start(config).unwrap();
-        block_on(server.join(PATIENCE)).unwrap();
+        block_on(server.join(WAIT_TIMEOUT)).unwrap();
         Reopened { servers: vec![server], site }
     }
 

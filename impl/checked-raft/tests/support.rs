@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use checked_raft::node::{Options, RunningNode};
 use checked_raft::{Config, NodeId, Replicated, Role, Service, State};
-use raft_testing::{PATIENCE, Ports, wait_for};
+use raft_testing::{Ports, WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -53,7 +53,7 @@ impl Site {
     pub(crate) fn config(&self, id: u64) -> Config {
         let founders = (1..=self.founders).map(|id| (id, self.address(id)));
         let config = Config::new("test", id, self.home.path().join(id.to_string()), founders);
-        config.address(self.address(id)).tune(|it| it.bounds.request_timeout = PATIENCE)
+        config.address(self.address(id)).tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT)
     }
 
     /// Returns a site whose initial members need no bootstrap, so a test can start them one by one.

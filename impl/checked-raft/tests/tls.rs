@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use checked_raft::{Alarm, Config, NodeError, Security, Service, block_on};
-use raft_node::certificates::crypto_provider;
-use raft_testing::{PATIENCE, wait_for};
+use checked_raft::{Alarm, Config, Security, Service, ServiceError, block_on};
+use raft_node::internal::certificates::crypto_provider;
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use rustls::server::WebPkiClientVerifier;
@@ -46,7 +46,7 @@ fn install(site: &Site, id: u64, texts: &[String; 3]) -> [PathBuf; 3] {
     paths
 }
 
-fn start(site: &Site, id: u64, texts: &[String; 3]) -> Result<Service<Sum>, NodeError> {
+fn start(site: &Site, id: u64, texts: &[String; 3]) -> Result<Service<Sum>, ServiceError> {
     let [authority, certificate, key] = install(site, id, texts);
     site.initialize(id);
     Service::start(site.config(id).tls_files(authority, certificate, key)?)
@@ -169,7 +169,7 @@ fn with_discovery_a_certificate_has_to_name_the_host() {
     await_alarms(&server, "name 127.0.0.1 in its subjectAltName");
     install(&site, 1, &issue(&ca, &valid("127.0.0.1", 99)));
     await_alarms(&server, "[]");
-    block_on(server.join(PATIENCE)).unwrap();
+    block_on(server.join(WAIT_TIMEOUT)).unwrap();
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::Debug;
 use std::time::SystemTime;
 
-use checked_raft::node::Digest;
+use checked_raft::node::internal::Digest;
 use checked_raft::proptest::strategy::Just;
 use checked_raft::{
     Alarm, CallError, Cause, Check, NodeId, Replicated, Service, State, block_on, decode, encode,
@@ -106,8 +106,10 @@ fn compare<S: Replicated>(
         server.node().compare_states();
         let latest = wait_for("its end", || {
             let leads = server.watch().now().leader == Some(NodeId(id));
-            let latest =
-                server.node().comparison().filter(checked_raft::node::Comparison::is_complete);
+            let latest = server
+                .node()
+                .comparison()
+                .filter(checked_raft::node::internal::Comparison::is_complete);
             (latest.is_some() || !leads).then_some(latest)
         })?;
         (latest.digests.values().filter(is_known).count() == known).then_some(latest)

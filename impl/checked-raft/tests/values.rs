@@ -1,9 +1,9 @@
 //! Values that are hard to store, in a running service.
 
-use checked_raft::node::storage::directory::OsDirectory;
+use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::node::{Options, RunningNode};
 use checked_raft::{CallError, NodeId, Replicated as _, Service, State, block_on, encode};
-use raft_testing::{PATIENCE, wait_for};
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::support::Site;
@@ -46,15 +46,16 @@ fn with_depth(site: &Site, depth: usize) -> Service<Chain> {
     let (founders, data) = ([(NodeId(1), site.address(1))].into(), site.home.path().join("1/raft"));
     let mut options =
         Options::new("service test", NodeId(1), founders, site.address(1).parse().unwrap(), data);
-    options.bounds.request_timeout = PATIENCE;
+    options.bounds.request_timeout = WAIT_TIMEOUT;
     RunningNode::create_data(&options).unwrap();
     let machine = Chain::open(OsDirectory::at(site.home.path()).unwrap()).unwrap().0;
-    let node = RunningNode::start_with_sessions(options, machine).unwrap();
+    options.sessions = true;
+    let node = RunningNode::start(options, machine).unwrap();
     let bytes = [&b"\x81\xa4Link".repeat(depth), encode(&Chain::End).unwrap().as_slice()].concat();
     block_on(node.handle.submit(None, bytes.into())).unwrap();
     drop(node);
     let server = site.start(1);
-    block_on(server.join(PATIENCE)).unwrap();
+    block_on(server.join(WAIT_TIMEOUT)).unwrap();
     server
 }
 

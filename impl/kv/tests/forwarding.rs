@@ -55,7 +55,7 @@ impl Follower {
         let leader = Arc::new(AtomicU64::new(2));
         let known = leader.clone();
         tokio::spawn(async move {
-            while let Some(raft_node::Request::Propose(_, answer)) = inbox.recv().await {
+            while let Some(raft_node::internal::Request::Propose(_, answer)) = inbox.recv().await {
                 let leader = Some(NodeId(known.load(Relaxed)));
                 answer.send(Err(ProposeError::NotLeader { leader })).unwrap();
             }

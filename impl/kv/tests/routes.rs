@@ -22,7 +22,9 @@ use tokio::sync::{mpsc, watch};
 const SERVER: &str = "127.0.0.1:7101";
 
 /// Returns the routes of a server with this data, and the inbox of its node.
-fn routes(data: &Path) -> (TowerToHyperService<Router>, mpsc::Receiver<raft_node::Request>) {
+fn routes(
+    data: &Path,
+) -> (TowerToHyperService<Router>, mpsc::Receiver<raft_node::internal::Request>) {
     let config = json!({
         "cluster": "test",
         "id": 1,
@@ -48,7 +50,7 @@ fn a_read_that_waits_for_the_disk_is_answered_in_time_and_stops_nothing_else() {
     let (_end, ended) = std::sync::mpsc::channel::<()>();
     runtime.spawn_blocking(move || ended.recv());
     runtime.spawn(async move {
-        while let Some(raft_node::Request::Read(barrier)) = inbox.recv().await {
+        while let Some(raft_node::internal::Request::Read(barrier)) = inbox.recv().await {
             barrier.send(Ok(Index::ZERO)).unwrap();
         }
     });
@@ -126,7 +128,7 @@ async fn a_failed_write_is_not_done_only_if_the_node_or_the_store_says_so() {
         (Err(ProposeError::TooLarge), (413, Outcome::NotDone)),
     ] {
         let node = async {
-            let Some(raft_node::Request::Propose(_, answer)) = inbox.recv().await else {
+            let Some(raft_node::internal::Request::Propose(_, answer)) = inbox.recv().await else {
                 panic!("no proposal")
             };
             answer.send(result.clone()).unwrap();
@@ -141,15 +143,15 @@ async fn a_drain_whose_transfer_fails_is_undone() {
     let directory = tempfile::tempdir().unwrap();
     let (service, mut inbox) = routes(directory.path());
     let node = async {
-        assert!(matches!(inbox.recv().await, Some(raft_node::Request::Drain(true))));
-        let Some(raft_node::Request::Transfer(_, answer)) = inbox.recv().await else {
+        assert!(matches!(inbox.recv().await, Some(raft_node::internal::Request::Drain(true))));
+        let Some(raft_node::internal::Request::Transfer(_, answer)) = inbox.recv().await else {
             panic!("no transfer")
         };
         answer.send(Err(TransferError::NobodyAnswers)).unwrap();
     };
     let (found, ()) = tokio::join!(failure(&service, Request::post("/v1/drain")), node);
     assert_eq!(found, (409, Outcome::NotDone));
-    assert!(matches!(inbox.try_recv(), Ok(raft_node::Request::Drain(false))));
+    assert!(matches!(inbox.try_recv(), Ok(raft_node::internal::Request::Drain(false))));
 }
 
 #[tokio::test]

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
-use raft_node::lifecycle::handshake::Mismatch;
-use raft_node::lifecycle::{Member, NodeView, Seat, Settings, drawn_id};
-use raft_node::{Address, AddressBook, Members};
+use raft_node::internal::AddressBook;
+use raft_node::internal::lifecycle::handshake::Mismatch;
+use raft_node::internal::lifecycle::{Member, NodeView, Seat, Settings, drawn_id};
+use raft_node::{Address, Members};
 
 /// The smallest distance between the indexes before and after a restore.
 const GAP: u64 = 1_000_000_000_000;

@@ -96,7 +96,7 @@ fn an_alarm_is_serialized_with_its_kind_and_read_back() {
         let json = serde_json::to_value(&alarm).unwrap();
         assert_eq!(
             json.as_str().or(json.as_object().and_then(|it| Some(it.keys().next()?.as_str()))),
-            Some(alarm.kind())
+            Some(alarm.kind().name())
         );
         assert_eq!(serde_json::from_value::<Alarm>(json).unwrap(), alarm);
         assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&alarm).unwrap()), Ok(alarm));

@@ -10,11 +10,11 @@ use raft_core::{
     Bytes, Config, Entry, Index, LeaderStability, Limits, LogPosition, LogWrite, Node, NodeId,
     Paper, Payload, PersistentState, Snapshot, Term, VoteRecord,
 };
-use raft_node::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::replica::timers::Timing;
-use raft_node::replica::{HOUSEKEEPING, Replica};
-use raft_node::storage::directory::OsDirectory;
-use raft_node::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
+use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node::internal::replica::timers::Timing;
+use raft_node::internal::replica::{HOUSEKEEPING, Replica};
+use raft_node::internal::storage::directory::OsDirectory;
+use raft_node::internal::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use raft_node::{Bounds, SnapshotView, StateMachineError};
 use tempfile::TempDir;
 

@@ -9,12 +9,12 @@ use raft_core::{
     Config, Entry, Index, LeaderStability, Limits, LogWrite, Payload, Snapshot, Term, VoteRecord,
     Write,
 };
-use raft_node::applier::ApplyError;
-use raft_node::node_stepper::Task;
-use raft_node::startup::{self, Started, Startup};
-use raft_node::storage::SNAPSHOT_DIRECTORY;
-use raft_node::storage::directory::{Directory, OsDirectory};
-use raft_node::storage::log_store::{Identity, Sizes};
+use raft_node::internal::applier::ApplyError;
+use raft_node::internal::node_stepper::Task;
+use raft_node::internal::startup::{self, Started, Startup};
+use raft_node::internal::storage::SNAPSHOT_DIRECTORY;
+use raft_node::internal::storage::directory::{Directory, OsDirectory};
+use raft_node::internal::storage::log_store::{Identity, Sizes};
 use raft_node::{NodeError, Options, RunningNode};
 use tempfile::TempDir;
 

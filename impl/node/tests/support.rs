@@ -21,8 +21,8 @@ pub(crate) fn single_server(data: &Path) -> Options {
     let founders = BTreeMap::from([(ONE, "127.0.0.1:1".to_owned())]);
     let mut options =
         Options::new("test", ONE, founders, ([127, 0, 0, 1], 0).into(), data.to_owned());
-    options.bounds.request_timeout = raft_testing::PATIENCE;
-    options.bounds.disk_timeout = raft_testing::PATIENCE;
+    options.bounds.request_timeout = raft_testing::WAIT_TIMEOUT;
+    options.bounds.disk_timeout = raft_testing::WAIT_TIMEOUT;
     RunningNode::create_data(&options).unwrap();
     options
 }

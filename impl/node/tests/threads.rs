@@ -11,12 +11,10 @@ use raft_core::{
     AppendEntries, Bytes, Entry, Index, LogPosition, Membership, Message, NodeId, Payload,
     ReadRound, Term,
 };
-use raft_node::protocol::wire::{self, Frame, Hello, Purpose};
-use raft_node::storage::directory::{Directory, File, OsDirectory};
-use raft_node::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
-use raft_node::{
-    NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError, Storage,
-};
+use raft_node::internal::protocol::wire::{self, Frame, Hello, Purpose};
+use raft_node::internal::storage::directory::{Directory, File, OsDirectory};
+use raft_node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
+use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 use redb::StorageBackend;
 
 use crate::support::single_server;
@@ -52,7 +50,7 @@ impl Gate {
         let state = self.state.lock().unwrap();
         let waited = self
             .changed
-            .wait_timeout_while(state, raft_testing::PATIENCE, |state| state.waiting == 0);
+            .wait_timeout_while(state, raft_testing::WAIT_TIMEOUT, |state| state.waiting == 0);
         assert!(!waited.unwrap().1.timed_out(), "nobody came to the gate");
     }
 }
@@ -188,8 +186,9 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
     let inner = OsDirectory::at(place.path()).unwrap();
     let directory: Arc<dyn Directory> =
         Arc::new(Gated { inner, files: &LOG_FILES, gate: gate.clone() });
-    let options = single_server(place.path());
-    let node = RunningNode::start_in(&directory, options, Box::new(Echo::default())).unwrap();
+    let mut options = single_server(place.path());
+    options.directory = Some(directory);
+    let node = RunningNode::start(options, Box::new(Echo::default())).unwrap();
     // Wait until the server leads.
     while node.handle.propose(Bytes::from("first")).await.is_err() {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -218,21 +217,15 @@ async fn acknowledged_is_synced_soon_after_an_answer_and_if_strict_before_it() {
         let inner = OsDirectory::at(place.path()).unwrap();
         let directory: Arc<dyn Directory> =
             Arc::new(Gated { inner, files: &[ACKNOWLEDGED_FILE], gate: gate.clone() });
-        let (options, storage) =
-            (single_server(place.path()), Storage { is_strict, ..Storage::default() });
-        let node = RunningNode::start_with_storage(
-            &directory,
-            options,
-            storage,
-            Box::new(Echo::default()),
-        )
-        .unwrap();
+        let mut options = single_server(place.path());
+        (options.directory, options.strict_durability) = (Some(directory), is_strict);
+        let node = RunningNode::start(options, Box::new(Echo::default())).unwrap();
         while node.handle.propose(Bytes::from("first")).await.is_err() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
 
         gate.set_closed(true);
-        let limit = if is_strict { Duration::from_millis(300) } else { raft_testing::PATIENCE };
+        let limit = if is_strict { Duration::from_millis(300) } else { raft_testing::WAIT_TIMEOUT };
         let answer = tokio::time::timeout(limit, node.handle.propose(Bytes::from("second"))).await;
         assert_eq!(answer.is_err(), is_strict, "{answer:?}");
         gate.wait_for_somebody();
@@ -250,7 +243,7 @@ async fn a_node_answers_while_a_state_machine_that_was_quick_hangs() {
     gate.set_closed(true);
     let node = RunningNode::start(options, Box::new(Echo(Index::ZERO, gate.clone()))).unwrap();
     gate.wait_for_somebody();
-    let status = tokio::time::timeout(raft_testing::PATIENCE, node.handle.status()).await;
+    let status = tokio::time::timeout(raft_testing::WAIT_TIMEOUT, node.handle.status()).await;
     assert_eq!(status.unwrap().unwrap().applied_index, Index::ZERO);
     gate.set_closed(false);
     node.handle.shutdown().await;
@@ -304,6 +297,6 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
         None
     });
 
-    tokio::time::timeout(raft_testing::PATIENCE, node.handle.ended()).await.expect("it stops");
+    tokio::time::timeout(raft_testing::WAIT_TIMEOUT, node.handle.ended()).await.expect("it stops");
     assert!(matches!(node.join(), Err(NodeError::UnknownMembers)));
 }

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::protocol::forwarded::Forwarded;
-use raft_node::protocol::wire::HEADER;
-use raft_node::replica::Replica;
-use raft_node::replica::effect::ReplicaEffect;
-use raft_node::router::Router;
-use raft_node::{Call, CallError, Reply};
+use raft_node::CallError;
+use raft_node::internal::protocol::forwarded::Forwarded;
+use raft_node::internal::protocol::wire::HEADER;
+use raft_node::internal::replica::Replica;
+use raft_node::internal::replica::effect::ReplicaEffect;
+use raft_node::internal::router::Router;
+use raft_node::internal::{Call, Reply};
 
 use crate::application::{ExchangeId, Frontend, Proposed};
 use crate::failure::Failure;

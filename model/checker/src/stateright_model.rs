@@ -28,7 +28,7 @@ use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::fair_runs::Fairness;
 use crate::node_properties::property_checks::{FIGURE_3, check_recovery};
 use crate::query::formula::Aspect;
-use crate::query::goals::MOST_GOALS;
+use crate::query::goals::MAX_GOALS;
 use crate::query::run_states::RunStates;
 use crate::query::{Kind, Query};
 use crate::runs::replay::Replay;
@@ -264,7 +264,7 @@ macro_rules! query_conditions {
     };
 }
 
-const QUERY_CONDITIONS: [[Predicate; 2]; MOST_GOALS] = query_conditions!(
+const QUERY_CONDITIONS: [[Predicate; 2]; MAX_GOALS] = query_conditions!(
     0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32 33 34 35 36
 );
 

@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 use raft_checker::cluster::Cluster;
-use raft_checker::scenario::file::MOST_SERVERS;
+use raft_checker::scenario::file::MAX_SERVERS;
 use raft_core::{LeaderStability, Limits, Paper};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
 
@@ -52,7 +52,7 @@ pub fn read(text: &str) -> Result<Counterexample, Error> {
 }
 
 fn settings(first: &Value, constants: &Value) -> Option<Settings> {
-    let servers = Some(first.fields().count()).filter(|count| *count <= MOST_SERVERS)? as u64;
+    let servers = Some(first.fields().count()).filter(|count| *count <= MAX_SERVERS)? as u64;
     let founders = decode::ids(constants, "founders").filter(|all| !all.is_empty())?;
     let limit = |name| usize::try_from(constants.number(name)?).ok();
     let settings = Settings {

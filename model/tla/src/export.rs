@@ -29,7 +29,7 @@ use crate::search::{not_stopped, over_any_network};
 use crate::value::Value;
 
 /// The most servers whose transitions one module has. It bounds the memory of TLC.
-const MOST_ROWS: usize = 3000;
+const MAX_ROWS: usize = 3000;
 
 /// The most states of a configuration that is explored again without removing outdated messages.
 const FEW_STATES: u64 = 20_000;
@@ -102,7 +102,7 @@ impl Export {
                 let text = describe_server_in_detail(server);
                 (text.len(), text, server.id)
             });
-            modules.extend(rows.as_slice().chunks(MOST_ROWS).map(|rows| module(settings, rows)));
+            modules.extend(rows.as_slice().chunks(MAX_ROWS).map(|rows| module(settings, rows)));
         }
         modules
     }

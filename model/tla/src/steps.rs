@@ -9,7 +9,7 @@ use crate::tlc::Tlc;
 use crate::tlc_output::Transcript;
 
 /// The most differences that are shown. One cause can have a hundred kinds of effects.
-const MOST_EXAMPLES: usize = 10;
+const MAX_EXAMPLES: usize = 10;
 
 /// The result of comparing some modules.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl Comparison {
                 Error::Unreadable(format!("{value} is not a valid `difference` record"))
             })?;
             let is_new = self.examples.iter().all(|known| known.kind() != example.kind());
-            if is_new && self.examples.len() < MOST_EXAMPLES {
+            if is_new && self.examples.len() < MAX_EXAMPLES {
                 self.examples.push(example);
             }
         }

@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::value::Value;
 
 /// The most lines of an error that are shown.
-const MOST_LINES: usize = 60;
+const MAX_LINES: usize = 60;
 
 /// The output of one run of TLC.
 #[derive(Clone, Copy)]
@@ -21,8 +21,8 @@ impl<'t> Transcript<'t> {
         let is_noise = |line: &str| line.is_empty() || line.starts_with("<<\"compared\"");
         let lines = self.0.lines().filter(|line| !is_noise(line)).collect_vec();
         let first = lines.iter().position(|line| line.to_lowercase().contains("error"));
-        let first = first.unwrap_or(lines.len().saturating_sub(MOST_LINES));
-        Err(Error::Tlc(lines[first..].iter().take(MOST_LINES).join("\n")))
+        let first = first.unwrap_or(lines.len().saturating_sub(MAX_LINES));
+        Err(Error::Tlc(lines[first..].iter().take(MAX_LINES).join("\n")))
     }
 
     /// Returns the sentence that names a violated property.

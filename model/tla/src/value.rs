@@ -26,7 +26,7 @@ macro_rules! record {
 pub(crate) use record;
 
 /// The deepest nesting that is read.
-const MOST_DEPTH: usize = 32;
+const MAX_DEPTH: usize = 32;
 
 impl Value {
     pub(crate) fn function(pairs: impl IntoIterator<Item = (impl ToString, Value)>) -> Value {
@@ -93,7 +93,7 @@ impl Value {
 
     /// Reads the value with which a text begins.
     pub(crate) fn parse(text: &str) -> Option<Value> {
-        Parser { rest: text }.value(MOST_DEPTH)
+        Parser { rest: text }.value(MAX_DEPTH)
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) const LONGEST_BUILD: Duration = Duration::from_mins(5);
 const LONGEST_TEST: Duration = Duration::from_secs(20);
 
 /// The most lines of the compiler that are shown.
-const MOST_ERRORS: usize = 12;
+const MAX_ERRORS: usize = 12;
 
 const OWN_LOCKS: &str = "The solution does not build with raftcheck's instrumented locks, so it was checked with Go's \
     own. Virtual time stops while a goroutine waits for such a lock, so a deadlock makes a stage INCOMPLETE.";
@@ -244,5 +244,5 @@ fn with_original_paths(errors: &str, root: &Path) -> String {
         Some(rest) => format!("{}/{rest}", root.display()),
         None => line.to_owned(),
     };
-    errors.lines().filter(|line| !line.starts_with('#')).take(MOST_ERRORS).map(original).join("\n")
+    errors.lines().filter(|line| !line.starts_with('#')).take(MAX_ERRORS).map(original).join("\n")
 }

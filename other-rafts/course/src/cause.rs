@@ -22,7 +22,7 @@ use crate::record::{Field, Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The most steps of a healing that are judged.
-const MOST_HEALING: usize = 60;
+const MAX_HEALING: usize = 60;
 
 /// A rule of Figure 2, for programs that read the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -124,8 +124,7 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
     let (mut observer, mut past) = (Observer::new(&played.start), Vec::new());
-    for (number, (step, record)) in (1..=played.folded().count() + MOST_HEALING).zip(&played.steps)
-    {
+    for (number, (step, record)) in (1..=played.folded().count() + MAX_HEALING).zip(&played.steps) {
         let Some(record) = record.as_ref().filter(|_| step.server < observer.servers.len()) else {
             continue;
         };

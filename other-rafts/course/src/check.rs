@@ -21,7 +21,7 @@ const TIME_TO_PROBE: Duration = Duration::from_secs(20);
 const TIME_FOR_RACES: Duration = Duration::from_secs(3);
 
 /// The most runs that are tried as tests. One that depends on the order of goroutines may pass there.
-const MOST_SUSPECTS: usize = 3;
+const MAX_SUSPECTS: usize = 3;
 
 /// Checks a solution until the first violation. Nothing is written into its folder.
 ///
@@ -61,7 +61,7 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
         report.races = Some(races(detector, deadline.renewed(TIME_FOR_RACES))?);
     }
     let mut tasks = Tasks::new(go, solution, options, harness, report);
-    for _ in 0..MOST_SUSPECTS {
+    for _ in 0..MAX_SUSPECTS {
         let Some((script, damage)) = tasks.find()? else { break };
         (options.progress)("shrinking the counterexample");
         let shrunk = tasks.shortest(&script, damage)?;

@@ -30,7 +30,7 @@ const NARROWEST: usize = 8;
 const WIDEST_MARGIN: usize = 32;
 
 /// The most topics that are remembered.
-const MOST_TOPICS: usize = 50;
+const MAX_TOPICS: usize = 50;
 
 /// The lines of servers that are shown. An empty list chooses all. Other lines are always shown.
 #[derive(Clone, Copy, Debug, Default)]
@@ -135,7 +135,7 @@ impl<'f> Columns<'f> {
 
     fn style(&mut self, topic: &str) -> Style {
         if !topic.is_empty()
-            && self.topics.len() < MOST_TOPICS
+            && self.topics.len() < MAX_TOPICS
             && !self.topics.iter().any(|it| it == topic)
         {
             self.topics.push(topic.to_owned());

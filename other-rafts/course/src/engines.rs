@@ -11,7 +11,7 @@ use raft_support::watchdog::watched;
 use crate::deadline::{Deadline, POLL_INTERVAL};
 
 /// The most fields that a sentence names.
-const MOST_FIELDS: usize = 4;
+const MAX_FIELDS: usize = 4;
 
 /// What a hunt has come to.
 #[derive(Default)]
@@ -83,7 +83,7 @@ pub(crate) fn obstacle(report: &Report) -> Option<String> {
 }
 
 fn in_words(error: &DriverError) -> String {
-    match &error.differing_fields[..] {
+    match &error.differing_fields.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
             error.problem.lines().next().unwrap_or_default().replace("the driver", "the solution")
         }
@@ -97,5 +97,5 @@ fn in_words(error: &DriverError) -> String {
 /// Names fields of the solution before those that the harness adds to a view.
 fn fields<'f>(all: impl Iterator<Item = &'f str>) -> String {
     let own_first = all.sorted_by_key(|it| !it.starts_with("rf."));
-    own_first.map(|it| it.trim_start_matches("rf.")).take(MOST_FIELDS).join(", ")
+    own_first.map(|it| it.trim_start_matches("rf.")).take(MAX_FIELDS).join(", ")
 }

@@ -11,7 +11,7 @@ pub(crate) const RUNTIME_REPORTS: [&str; 3] = ["panic: ", "fatal error: ", "WARN
 pub(crate) const EXIT: &str = "a call of os.Exit";
 
 /// The most frames of a stack that are shown.
-const MOST_FRAMES: usize = 3;
+const MAX_FRAMES: usize = 3;
 
 const OWN_TIME: &str = "Each server runs in its own testing/synctest bubble, so servers cannot share a channel, timer \
     or WaitGroup. Create it in Make, or remove it for the check.";
@@ -111,7 +111,7 @@ pub(crate) fn places(stack: &str, side: &str) -> String {
         let is_shown = !package.ends_with("labgob") && !package.ends_with("_test");
         is_shown.then(|| format!("{} ({line})", name.trim_start_matches("(*Raft).")))
     };
-    stack.lines().tuple_windows().filter_map(place).take(MOST_FRAMES).join(", from ")
+    stack.lines().tuple_windows().filter_map(place).take(MAX_FRAMES).join(", from ")
 }
 
 #[cfg(test)]

@@ -18,10 +18,10 @@ use crate::package_layout::Layout;
 pub(crate) const LEAST_MINOR: u32 = 25;
 
 /// The most that is read of what Go says about packages, in bytes.
-const MOST_READ: u64 = 32 << 20;
+const MAX_READ: u64 = 32 << 20;
 
 /// The most that is kept of what a program prints, in bytes.
-const MOST_KEPT: usize = 32 << 10;
+const MAX_KEPT: usize = 32 << 10;
 
 /// The size of a file that a solution may write, in blocks of 512 bytes. Some have a debug log.
 const LARGEST_FILE: u64 = 20_000;
@@ -122,7 +122,7 @@ pub(crate) fn output(command: &mut Command, deadline: Deadline<'_>) -> Option<im
     let mut file = tempfile::tempfile().ok()?;
     finish(command.stdout(file.try_clone().ok()?), deadline).ok()?.0.filter(|ok| *ok)?;
     file.rewind().ok()?;
-    Some(BufReader::new(file.take(MOST_READ)))
+    Some(BufReader::new(file.take(MAX_READ)))
 }
 
 /// Returns the line for `sh` that runs a solution in an empty folder beside its program, with limits on its files and memory.
@@ -181,7 +181,7 @@ fn stderr_excerpt(from: impl Read) -> String {
         (BufReader::new(from), Vec::new(), Vec::new(), false);
     while from
         .by_ref()
-        .take(MOST_KEPT as u64)
+        .take(MAX_KEPT as u64)
         .read_until(b'\n', &mut line)
         .is_ok_and(|read| read > 0)
     {
@@ -194,10 +194,10 @@ fn stderr_excerpt(from: impl Read) -> String {
             }
             (kept, is_report) = (Vec::new(), true);
         }
-        if !is_report && kept.len() >= MOST_KEPT {
-            kept.drain(..kept.len() - MOST_KEPT / 2);
+        if !is_report && kept.len() >= MAX_KEPT {
+            kept.drain(..kept.len() - MAX_KEPT / 2);
         }
-        if kept.len() < MOST_KEPT {
+        if kept.len() < MAX_KEPT {
             kept.extend(&line);
         }
         line.clear();

@@ -15,7 +15,7 @@ use crate::record::{Field, Recorded, RunRecord};
 use crate::script::StepKind;
 
 /// The most functions that are named for a wrong message on `applyCh`.
-const MOST_SUSPECTS: usize = 4;
+const MAX_SUSPECTS: usize = 4;
 
 /// Returns the sentences that name places.
 pub(crate) fn look_at(played: &RunRecord, damage: Damage, cause: Option<&Cause>) -> Vec<String> {
@@ -56,7 +56,7 @@ fn of_apply_ch(played: &RunRecord) -> Vec<Change> {
     let own = since_start(played).map(|it| it.1);
     let writes = |field| own.clone().flat_map(move |it| it.writes(field).iter().rev());
     let places = writes(Field::ApplyCh).chain(writes(Field::Applied)).unique_by(|it| it.function());
-    let places = places.take(MOST_SUSPECTS).cloned().collect();
+    let places = places.take(MAX_SUSPECTS).cloned().collect();
     let sees_both = [Field::ApplyCh, Field::Applied].iter().all(|it| writes(*it).next().is_some());
     if sees_both { one_of(places) } else { unsure(places) }
 }

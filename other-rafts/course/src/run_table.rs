@@ -8,16 +8,16 @@ use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The most steps of a healing that are shown.
-const MOST_HEALING: usize = 16;
+const MAX_HEALING: usize = 16;
 
 /// Returns a row for each step, with what has changed in the column of its server.
 /// A long healing is cut, but not before the step with the number `needed`, nor shortly before its damage.
 pub(crate) fn rows(played: &RunRecord, servers: usize, needed: usize) -> Vec<Row> {
     let mut latest: Vec<Option<&StepRecord>> =
         (0..servers).map(|server| played.start.get(server)).collect();
-    let least = played.folded().count() + MOST_HEALING;
+    let least = played.folded().count() + MAX_HEALING;
     let is_near = played.damage() != Some(Damage::NoRecovery)
-        && played.steps.len() <= least + 4 * MOST_HEALING;
+        && played.steps.len() <= least + 4 * MAX_HEALING;
     let shown = if is_near { played.steps.len() } else { needed.max(least) };
     let mut rows = Vec::new();
     for (number, (step, record)) in (1..=shown).zip(&played.steps) {

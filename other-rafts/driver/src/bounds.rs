@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 const MOST: u64 = 20;
 
 /// The most sets of members. Five servers have fewer different ones.
-const MOST_MEMBERS: u64 = 256;
+const MAX_MEMBERS: u64 = 256;
 
 /// How much may happen in the explored runs. Messages and heartbeats have no bound.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -111,7 +111,7 @@ impl Bounds {
             ("commands", self.commands.into(), 0, MOST),
             ("reads", self.reads.into(), 0, MOST),
             ("changes", self.changes.into(), 0, MOST),
-            ("the number of member sets", self.members.len() as u64, 0, MOST_MEMBERS),
+            ("the number of member sets", self.members.len() as u64, 0, MAX_MEMBERS),
         ];
         for (name, bound, least, most) in ranges {
             if !(least..=most).contains(&bound) {

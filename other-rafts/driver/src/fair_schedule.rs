@@ -12,7 +12,7 @@ use raft_view::properties::liveness;
 
 use crate::interface::view::{Role, View};
 use crate::learning::event::{LAST_COMMAND, command};
-use crate::stall::{MOST_TIMEOUTS, Stall};
+use crate::stall::{MAX_TIMEOUTS, Stall};
 
 /// A Raft gets this many times as many rounds as raft-core. Many Rafts repair one entry for each heartbeat.
 const PATIENCE: usize = 3;
@@ -142,7 +142,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
                 let is_late = !self.trusts_views && turn > self.rounds / PATIENCE;
                 let place =
                     if is_late { (turn * turn / 7 + cycle) % self.places().len() } else { place };
-                self.campaign(place, 1 + cycle % MOST_TIMEOUTS)?;
+                self.campaign(place, 1 + cycle % MAX_TIMEOUTS)?;
                 turn += 1;
             }
         }

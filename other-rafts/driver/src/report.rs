@@ -9,7 +9,6 @@ use crate::run::Run;
 
 /// The result of a check.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Report {
     /// What the driver says about itself.
     pub about: About,
@@ -39,7 +38,6 @@ impl Report {
 /// The reason why a search proves nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Obstacle {
     /// The driver dies, hangs, answers nonsense, or is not deterministic.
     Driver(DriverError),

@@ -5,7 +5,7 @@ use std::fmt;
 use itertools::Itertools as _;
 
 /// The most election timeouts of one server in a row.
-pub(crate) const MOST_TIMEOUTS: usize = 4;
+pub(crate) const MAX_TIMEOUTS: usize = 4;
 
 /// The state in which a fair schedule leaves servers that do not recover. Servers are known by their numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl fmt::Display for Stall {
         match self {
             Stall::NoLeader => write!(
                 out,
-                "No stable leader is elected, even with up to {MOST_TIMEOUTS} consecutive timeouts per server."
+                "No stable leader is elected, even with up to {MAX_TIMEOUTS} consecutive timeouts per server."
             ),
             Stall::JointConfiguration { leader, term } => {
                 write!(

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::check;
+use raft_checker::any_network::Scale;
 use raft_cli::options::shell_word;
 use raft_cli::output::complain;
 use raft_driver::{
@@ -13,6 +13,7 @@ use raft_support::text_width::{terminal_width, wrap};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
+use raft_view::verdict::Summary;
 use raft_view::verdict::Verdict;
 use serde::Serialize;
 
@@ -41,7 +42,8 @@ pub(crate) fn run(
         checkpoints: checkpoints(&args.scale)?,
         ..Options::default()
     };
-    let reached_limit = ReachedLimit::open(options.checkpoints.as_ref(), None, &args.search)?;
+    let scale = Scale { checkpoints: options.checkpoints.clone(), ..Scale::default() };
+    let reached_limit = ReachedLimit::open(&scale, &args.search)?;
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
 
@@ -52,6 +54,7 @@ pub(crate) fn run(
         let mut report = report.map_err(|error| match error {
             CheckError::Bounds(reason) => Failure::Bounds(reason),
             CheckError::Search(error) => error.into(),
+            other => Failure::unusable("the driver", &other),
         })?;
         report.summary.peak_bytes = peak_bytes;
         Ok(report)

@@ -41,7 +41,7 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedC
         }
         it.strategy = args.strategy_for_any_network().or(it.strategy);
         if args.has_bounds_or_queries() {
-            override_bounds(&mut it.config, args)?;
+            override_bounds(it, args)?;
         }
         args.fairness.apply(&mut it.fairness);
         it.validate()?;

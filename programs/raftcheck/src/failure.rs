@@ -285,7 +285,7 @@ pub(crate) fn refuse_without_effect(
 fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
     let Mistake { span, message, help } = mistake;
     let (line, column) = line_and_column(text, span.start);
-    let message = &message[..message.floor_char_boundary(MOST_SHOWN)];
+    let message = &message[..message.floor_char_boundary(MAX_SHOWN)];
     let (text, span) = excerpt(text, span);
     let place = format!("{}:{line}:{column}: {message}", path.display());
     let mut diagnostic = MietteDiagnostic::new(place).with_label(LabeledSpan::at(span, "here"));
@@ -295,12 +295,12 @@ fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
 }
 
 /// The most bytes of a message or of a line that an error shows in full.
-const MOST_SHOWN: usize = 400;
+const MAX_SHOWN: usize = 400;
 
 /// If a text has very long lines, returns only the surroundings of a place, on the line with the same number.
 fn excerpt(text: &str, span: &Range<usize>) -> (String, Range<usize>) {
     const CONTEXT: usize = 40;
-    if text.lines().all(|line| line.len() <= MOST_SHOWN) {
+    if text.lines().all(|line| line.len() <= MAX_SHOWN) {
         return (text.to_owned(), span.clone());
     }
     let (before, after) = text.split_at(text.floor_char_boundary(span.start));

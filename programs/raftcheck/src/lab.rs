@@ -61,7 +61,7 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
 fn suite(args: &LabArgs, all: &[String], outcomes: &[Outcome]) -> Suite {
     let case = |it: &Outcome| {
         let message = format!("{} {}", it.verdicts().join(" "), it.remark());
-        let report = it.summary.as_ref().filter(|_| it.exit() != Exit::Fine);
+        let report = it.report.as_ref().filter(|_| it.exit() != Exit::Fine);
         let details = report.map(|report| report.show(args.table.width())).unwrap_or_default();
         Case::new(&it.name, it.exit(), message.trim_end(), details)
     };

@@ -43,7 +43,7 @@ const NOT_CHECKED: &str = "Not checked here: that the Rust code matches that mod
 const AXIOMS: [&str; 3] = ["propext", "Classical.choice", "Quot.sound"];
 
 /// The most lines of Lean's output that are shown.
-const MOST_LINES: usize = 60;
+const MAX_LINES: usize = 60;
 
 /// Why there is no proof.
 enum NotProved {
@@ -83,7 +83,7 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
         }
         Err(NotProved::Refused(output)) => {
             let lines = output.lines().filter(|line| !line.starts_with(['✔', '⚠']));
-            for line in lines.filter(|line| !line.starts_with("trace:")).take(MOST_LINES) {
+            for line in lines.filter(|line| !line.starts_with("trace:")).take(MAX_LINES) {
                 writeln!(out, "{}", printable(line));
             }
             let verdict = format!(

@@ -245,6 +245,7 @@ fn on_driver(
         ReplayError::Bounds(reason) => Failure::Unusable { path, reason },
         ReplayError::Driver(error) => Failure::Driver(error),
         ReplayError::NotPossible { step, reason } => Failure::OtherRun { path, step, reason },
+        other => Failure::unusable(path, &other),
     })?;
     let drift = || pipe.connect().ok()?.offers().clock?.drift;
     let caveat = (trace.bounds.reads > 0 && drift().is_some()).then_some(LEASE_IS_NOT_JUDGED);

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 const STORED: (&str, &str) = ("hunt-", "txt");
 
 /// The most stored runs that a hunt takes.
-const MOST_STORED: usize = 500;
+const MAX_STORED: usize = 500;
 
 /// Reads a script, or the trace of a check.
 pub(crate) fn read(path: &Path) -> Result<Script, Failure> {
@@ -48,9 +48,9 @@ pub(crate) fn stored(traces: &Traces) -> Result<Vec<Script>, Failure> {
     };
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let files = files.map(|file| file.path()).filter(is_stored).sorted().collect_vec();
-    if files.len() > MOST_STORED {
+    if files.len() > MAX_STORED {
         let reason = format!(
-            "the directory has {} stored runs, but a hunt replays at most {MOST_STORED}; remove some",
+            "the directory has {} stored runs, but a hunt replays at most {MAX_STORED}; remove some",
             files.len()
         );
         return Err(Failure::unusable(folder, &reason));

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use crate::failure::Failure;
 
 /// The most files and folders that are looked at in one folder, and how deep they may lie.
-const MOST_ENTRIES: usize = 50_000;
+const MAX_ENTRIES: usize = 50_000;
 const DEEPEST: usize = 10;
 
 /// The sizes of the largest file of Go and of the largest other file that are copied. Larger ones are logs or data.
@@ -20,7 +20,7 @@ const LARGEST_SOURCE: u64 = 4 << 20;
 const LARGEST_OTHER: u64 = 256 << 10;
 
 /// The most that is copied of one folder, in bytes.
-const MOST_BYTES: u64 = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 /// The packages of the key/value lab in all years.
 const SERVICES: [&str; 3] = ["kvraft", "raftkv", "rsm"];
@@ -293,7 +293,7 @@ fn put(from: &Path, to: &Path, may_link: bool) -> io::Result<()> {
 
 /// Returns what a folder has, without the names that Go ignores.
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let all = fs::read_dir(folder)?.flatten().take(MOST_ENTRIES + 1);
+    let all = fs::read_dir(folder)?.flatten().take(MAX_ENTRIES + 1);
     let visible = all.filter(|it| !it.file_name().to_string_lossy().starts_with(['.', '_']));
     Ok(visible.map(|it| it.path()).sorted().collect())
 }
@@ -315,10 +315,10 @@ fn files(top: &Path) -> io::Result<Vec<File>> {
                 let package = if is_go(&path) { package_of(&fs::read(&path)?) } else { None };
                 files.push(File { path, package });
             }
-            if seen > MOST_ENTRIES || bytes > MOST_BYTES {
+            if seen > MAX_ENTRIES || bytes > MAX_BYTES {
                 let text = format!(
-                    "the directory exceeds the limit of {MOST_ENTRIES} files or {} MiB",
-                    MOST_BYTES >> 20
+                    "the directory exceeds the limit of {MAX_ENTRIES} files or {} MiB",
+                    MAX_BYTES >> 20
                 );
                 return Err(io::Error::other(text));
             }

@@ -21,18 +21,18 @@ use tiny_http::{Header, Response, Server};
 use crate::args::StepThroughArgs;
 use crate::failure::Failure;
 use api::Api;
-use http::{Answer, MOST_BYTES, Request};
+use http::{Answer, MAX_BYTES, Request};
 use page::POLICY;
 
 /// The number of requests that are answered at the same time. One may search for a witness.
 const WORKERS: usize = 4;
 
 /// The largest body that is read to its end although it is refused, so that the client sees the answer.
-const MOST_BYTES_DISCARDED: usize = 64 * MOST_BYTES;
+const MAX_BYTES_DISCARDED: usize = 64 * MAX_BYTES;
 
 pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit, Failure> {
     let catalog = Catalog::open(folder)?;
-    let mut api = Api::new(catalog.all_with_queries(), scenario::catalog::all()?);
+    let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::all()?);
     if let Some(name) = &args.config {
         let named = catalog.choose(std::slice::from_ref(name), None);
         match (named, scenario::catalog::open(name)) {
@@ -76,7 +76,7 @@ fn serve(server: &Server, api: &Api) -> std::io::Error {
 }
 
 fn answer(api: &Api, mut request: tiny_http::Request) {
-    if request.body_length().is_some_and(|length| length > MOST_BYTES_DISCARDED) {
+    if request.body_length().is_some_and(|length| length > MAX_BYTES_DISCARDED) {
         // Tiny-http would allocate the announced length before it discards the body. To forget the
         // request costs one connection.
         std::mem::forget(request);
@@ -85,7 +85,7 @@ fn answer(api: &Api, mut request: tiny_http::Request) {
     let mut body = Vec::new();
     // The body of a web socket's GET never ends.
     if request.method() == &tiny_http::Method::Post {
-        let most = MOST_BYTES as u64 + 1;
+        let most = MAX_BYTES as u64 + 1;
         if request.as_reader().take(most).read_to_end(&mut body).is_err() {
             return;
         }

@@ -9,8 +9,8 @@ mod process;
 pub use files::{assert_golden, copy_directory, corpus, json, parse_json, repository};
 pub use ports::{Ports, is_port_free};
 pub use process::{
-    PATIENCE, assert_exit, end_with, has_ended, program, ps, raise_open_file_limit, send_signal,
-    stderr, stdout, wait_for,
+    WAIT_TIMEOUT, assert_exit, end_with, has_ended, program, ps, raise_open_file_limit,
+    send_signal, stderr, stdout, wait_for,
 };
 
 /// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored

@@ -4,7 +4,7 @@ use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
 /// The time after which a wait counts as failed. It guards against hangs, and is not a bound on speed.
-pub const PATIENCE: Duration = Duration::from_mins(1);
+pub const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The time between two looks. Without it, a waiting test would take a core from the program.
 const PAUSE: Duration = Duration::from_millis(1);
@@ -48,7 +48,7 @@ pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(began.elapsed() < PATIENCE, "{what} is not there");
+        assert!(began.elapsed() < WAIT_TIMEOUT, "{what} is not there");
         std::thread::sleep(PAUSE);
     }
 }
@@ -66,7 +66,7 @@ pub fn end_with(signal: &str, mut child: Child) -> (Output, Duration) {
     let sent = Instant::now();
     send_signal(&child, signal);
     // A process that does not end is killed, so that a failure leaves nothing behind.
-    while child.try_wait().expect("its state").is_none() && sent.elapsed() < PATIENCE {
+    while child.try_wait().expect("its state").is_none() && sent.elapsed() < WAIT_TIMEOUT {
         std::thread::sleep(PAUSE);
     }
     let elapsed = sent.elapsed();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
-use checked_raft::node::Locked as _;
+use checked_raft::node::internal::Locked as _;
 use raft_kv::api::AlarmKind;
 use raft_linearizability::{Answer, Operation};
 
@@ -15,8 +15,10 @@ use crate::violation::{Checked, Property, require};
 use crate::workload::text;
 
 /// The alarms that no passing fault explains.
-const SERIOUS_ALARMS: [AlarmKind; 6] = [
+const SERIOUS_ALARMS: [AlarmKind; 8] = [
     AlarmKind::Differs,
+    AlarmKind::Disputed,
+    AlarmKind::OrderDiffers,
     AlarmKind::WentBack,
     AlarmKind::DiskDamaged,
     AlarmKind::SnapshotDamaged,

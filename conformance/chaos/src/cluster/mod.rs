@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use checked_raft::node::Locked as _;
+use checked_raft::node::internal::Locked as _;
 use itertools::Itertools as _;
 use raft_kv::api::AlarmKind;
 use rand::rngs::SmallRng;

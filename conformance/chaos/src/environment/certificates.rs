@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use checked_raft::NodeId;
-use checked_raft::node::certificate_name;
+use checked_raft::node::internal::certificate_name;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose,
 };

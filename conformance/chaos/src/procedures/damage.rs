@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use checked_raft::node::storage::snapshot_store::SnapshotName;
-use checked_raft::node::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
+use checked_raft::node::internal::storage::snapshot_store::SnapshotName;
+use checked_raft::node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use itertools::Itertools as _;
 use raft_kv::api::AlarmKind;
 use rand::RngExt as _;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use checked_raft::node::Locked as _;
+use checked_raft::node::internal::Locked as _;
 use itertools::Itertools as _;
 use raft_linearizability::Operation;
 use rand::RngExt as _;

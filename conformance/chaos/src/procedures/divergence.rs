@@ -24,32 +24,37 @@ pub(super) fn diverge(cluster: &mut Cluster) -> Checked<bool> {
     cluster.await_equal_states()?;
     let (common, right) = (common_index(cluster)?, cluster.leader()?.0);
     let at = cluster.any_voter_except(&[right]);
-    cluster.expecting(&[AlarmKind::Differs], |cluster| {
-        corrupt(cluster, at)?;
-        match await_verdict(cluster, at)? {
-            Verdict::Differs => {}
-            Verdict::Equal => return Ok(false),
-            Verdict::Disputed => return recover_from(cluster, right, common, true).map(|_| true),
-        }
-        check_unserved(cluster, at)?;
-        // A snapshot takes an in-memory state through the restart.
-        let _ = cluster.servers[at].ask(&Request::Snapshot);
-        cluster.stop(at)?;
-        if cluster.has(Feature::Damage) {
-            check_small_files(cluster, at)?;
-        }
-        cluster.start(at)?;
-        check_unserved(cluster, at)?;
-        if cluster.has(Feature::Recover) || cluster.random.random_ratio(1, 4) {
-            // If this server may be recovered, the new cluster's state has to be right.
-            strike(cluster)?;
-            let is_refused = cluster.servers[at].run(&Task::Recover)?.is_err();
-            recover_from(cluster, if is_refused { right } else { at }, common, true)?;
-        } else {
-            replace_disk_of(cluster, at)?;
-        }
-        Ok(true)
-    })
+    cluster.expecting(
+        &[AlarmKind::Differs, AlarmKind::Disputed, AlarmKind::OrderDiffers],
+        |cluster| {
+            corrupt(cluster, at)?;
+            match await_verdict(cluster, at)? {
+                Verdict::Differs => {}
+                Verdict::Equal => return Ok(false),
+                Verdict::Disputed => {
+                    return recover_from(cluster, right, common, true).map(|_| true);
+                }
+            }
+            check_unserved(cluster, at)?;
+            // A snapshot takes an in-memory state through the restart.
+            let _ = cluster.servers[at].ask(&Request::Snapshot);
+            cluster.stop(at)?;
+            if cluster.has(Feature::Damage) {
+                check_small_files(cluster, at)?;
+            }
+            cluster.start(at)?;
+            check_unserved(cluster, at)?;
+            if cluster.has(Feature::Recover) || cluster.random.random_ratio(1, 4) {
+                // If this server may be recovered, the new cluster's state has to be right.
+                strike(cluster)?;
+                let is_refused = cluster.servers[at].run(&Task::Recover)?.is_err();
+                recover_from(cluster, if is_refused { right } else { at }, common, true)?;
+            } else {
+                replace_disk_of(cluster, at)?;
+            }
+            Ok(true)
+        },
+    )
 }
 
 fn corrupt(cluster: &mut Cluster, at: usize) -> Checked {
@@ -77,9 +82,10 @@ fn await_verdict(cluster: &mut Cluster, at: usize) -> Checked<Verdict> {
     let (due, mut disputed) = (cluster.leader()?.1.applied, 0);
     let what = "a consistency check to find the diverged server";
     let verdict = cluster.wait_for_comparison(what, |it, status| {
-        disputed += u32::from(status.raises(AlarmKind::Differs));
+        disputed += u32::from(status.alarms.iter().any(|it| it.1.is_divergence()));
         let server = &mut it.servers[at];
-        let has_alarm = server.status().is_some_and(|it| it.raises(AlarmKind::Differs));
+        let has_alarm =
+            server.status().is_some_and(|it| it.alarms.iter().any(|it| it.1.is_divergence()));
         Ok(if has_alarm && has_stored_verdict(server) {
             Some(Verdict::Differs)
         } else if disputed > DISPUTE_POLLS {

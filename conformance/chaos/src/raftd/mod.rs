@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use checked_raft::node::storage::snapshot_store::SnapshotName;
+use checked_raft::node::internal::storage::snapshot_store::SnapshotName;
 use itertools::Itertools as _;
-use raft_kv::api::{Outcome, StatusReport, Vote, Written};
+use raft_kv::api::{self, Outcome, Vote, Written};
 use raft_kv::client::{self, Address, Client, Expected, Options, Swapped, Tls};
 use raft_linearizability::{Answer, Operation};
 use rand::SeedableRng as _;
@@ -245,7 +245,7 @@ async fn over_http(
         Request::OpenSession => calls.open_session().await.map(Reply::Session),
         Request::CompareStates => calls.compare_states().await.map(|_| Reply::Done),
         Request::Snapshot => local.snapshot().await.map(|_| Reply::Done),
-        Request::Status => local.report().await.map(status).map(Reply::Status),
+        Request::Status => local.status().await.map(|it| status(&it)).map(Reply::Status),
         _ => unreachable!("raftd has no {request:?}"),
     }
 }
@@ -280,12 +280,14 @@ pub async fn call(
     })
 }
 
-fn status(StatusReport { status, findings, comparison, versions }: StatusReport) -> Status {
+fn status(status: &api::Status) -> Status {
+    let api::Status { findings, comparison, versions, .. } = status;
     let members = status.members.iter().map(|it| {
         (it.id, Member { host: Host::of(&it.peer_address), is_voter: it.vote != Vote::Learns })
     });
-    let equal =
-        comparison.filter(|it| it.servers.iter().all(|it| it.digest.is_some() && !it.differs));
+    let equal = comparison
+        .as_ref()
+        .filter(|it| it.servers.iter().all(|it| it.digest.is_some() && !it.differs));
     Status {
         id: status.id,
         term: status.term,

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use checked_raft::node::Locked as _;
+use checked_raft::node::internal::Locked as _;
 use checked_raft::{Config, InMemory, Index, Role, Service};
 use tokio::signal::unix::{SignalKind, signal};
 

@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use checked_raft::node::{Address, Locked as _, MemberChange};
-use checked_raft::{Alarm, CallError, Index, Name, NodeId, Service};
-use raft_kv::api::AlarmKind;
+use checked_raft::node::internal::Locked as _;
+use checked_raft::node::{Address, MemberChange};
+use checked_raft::{CallError, Index, Name, NodeId, Service};
 use raft_linearizability::Operation;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -232,7 +232,7 @@ async fn subscribe<V: Version, S: Store<V>>(service: &Service<S>, after: u64) ->
 async fn status<V, S: Store<V>>(service: &Service<S>) -> Result<Status, Error> {
     let (node, id) = (service.node(), service.id());
     let compacted = node.status().await.ok_or(CallError::Stopped)?.snapshot_index.0;
-    let alarms = service.alarms().await.iter().map(|(id, it)| (id.0, kind(it))).collect();
+    let alarms = service.alarms().await.iter().map(|(id, it)| (id.0, it.kind())).collect();
     let (overview, members) = (service.watch().now(), service.members());
     let member = |(id, address): (&u64, &String)| {
         (*id, Member { host: Host::of(address), is_voter: overview.members.is_voter(NodeId(*id)) })
@@ -251,19 +251,4 @@ async fn status<V, S: Store<V>>(service: &Service<S>) -> Result<Status, Error> {
         leader_task: None,
         hears_all: members.keys().all(|it| *it == id || node.release_of(NodeId(*it)).is_some()),
     })
-}
-
-fn kind(alarm: &Alarm) -> AlarmKind {
-    match alarm {
-        Alarm::WentBack => AlarmKind::WentBack,
-        Alarm::Differs(_) | Alarm::Disputed(_) | Alarm::OrderDiffers(_) => AlarmKind::Differs,
-        Alarm::NotReached(_) => AlarmKind::NotReached,
-        Alarm::LowSpace(_) => AlarmKind::LowSpace,
-        Alarm::SnapshotFailed(_) => AlarmKind::SnapshotFailed,
-        Alarm::SnapshotDamaged(_) => AlarmKind::SnapshotDamaged,
-        Alarm::DiskDamaged(_) => AlarmKind::DiskDamaged,
-        Alarm::SplitBrain(_) => AlarmKind::SplitBrain,
-        Alarm::Fenced(_) => AlarmKind::Fenced,
-        _ => AlarmKind::Other,
-    }
 }

@@ -8,7 +8,7 @@ use raft_core::{
 };
 
 use super::dice::{Dice, length};
-use super::states::{MOST_LOOKUPS, entries, last_change, snapshot};
+use super::states::{MAX_LOOKUPS, entries, last_change, snapshot};
 
 /// Returns an index at which something begins or ends in a node, or one between or beside those.
 pub(super) fn index(dice: &mut Dice, node: &Node) -> u64 {
@@ -82,7 +82,7 @@ pub(super) fn append_entries(dice: &mut Dice, node: &Node, term: Term) -> Append
 
 /// Returns how many entries of a request may be in the log already. Now and then it may take long.
 fn lookups(dice: &mut Dice, node: &Node) -> u64 {
-    dice.weighted(&[(MOST_LOOKUPS, 7), (16 * MOST_LOOKUPS, 1)])
+    dice.weighted(&[(MAX_LOOKUPS, 7), (16 * MAX_LOOKUPS, 1)])
         / (node.log.entries().len() as u64 + 1)
 }
 

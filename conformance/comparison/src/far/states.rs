@@ -13,10 +13,10 @@ use raft_core::{
 use super::dice::{Dice, length};
 
 /// The model appends each effect to a list, so its time grows with the square of their number.
-const MOST_EFFECTS: u64 = 2100;
+const MAX_EFFECTS: u64 = 2100;
 
 /// It finds an entry by walking along a list. A step should not pass more items than this.
-pub(super) const MOST_LOOKUPS: u64 = 2_000_000;
+pub(super) const MAX_LOOKUPS: u64 = 2_000_000;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
@@ -183,7 +183,7 @@ fn limits(dice: &mut Dice) -> Limits {
     let limits = Limits { batch: length(batch), window: length(window), reads: length(reads) };
     let mut limits = if dice.percent(35) { Limits::default() } else { limits };
     // One step may fill the window of every follower.
-    let each = length(MOST_EFFECTS.min(MOST_LOOKUPS / 2 / dice.scale)) / dice.servers.len();
+    let each = length(MAX_EFFECTS.min(MAX_LOOKUPS / 2 / dice.scale)) / dice.servers.len();
     limits.window = limits.window.min(limits.batch.saturating_mul(each.max(16)));
     limits
 }
@@ -257,7 +257,7 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
         3 if node.config.limits.reads <= 1 << 10 && dice.size(u64::MAX) > 40 => {
             (node.config.limits.reads as u64).saturating_sub(dice.uniform(0, 1))
         }
-        _ => dice.size(MOST_EFFECTS),
+        _ => dice.size(MAX_EFFECTS),
     };
     let served = dice.start(waiting);
     let round = served + waiting + if dice.percent(80) { 0 } else { dice.distance(NUMBER_LIMIT) };

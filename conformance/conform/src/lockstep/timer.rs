@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft_checker::cluster::server::Server;
 use raft_core::Role;
-use raft_node::replica::{APPLY_DELAY, HOUSEKEEPING, PASSED_OVER, Replica};
+use raft_node::internal::replica::{APPLY_DELAY, HOUSEKEEPING, PASSED_OVER, Replica};
 use raft_trace::Action;
 
 use super::divergence::Divergence;

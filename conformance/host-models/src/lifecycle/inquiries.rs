@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
 use raft_node::Alarm;
-use raft_node::lifecycle::{Answers, Participation, offline};
-use raft_node::protocol::inquiry::Answer;
+use raft_node::internal::lifecycle::{Answers, Participation, offline};
+use raft_node::internal::protocol::inquiry::Answer;
 
 use super::action::Fault;
 use super::hindsight::Earshot;

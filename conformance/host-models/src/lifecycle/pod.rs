@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
 use raft_node::Members;
-use raft_node::lifecycle::{
+use raft_node::internal::lifecycle::{
     Fence, Member, Newcomer, NodeView, Participation, Record, Seat, Settings, drawn_id,
 };
-use raft_node::protocol::inquiry::{Addresses, Answer, Disks};
+use raft_node::internal::protocol::inquiry::{Addresses, Answer, Disks};
 
 use crate::shared::Shared;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::lifecycle::{Participation, Seat, Settings, offline};
-use raft_node::protocol::inquiry::Addresses;
+use raft_node::internal::lifecycle::{Participation, Seat, Settings, offline};
+use raft_node::internal::protocol::inquiry::Addresses;
 
 use super::action::Action;
 use super::pod::{Data, Disk, Input, Loss, address_of, initial_membership, place_of};

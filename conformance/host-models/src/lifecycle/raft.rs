@@ -10,9 +10,9 @@
 use std::sync::Arc;
 
 use raft_core::NodeId;
-use raft_node::lifecycle::{JoinStep, Participation, Seat, handshake};
-use raft_node::protocol::wire::{Hello, Purpose};
-use raft_node::storage::log_store::Identity;
+use raft_node::internal::lifecycle::{JoinStep, Participation, Seat, handshake};
+use raft_node::internal::protocol::wire::{Hello, Purpose};
+use raft_node::internal::storage::log_store::Identity;
 use raft_node::{Address, MemberChange};
 
 use super::network::Network;

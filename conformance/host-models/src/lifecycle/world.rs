@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::lifecycle::{Seat, Settings};
-use raft_node::protocol::inquiry::Answer;
+use raft_node::internal::lifecycle::{Seat, Settings};
+use raft_node::internal::protocol::inquiry::Answer;
 
 use super::network::Network;
 use super::pod::{Data, Input, Pod, place_of};

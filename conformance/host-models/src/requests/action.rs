@@ -3,8 +3,9 @@
 use std::fmt;
 
 use raft_core::{Bytes, NodeId};
-use raft_node::protocol::forwarded::Forwarded;
-use raft_node::{Address, Call, MemberChange};
+use raft_node::internal::Call;
+use raft_node::internal::protocol::forwarded::Forwarded;
+use raft_node::{Address, MemberChange};
 
 use crate::shared::Shared;
 

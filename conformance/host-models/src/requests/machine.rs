@@ -5,8 +5,9 @@ use std::sync::{LazyLock, Mutex};
 
 use itertools::Itertools as _;
 use raft_core::{Bytes, Entry, Index, Log, Payload, Snapshot, Term};
-use raft_node::storage::snapshot_store::SnapshotStore;
-use raft_node::{Locked as _, Sessions, SnapshotView, StateMachine, StateMachineError};
+use raft_node::internal::storage::snapshot_store::SnapshotStore;
+use raft_node::internal::{Locked as _, Sessions};
+use raft_node::{SnapshotView, StateMachine, StateMachineError};
 use raft_testbed::disk::Disk;
 
 use super::action::Kept;

@@ -2,7 +2,8 @@
 
 use itertools::Itertools as _;
 use raft_core::Payload;
-use raft_node::{CallError, MemberChangeError, Reply};
+use raft_node::internal::Reply;
+use raft_node::{CallError, MemberChangeError};
 
 use super::action::{Action, NEWCOMER, Request, Step, call_of};
 use super::machine::{INTACT, follows_from};

@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, Membership, NodeId, Payload, Term};
-use raft_node::node_stepper::ProposalId;
-use raft_node::replica::effect::{MemberChangeId, ReaderId, ReplicaEffect};
-use raft_node::router::Consensus;
+use raft_node::internal::node_stepper::ProposalId;
+use raft_node::internal::replica::effect::{MemberChangeId, ReaderId, ReplicaEffect};
+use raft_node::internal::router::Consensus;
 use raft_node::{
     Bounds, MemberChange, MemberChangeError, ProposeError, ReadError, StateMachine as _,
 };

@@ -4,9 +4,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::replica::effect::ReplicaEffect;
-use raft_node::router::{Consensus as _, Router};
-use raft_node::{CallError, Reply};
+use raft_node::CallError;
+use raft_node::internal::Reply;
+use raft_node::internal::replica::effect::ReplicaEffect;
+use raft_node::internal::router::{Consensus as _, Router};
 
 use super::action::{Kept, Message, Request, Step, VOTERS, Via};
 use super::machine::Machine;

@@ -13,7 +13,7 @@ use itertools::Itertools as _;
 use raft_host_models::lifecycle::{
     Action, Configuration, Observation, Operation, World, configurations,
 };
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
@@ -71,7 +71,8 @@ impl Replay {
         }
         self.real.perform(&Operation::Bootstrap(0)).await;
         let (began, mut looks) = (Instant::now(), tokio::time::interval(BETWEEN_LOOKS));
-        while self.real.perform(&Operation::Write(0)).await.is_none() && began.elapsed() < PATIENCE
+        while self.real.perform(&Operation::Write(0)).await.is_none()
+            && began.elapsed() < WAIT_TIMEOUT
         {
             looks.tick().await;
         }
@@ -121,7 +122,7 @@ impl Replay {
         }
         self.real.set_faults(&[]);
         let (mut seen, mut times) = (Vec::new(), 0);
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < WAIT_TIMEOUT {
             looks.tick().await;
             let earlier = std::mem::replace(&mut seen, self.real.observe().await);
             times = if seen == earlier { times + 1 } else { 1 };

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use checked_raft::node::lifecycle::Settings;
-use checked_raft::node::protocol::inquiry::Addresses;
+use checked_raft::node::internal::lifecycle::Settings;
+use checked_raft::node::internal::protocol::inquiry::Addresses;
 use checked_raft::node::{Options, RunningNode};
 use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
 use raft_host_models::lifecycle::{Action, Fault, Loss, Observation, Operation, World, place_of};
-use raft_testing::{PATIENCE, copy_directory, raise_open_file_limit};
+use raft_testing::{WAIT_TIMEOUT, copy_directory, raise_open_file_limit};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -282,14 +282,14 @@ impl Deployment {
                 self.writes += 1;
             }
             Operation::Bootstrap(pod) => {
-                Server::bootstrap(self.config(pod).discovery_timeout(PATIENCE)).await.ok()?;
+                Server::bootstrap(self.config(pod).discovery_timeout(WAIT_TIMEOUT)).await.ok()?;
             }
             Operation::RemoveServer(at, pod) => {
                 self.server(at)?.remove_server(self.id(pod)?).await.ok()?;
             }
             Operation::AddServer(at, pod) => {
                 let (id, address) = (self.server(pod)?.id(), &self.settings[pod].address);
-                self.server(at)?.add_server(id, address, PATIENCE).await.ok()?;
+                self.server(at)?.add_server(id, address, WAIT_TIMEOUT).await.ok()?;
             }
             Operation::RemoveDead(at) => {
                 let has_disk =
@@ -338,7 +338,9 @@ impl Deployment {
         let run = async move {
             let server = Server::open(config).await.unwrap();
             opened.set(server.clone()).unwrap();
-            while server.join(PATIENCE).await.is_err() && server.node().next_tick().await.is_ok() {}
+            while server.join(WAIT_TIMEOUT).await.is_err()
+                && server.node().next_tick().await.is_ok()
+            {}
         };
         self.processes[pod].get_or_insert_with(|| Process { task: tokio::spawn(run), server });
     }

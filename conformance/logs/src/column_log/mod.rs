@@ -41,4 +41,4 @@ pub use merge::{Merge, Merged, Next, SENT};
 pub use node_log::{GrowingFile, Located, NodeLog};
 pub use show::{COLUMN_LOG_SCHEMA, COLUMN_LOG_VERSION, Form, Options, show};
 pub use stats::{ServerStats, Stats};
-pub use trace::{MOST_SERVERS, Replayed, Stuck};
+pub use trace::{MAX_SERVERS, Replayed, Stuck};

@@ -20,7 +20,7 @@ use super::filter::Filter;
 use super::merge::{Merge, Next};
 use super::node_log::NodeLog;
 use super::stats::Stats;
-use super::trace::{MOST_SERVERS, Replayed};
+use super::trace::{MAX_SERVERS, Replayed};
 
 /// The value of the first field of the first line of `--json`.
 pub const COLUMN_LOG_SCHEMA: &str = "raft-column-log";
@@ -171,9 +171,8 @@ fn show_trace(
     let mut errors: Vec<LogError> = error.into_iter().collect();
     let Some(trace) = trace else { return Ok(errors) };
     let servers = trace.settings.servers;
-    if servers > MOST_SERVERS {
-        let reason =
-            format!("the trace has {servers} servers; at most {MOST_SERVERS} can be shown");
+    if servers > MAX_SERVERS {
+        let reason = format!("the trace has {servers} servers; at most {MAX_SERVERS} can be shown");
         errors.push(LogError::Damaged { path: path.to_owned(), line: 1, reason });
         return Ok(errors);
     }

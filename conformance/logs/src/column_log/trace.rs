@@ -20,7 +20,7 @@ use super::event_topic::Topic;
 
 /// The greatest number of servers whose traces are shown. At the end of a trace, every majority is
 /// checked for recovery, and larger clusters have too many majorities.
-pub const MOST_SERVERS: u64 = 9;
+pub const MAX_SERVERS: u64 = 9;
 
 /// A protocol that follows the paper's rules and records every step as a node log does.
 #[derive(Default)]

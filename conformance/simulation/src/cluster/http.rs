@@ -24,8 +24,8 @@ use raft_kv::command::MAX_VALUE;
 use raft_kv::config::Config;
 use raft_kv::server::Service as Routes;
 use raft_kv::store::KvReader;
-use raft_node::replica::Replica;
-use raft_node::replica::pending_requests::Waiting;
+use raft_node::internal::replica::Replica;
+use raft_node::internal::replica::pending_requests::Waiting;
 use raft_node::{self as node, Members, NodeHandle};
 pub use raft_testbed::application::ExchangeId;
 use raft_testbed::application::{Frontend, Proposed};
@@ -208,7 +208,7 @@ struct HttpServer {
     router: Router,
     handle: NodeHandle,
     address: String,
-    requests: mpsc::Receiver<node::Request>,
+    requests: mpsc::Receiver<node::internal::Request>,
     /// The clients that wait for the replica.
     waiting: Waiting,
     exchanges: BTreeMap<ExchangeId, Exchange>,
@@ -268,29 +268,31 @@ impl HttpServer {
         &mut self,
         replica: &mut Replica,
         now: Duration,
-        request: node::Request,
+        request: node::internal::Request,
         proposed: &mut Proposed,
     ) {
         match request {
-            node::Request::Propose(command, answer) => {
+            node::internal::Request::Propose(command, answer) => {
                 let taken = self.waiting.propose(replica, now, command.clone(), answer);
                 proposed.extend(taken.map(|id| (id, (now, command))));
             }
-            node::Request::Read(answer) => self.waiting.read(replica, now, answer),
-            node::Request::Status(answer) => {
+            node::internal::Request::Read(answer) => self.waiting.read(replica, now, answer),
+            node::internal::Request::Status(answer) => {
                 let _ = answer.send(replica.status(now));
             }
-            node::Request::TakeSnapshot(answer) => {
+            node::internal::Request::TakeSnapshot(answer) => {
                 replica.take_snapshot();
                 let _ = answer.send(replica.stepper().node().last_applied);
             }
-            node::Request::Transfer(to, answer) => self.waiting.transfer(replica, now, to, answer),
-            node::Request::ChangeMember(change, answer) => {
+            node::internal::Request::Transfer(to, answer) => {
+                self.waiting.transfer(replica, now, to, answer)
+            }
+            node::internal::Request::ChangeMember(change, answer) => {
                 self.waiting.change_member(replica, now, change, answer);
             }
-            node::Request::Drain(draining) => replica.drain(draining),
+            node::internal::Request::Drain(draining) => replica.drain(draining),
             // No route sends this request.
-            node::Request::Shutdown => {}
+            node::internal::Request::Shutdown => {}
         }
     }
 

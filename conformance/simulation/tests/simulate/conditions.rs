@@ -2,7 +2,7 @@
 
 use raft_core::{Index, NodeId};
 use raft_kv::command::{Command, Operation};
-use raft_node::replica::Replica;
+use raft_node::internal::replica::Replica;
 use raft_node::{Bounds, Members, NodeHandle};
 use raft_simulation::cluster::host::Survives;
 use raft_simulation::cluster::{Cluster, Options, Span};

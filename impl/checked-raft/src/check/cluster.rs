@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft_core::{NodeId, Payload};
-use raft_node::{Address, Call, CallError, Locked as _, MemberChange, MemberChangeError, Reply};
+use raft_node::internal::{Call, Locked as _, Reply};
+use raft_node::{Address, CallError, MemberChange, MemberChangeError};
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Answered, Cluster, Options, Span};

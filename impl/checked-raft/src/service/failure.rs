@@ -3,9 +3,9 @@
 use std::io;
 
 use raft_node::NodeError;
-use raft_node::applier::ApplyError;
-use raft_node::storage::log_store::LogStoreError;
-use raft_node::storage::snapshot_store::SnapshotError;
+use raft_node::internal::applier::ApplyError;
+use raft_node::internal::storage::log_store::LogStoreError;
+use raft_node::internal::storage::snapshot_store::SnapshotError;
 
 pub(super) fn copy(error: &NodeError) -> NodeError {
     match error {
@@ -33,12 +33,8 @@ pub(super) fn copy(error: &NodeError) -> NodeError {
         &NodeError::Apply(ApplyError::Contract { answers, entries, applied }) => {
             ApplyError::Contract { answers, entries, applied }.into()
         }
-        // These only prevent a start.
-        NodeError::NoData { .. }
-        | NodeError::DataExists { .. }
-        | NodeError::UnfinishedData { .. }
-        | NodeError::OpenLog { .. }
-        | NodeError::OpenSnapshot(_) => NodeError::Config(error.to_string()),
+        // The others only prevent a start.
+        _ => NodeError::Config(error.to_string()),
     }
 }
 

@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use raft_core::Index;
-use raft_node::applier::ApplyError;
-use raft_node::discovery::operations;
+use raft_node::internal::applier::ApplyError;
+use raft_node::internal::discovery::operations;
+use raft_node::internal::storage::ballast::Ballast;
+use raft_node::internal::storage::directory::Directory;
+use raft_node::internal::{InitialStateCheck, Locked as _};
 use raft_node::metrics::ServiceScope;
-use raft_node::storage::ballast::Ballast;
-use raft_node::storage::directory::Directory;
-use raft_node::{CallError, InitialStateCheck, Locked as _, NodeError, RunningNode, Storage};
+use raft_node::{CallError, NodeError, RunningNode};
 
 use super::background::in_background;
 use super::{Service, Shared, failure};
@@ -19,7 +20,7 @@ use crate::context::OpenWith;
 use crate::encoding::{decode, encode_command};
 use crate::error::ServiceError;
 use crate::healing;
-use crate::identity::{Identity, directory};
+use crate::identity::{self, directory};
 use crate::replicated::{Opened, Replicated};
 use crate::shared_reader::SharedReader;
 use crate::version_gate::{Inspection, VersionGate};
@@ -34,20 +35,17 @@ impl<S: Replicated> Service<S> {
     /// # Errors
     ///
     /// Fails if the configuration is invalid, the port is in use, or the data is locked, corrupt or belongs to another
-    /// server.
+    /// server. Also fails if discovery times out.
     #[expect(clippy::needless_pass_by_value, reason = "a configuration is for one start")]
-    pub fn start(config: Config) -> Result<Service<S>, NodeError> {
-        Service::launch(&config, &|| false, false, S::open).map_err(|error| match error {
-            ServiceError::Node(error) => error,
-            error => NodeError::Config(error.to_string()),
-        })
+    pub fn start(config: Config) -> Result<Service<S>, ServiceError> {
+        Service::launch(&config, &|| false, false, S::open)
     }
 
     /// The async version of [`start`](Service::start). Dropping the future before it completes stops the server.
     ///
     /// # Errors
     ///
-    /// As for `start`. Also fails if discovery times out.
+    /// As for `start`.
     pub async fn open(config: Config) -> Result<Service<S>, ServiceError> {
         in_background(move |is_cancelled| Service::launch(&config, is_cancelled, false, S::open))
             .await
@@ -80,8 +78,7 @@ impl<S: Replicated> Service<S> {
         in_background(move |is_cancelled| {
             let began = Instant::now();
             let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
-            operations::bootstrap(&config.options()?, &config.network(), &gives_up)
-                .map_err(ServiceError::of_lifecycle)
+            operations::bootstrap(&config.options()?, &gives_up).map_err(ServiceError::from)
         })
         .await
     }
@@ -97,8 +94,8 @@ impl<S: Replicated> Service<S> {
     /// missing, locked or corrupt.
     pub async fn confirm_move(config: Config) -> Result<(), ServiceError> {
         in_background(move |_| {
-            let Identity { options, network } = Identity::stored(&config)?;
-            operations::confirm_move(&options, &network).map_err(ServiceError::of_lifecycle)
+            let options = identity::stored(&config)?;
+            operations::confirm_move(&options).map_err(ServiceError::from)
         })
         .await
     }
@@ -132,18 +129,21 @@ impl<S: Replicated> Service<S> {
         };
         let mut is_state_empty = || Ok(opened.insert(open_state()?).0.applied() == Index::ZERO);
         let damage = healing::heal(config, is_cancelled, &mut is_state_empty)?;
-        let Identity { options, network } = Identity::for_start(config, is_cancelled)?;
-        let (uses_discovery, uses_tcp) = (network.seat.is_some(), network.transport.is_none());
-        let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
-        let initial = (!config.tolerates_divergence)
+        let options = identity::for_start(config, is_cancelled)?;
+        let mut with_disk = options.clone();
+        with_disk.ballast = Some(ballast.clone());
+        with_disk.initial_state = (!options.tolerates_divergence)
             .then_some(InitialStateCheck { version: S::VERSION, has_context });
         // This can take a while, during which a running node would not have announced its `VERSION`.
         let inspection = Inspection::of::<S>();
-        let (node, reader) =
-            RunningNode::open_with_sessions(options.clone(), network, storage, initial, || {
-                let (machine, reader) = opened.map_or_else(open_state, Ok)?;
-                Ok(SharedReader::tie(machine, reader, options.bounds.queue_bytes()))
-            })?;
+        let mut reader = None;
+        let node = RunningNode::open(with_disk, || {
+            let (machine, own) = opened.map_or_else(open_state, Ok)?;
+            let (machine, shared) = SharedReader::tie(machine, own, options.bounds.queue_bytes());
+            reader = Some(shared);
+            Ok(machine)
+        })?;
+        let reader = reader.expect("a node that runs has opened its state");
         if let Some(damage) = damage {
             node.handle.report_disk_damage(damage);
         }
@@ -161,8 +161,6 @@ impl<S: Replicated> Service<S> {
         let options = AssertUnwindSafe(options);
         Ok(Service(Arc::new(Shared {
             options,
-            uses_discovery,
-            uses_tcp,
             handle,
             validating,
             watch,

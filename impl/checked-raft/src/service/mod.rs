@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, NodeId};
-use raft_node::protocol::wire::MAX_ADDRESS;
+use raft_node::internal::HostPort;
+use raft_node::internal::protocol::wire::MAX_ADDRESS;
 use raft_node::{
-    Address, Alarm, CallError, HostPort, Name, NodeError, NodeHandle, Options, Role, RunningNode,
-    Watch,
+    Address, Alarm, CallError, Name, NodeError, NodeHandle, Options, Role, RunningNode, Watch,
 };
 
 use crate::encoding::{decode_known_fields, encode_command};
@@ -37,9 +37,6 @@ pub struct Service<S: Replicated>(Arc<Shared<S>>);
 struct Shared<S: Replicated> {
     /// They are only read. Their certificates would keep a service out of `catch_unwind`.
     options: AssertUnwindSafe<Options>,
-    uses_discovery: bool,
-    /// Otherwise the program has a transport, whose addresses are any text.
-    uses_tcp: bool,
     handle: NodeHandle,
     /// The same for the program, which could give it any bytes as a command.
     validating: NodeHandle,
@@ -298,9 +295,9 @@ impl<S: Replicated> Service<S> {
     /// [reject](CallError::Refused) it. Also fails when the timeout `patience` expires, because no initial member
     /// remains in the cluster, there is no quorum, or catching up takes longer. You can retry after a timeout.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
-        let Shared { handle, uses_discovery, options, .. } = &*self.0;
+        let Shared { handle, options, .. } = &*self.0;
         let Options { id, address, founders, .. } = &options.0;
-        if *uses_discovery {
+        if options.seeds.is_some() {
             return handle.take_seat(*id, patience).await;
         }
         let address = Address { peer: address.clone(), client: String::new() };
@@ -321,7 +318,7 @@ impl<S: Replicated> Service<S> {
         patience: Duration,
     ) -> Result<(), CallError> {
         // Excessive length has an error of its own.
-        if self.0.uses_tcp && address.len() <= MAX_ADDRESS {
+        if self.0.options.transport.is_none() && address.len() <= MAX_ADDRESS {
             let parsed = HostPort::parse(address).and_then(HostPort::dialable);
             if let Some(warning) =
                 parsed.map_err(|it| CallError::InvalidAddress(it.to_string()))?.warning()

@@ -23,8 +23,9 @@ use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{Bytes, NodeId};
+use raft_node::internal::{Announcement, large_stack};
 use raft_node::metrics::ServiceScope;
-use raft_node::{Announcement, CallError, NodeHandle, Release, large_stack};
+use raft_node::{CallError, NodeHandle, Release};
 
 use crate::encoding::decode_known_fields;
 use crate::replicated::Replicated;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use checked_raft::{Config, NodeError, Service, ServiceError};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 
 use super::pipes::{ABC, Pipes, await_obstacle, joined, obstacle, soon};
 use crate::support::{Site, Sum};
@@ -38,8 +38,8 @@ async fn the_only_initial_member_joins_the_later_ones_after_it_has_lost_its_disk
     let folder = |own: u64| site.home.path().join(own.to_string());
     let config = |own, seed| {
         Config::discover("test", site.address(own), folder(own), [site.address(seed)])
-            .discovery_timeout(PATIENCE)
-            .tune(|it| it.bounds.request_timeout = PATIENCE)
+            .discovery_timeout(WAIT_TIMEOUT)
+            .tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT)
     };
     let began = Instant::now();
     let first = joined(config(1, 1)).await;

@@ -14,7 +14,7 @@ use checked_raft::{
     State,
 };
 use raft_core::{Entry, Index, Payload, Term};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 
 use super::example::state as sqlite;
 use super::pipes::{ABC, Pipes, joined, soon};
@@ -366,7 +366,7 @@ async fn with_full_disks_a_follower_takes_only_queries_and_deletes_until_there_i
             free: space.reserve + free.load(Ordering::Relaxed),
             ..space
         });
-        server.join(PATIENCE).await.unwrap();
+        server.join(WAIT_TIMEOUT).await.unwrap();
     }
     let follower = servers.values().find(|it| it.watch().now().role != Role::Leader).unwrap();
     let add = || follower.submit(Some("note".to_owned()));

@@ -1,6 +1,6 @@
 //! What a server still serves after the consistency check has found that its state differs.
 
-use checked_raft::node::Comparison;
+use checked_raft::node::internal::Comparison;
 use checked_raft::{Alarm, Config, NodeId, Service, ServiceError, State, block_on};
 use raft_testing::wait_for;
 use serde::{Deserialize, Serialize};

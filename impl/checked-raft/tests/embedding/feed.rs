@@ -130,7 +130,7 @@ async fn a_snapshot_from_the_leader_is_a_gap() {
     soon(async { while first.node().status().await.unwrap().snapshot_index < through {} }).await;
     let second = Service::<Sum>::open(pipes.config("b", &ABC)).await.unwrap();
     let mut subscription = second.subscribe();
-    second.join(raft_testing::PATIENCE).await.unwrap();
+    second.join(raft_testing::WAIT_TIMEOUT).await.unwrap();
     assert!(
         matches!(soon(subscription.next()).await, Some(Event::Gap { through: it }) if it >= through)
     );

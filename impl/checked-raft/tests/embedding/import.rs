@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use checked_raft::node::storage::directory::OsDirectory;
+use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::{
     Alarm, CallError, Config, InMemory, Index, NodeError, OpenWith, Service, ServiceError, State,
     StateWithContext,
 };
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +64,7 @@ async fn notes(site: &Site, id: u64) -> Service<Notes> {
 }
 
 async fn has_milk(server: &Service<Notes>) -> bool {
-    server.join(PATIENCE).await.unwrap();
+    server.join(WAIT_TIMEOUT).await.unwrap();
     server.query(Query::Text { key: "milk".into() }).await.unwrap().is_some()
 }
 
@@ -72,7 +72,7 @@ async fn has_milk(server: &Service<Notes>) -> bool {
 async fn refusal<S: OpenWith>(config: Config, context: S::Context) -> String {
     let config = config.tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<S>::open_with(config, context).await.unwrap();
-    match server.join(PATIENCE).await {
+    match server.join(WAIT_TIMEOUT).await {
         Err(CallError::Refused(why)) if why.contains("`Service::import`") => why,
         other => panic!("{other:?}"),
     }
@@ -104,7 +104,7 @@ async fn an_import_replaces_whatever_the_contexts_begin_with() -> Outcome {
     <Server>::import(site.config(1), Seeded(1000)).await?;
     let _first = <Server>::open_with(site.config(1), 1).await?;
     let second = <Server>::open_with(site.config(2), 2).await?;
-    second.join(PATIENCE).await?;
+    second.join(WAIT_TIMEOUT).await?;
     assert_eq!(second.query(()).await, Ok(1000));
     Ok(())
 }
@@ -193,10 +193,10 @@ async fn a_context_must_give_the_same_initial_state_at_a_join_and_at_a_restart()
     let _first = <Server>::open_with(site.config(1), 7).await?;
     <Server>::bootstrap(site.config(1)).await?;
     refusal::<InMemory<Seeded<0>>>(site.config(2), 8).await;
-    <Server>::open_with(site.config(2), 7).await?.join(PATIENCE).await?;
+    <Server>::open_with(site.config(2), 7).await?.join(WAIT_TIMEOUT).await?;
     let restart = <Server>::open_with(site.config(2), 8).await;
     assert!(restart.unwrap_err().to_string().contains("its original context"));
-    Ok(Server::<1>::open_with(site.config(2), 8).await?.join(PATIENCE).await?)
+    Ok(Server::<1>::open_with(site.config(2), 8).await?.join(WAIT_TIMEOUT).await?)
 }
 
 #[tokio::test]
@@ -217,5 +217,5 @@ async fn an_upgrade_that_changes_the_default_separates_no_members() -> Outcome {
     let site = Site::of(2);
     let (_first, second) = tokio::join!(joined(site.config(1)), joined(site.config(2)));
     second.shutdown().await?;
-    Ok(site.start::<Upgraded>(2).join(PATIENCE).await?)
+    Ok(site.start::<Upgraded>(2).join(WAIT_TIMEOUT).await?)
 }

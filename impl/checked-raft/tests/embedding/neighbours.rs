@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use checked_raft::{Alarm, Config, Service, Transport};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 
 use super::pipes::{ABC, Pipes, await_obstacle, joined, soon};
 use crate::support::Sum;
@@ -17,7 +17,7 @@ fn fixed(pipes: &Pipes, id: u64, own: &str, founders: [&str; 3]) -> Config {
     Config::new("test", id, pipes.folder(own), (1..).zip(founders))
         .address(own)
         .transport(&pipes.transport(own))
-        .tune(|it| it.bounds.request_timeout = PATIENCE)
+        .tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT)
 }
 
 fn founders(pipes: &Pipes, names: [&str; 3]) -> [Config; 3] {
@@ -92,11 +92,11 @@ async fn a_new_member_does_not_join_the_twin_to_which_one_of_its_names_leads() {
     pipes.lead("x", &pipes.transport("a"));
     let new = Service::<Sum>::open(new).await.unwrap();
     tokio::select! {
-        joined = new.join(PATIENCE) => panic!("{joined:?}"),
+        joined = new.join(WAIT_TIMEOUT) => panic!("{joined:?}"),
         () = let_them_try(&new) => pipes.lead("x", &own),
     }
     let mut western = open(west).await;
-    new.join(PATIENCE).await.unwrap();
+    new.join(WAIT_TIMEOUT).await.unwrap();
     western.push(new);
     assert_own_cluster(&western, 2).await;
     assert_eq!(eastern[0].members().len(), 3);
@@ -113,7 +113,7 @@ async fn servers_that_know_each_other_only_by_gateways_bootstrap_and_grow() {
     };
     let founders = [(1, "a"), (2, "b"), (3, "c")].map(|(id, own)| behind_gateways(id, own));
     let mut servers = open(founders).await;
-    servers[0].join(PATIENCE).await.unwrap();
+    servers[0].join(WAIT_TIMEOUT).await.unwrap();
     servers.push(joined(behind_gateways(4, "d")).await);
     assert_own_cluster(&servers, 1).await;
 }
@@ -134,7 +134,7 @@ async fn two_sites_that_know_each_other_only_by_gateways_form_one_cluster() {
     };
     let servers = open([1, 2, 3, 4, 5].map(config)).await;
     for server in &servers {
-        server.join(PATIENCE).await.unwrap();
+        server.join(WAIT_TIMEOUT).await.unwrap();
     }
 }
 
@@ -192,7 +192,7 @@ async fn a_join_outlasts_names_that_all_lead_to_the_wrong_servers() {
         let_them_try(&servers[0]).await;
         ABC.iter().zip(&transports).for_each(|(name, to)| pipes.lead(name, to));
     };
-    assert_eq!(tokio::join!(servers[0].join(PATIENCE), repair).0, Ok(()));
+    assert_eq!(tokio::join!(servers[0].join(WAIT_TIMEOUT), repair).0, Ok(()));
 }
 
 #[tokio::test]

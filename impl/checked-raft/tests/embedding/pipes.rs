@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use checked_raft::{Alarm, Config, Peer, Role, Service, Transport};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 use tempfile::TempDir;
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::Notify;
@@ -58,8 +58,8 @@ impl Pipes {
     pub(super) fn config(&self, own: &str, seeds: &[&str]) -> Config {
         Config::discover("test", own, self.folder(own), seeds.iter().copied())
             .transport(&self.transport(own))
-            .discovery_timeout(PATIENCE)
-            .tune(|it| it.bounds.request_timeout = PATIENCE)
+            .discovery_timeout(WAIT_TIMEOUT)
+            .tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT)
     }
 
     pub(super) async fn start(&self, own: &str, seeds: &[&str]) -> Service<Sum> {
@@ -94,7 +94,7 @@ fn pipe(target: &Transport, stall: Arc<Notify>) -> DuplexStream {
 pub(super) async fn joined(config: Config) -> Service<Sum> {
     let join = async {
         let service = Service::open(config.clone()).await.unwrap();
-        service.join(PATIENCE).await.map(|()| service).unwrap()
+        service.join(WAIT_TIMEOUT).await.map(|()| service).unwrap()
     };
     let request = async {
         let _ = Service::<Sum>::bootstrap(config.clone()).await;
@@ -136,7 +136,7 @@ pub(super) async fn has_alarm(server: &Service<Sum>, is_wanted: fn(&Alarm) -> bo
 }
 
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("it happens in time")
+    tokio::time::timeout(WAIT_TIMEOUT, future).await.expect("it happens in time")
 }
 
 pub(super) async fn leader(servers: &[Service<Sum>]) -> &Service<Sum> {

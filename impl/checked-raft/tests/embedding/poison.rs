@@ -7,7 +7,7 @@ use checked_raft::disk::{
     Bytes, Directory, Entry, Payload, SnapshotView, StateMachine, StateMachineError,
 };
 use checked_raft::{Index, OpenWith, Opened, Replicated, Service, ServiceError, decode};
-use raft_testing::PATIENCE;
+use raft_testing::WAIT_TIMEOUT;
 
 use super::pipes::{ABC, Pipes, leader, soon};
 use crate::support::{Site, Sum};
@@ -138,7 +138,7 @@ async fn a_cluster_is_recovered_without_its_poison_and_a_former_member_stays_out
     std::fs::remove_dir_all(pipes.folder(names[1]))?;
     let (first, second) = tokio::join!(pipes.start(names[0], &ABC), pipes.start(names[1], &ABC));
     let former = Service::<Sum>::open(pipes.config(names[2], &ABC)).await?;
-    former.join(PATIENCE).await.unwrap_err();
+    former.join(WAIT_TIMEOUT).await.unwrap_err();
     assert_eq!((first.submit(1).await, second.query(()).await), (Ok(6), Ok(6)));
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use checked_raft::node::storage::directory::OsDirectory;
+use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::{CallError, Config, Role, Service, State, block_on};
 use raft_testing::wait_for;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -57,7 +57,7 @@ fn without_descriptors<T>(work: impl FnOnce() -> T) -> T {
 fn a_relative_directory_survives_a_change_of_the_working_directory() {
     alone(|site| {
         let config = Config::new("test", 1, "data", [(1, site.address(1))]);
-        let config = config.tune(|it| it.bounds.request_timeout = raft_testing::PATIENCE);
+        let config = config.tune(|it| it.bounds.request_timeout = raft_testing::WAIT_TIMEOUT);
         std::env::set_current_dir(&site.home).unwrap();
         let server = Service::<Sum>::start(config.clone()).unwrap();
         std::env::set_current_dir("data").unwrap();

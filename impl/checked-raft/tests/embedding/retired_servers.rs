@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use checked_raft::node::MemberChangeError;
 use checked_raft::{Alarm, CallError, Config, Service, ServiceError};
-use raft_testing::{PATIENCE, copy_directory};
+use raft_testing::{WAIT_TIMEOUT, copy_directory};
 
 use super::pipes::{has_alarm, joined, soon};
 use crate::support::{Site, Sum};
@@ -76,7 +76,7 @@ async fn two_replaced_initial_members_that_start_empty_form_no_second_cluster() 
     let mut cluster = Cluster::new().await;
     cluster.retire(&[2, 3]).await;
     cluster.assert_fences_empty_founders().await;
-    assert!(was_removed(&cluster.site.start::<Sum>(2).join(PATIENCE).await));
+    assert!(was_removed(&cluster.site.start::<Sum>(2).join(WAIT_TIMEOUT).await));
     assert_eq!(cluster.servers[0].submit(1).await, Ok(8));
 }
 
@@ -99,7 +99,7 @@ async fn a_wiped_majority_stays_fenced_after_the_last_server_with_data_has_stopp
     cluster.wipe(3).await;
     cluster.assert_fences_empty_founders().await;
     cluster.stop(1).await;
-    let joined = cluster.site.start::<Sum>(2).join(PATIENCE).await;
+    let joined = cluster.site.start::<Sum>(2).join(WAIT_TIMEOUT).await;
     assert!(matches!(joined, Err(CallError::Refused(_))), "{joined:?}");
 }
 

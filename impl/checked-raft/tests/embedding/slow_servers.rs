@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use checked_raft::{Role, Service, State, Watch, block_on};
-use raft_testing::{PATIENCE, wait_for};
+use raft_testing::{WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::support::{Site, Sum, leader};
@@ -87,7 +87,7 @@ fn join_does_not_wait_for_commands_that_are_committed_after_it_has_begun() {
             .unwrap();
     block_on(slow.node().drain(true));
     std::thread::scope(|scope| {
-        let joining = scope.spawn(|| block_on(slow.join(PATIENCE)));
+        let joining = scope.spawn(|| block_on(slow.join(WAIT_TIMEOUT)));
         // The server stays one command behind, for longer than a read may take.
         let has_joined = (1..20).any(|number| {
             block_on(fast[&1].submit(number + 1)).unwrap();

@@ -4,7 +4,7 @@ use std::io::Cursor;
 
 use checked_raft::node::MemberChangeError;
 use checked_raft::{Alarm, CallError, Config, Service, ServiceError};
-use raft_testing::{PATIENCE, copy_directory};
+use raft_testing::{WAIT_TIMEOUT, copy_directory};
 
 use super::pipes::{ABC, Pipes, await_obstacle, has_alarm, joined, soon};
 use crate::support::{Site, Sum};
@@ -95,7 +95,7 @@ async fn with_fixed_ids_a_copy_stays_fenced_after_its_original_has_stopped() {
     );
     for _ in 0..2 {
         let copy = Service::<Sum>::open(config.clone()).await.unwrap();
-        assert!(matches!(copy.join(PATIENCE).await, Err(CallError::Fenced(_))));
+        assert!(matches!(copy.join(WAIT_TIMEOUT).await, Err(CallError::Fenced(_))));
         assert!(matches!(copy.submit(1).await, Err(CallError::Fenced(_))));
         stop(&[copy, original.clone()]).await;
     }
@@ -126,7 +126,7 @@ async fn with_fixed_ids_the_old_majority_is_fenced_after_a_recovery() {
     for old in [2, 3].map(|id| site.start::<Sum>(id)) {
         soon(has_alarm(&old, |it| matches!(it, Alarm::Fenced(_)))).await;
         assert!(matches!(
-            old.join(PATIENCE).await,
+            old.join(WAIT_TIMEOUT).await,
             Err(CallError::Members(MemberChangeError::WasRemoved(_)))
         ));
         assert!(matches!(old.submit(1).await, Err(CallError::Fenced(_))));

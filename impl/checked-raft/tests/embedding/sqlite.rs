@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use checked_raft::Check;
 use checked_raft::proptest::prelude::*;
-use raft_testing::{PATIENCE, size, wait_for};
+use raft_testing::{WAIT_TIMEOUT, size, wait_for};
 use serde_json::{Value, json};
 
 use super::example::state::{Command, Notes, Query};
@@ -109,7 +109,7 @@ impl Servers {
         wait_for(request, || {
             let (mut server, mut response) =
                 (TcpStream::connect(self.0.address(id)).ok()?, Vec::new());
-            server.set_read_timeout(Some(PATIENCE)).unwrap();
+            server.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
             server.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).ok()?;
             server.read_to_end(&mut response).ok()?;
             let end = response.windows(4).position(|it| it == b"\r\n\r\n")?;

@@ -1,7 +1,7 @@
 //! Two clusters that were recovered from copies of one directory. They have the same name, ids and disks.
 
 use checked_raft::{Config, Service};
-use raft_testing::{PATIENCE, copy_directory};
+use raft_testing::{WAIT_TIMEOUT, copy_directory};
 
 use super::pipes::{Pipes, joined, soon};
 use crate::support::Sum;
@@ -13,7 +13,7 @@ async fn a_recovered_server_keeps_its_state_when_the_leader_of_another_recovery_
         Config::new("test", id, pipes.folder(own), [(1, founder)])
             .address(own)
             .transport(&pipes.transport(own))
-            .tune(|it| it.bounds.request_timeout = PATIENCE)
+            .tune(|it| it.bounds.request_timeout = WAIT_TIMEOUT)
     };
     joined(config(1, "a", "a")).await.shutdown().await.unwrap();
     copy_directory(&pipes.folder("a"), &pipes.folder("x"));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use checked_raft::node::Bounds;
-use checked_raft::node::storage::log_store::Sizes;
+use checked_raft::node::internal::storage::log_store::Sizes;
 use checked_raft::{Alarm, NodeId};
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;

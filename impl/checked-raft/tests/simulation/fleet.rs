@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use checked_raft::node::lifecycle::{JoinStep, Member, Mode, Newcomer, NodeView, Seat, Settings};
-use checked_raft::node::protocol::inquiry::{Addresses, Answer};
-use checked_raft::node::{Call, Members};
+use checked_raft::node::Members;
+use checked_raft::node::internal::Call;
+use checked_raft::node::internal::lifecycle::{
+    JoinStep, Member, Mode, Newcomer, NodeView, Seat, Settings,
+};
+use checked_raft::node::internal::protocol::inquiry::{Addresses, Answer};
 use checked_raft::{NodeId, encode};
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::Survives;

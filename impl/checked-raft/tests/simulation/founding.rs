@@ -1,7 +1,7 @@
 //! The files of a server that finds its cluster, under power losses. `raftgate model lifecycle` takes this for one step.
 
-use checked_raft::node::discovery::seat_file::{self, Stored};
-use checked_raft::node::lifecycle::Seat;
+use checked_raft::node::internal::discovery::seat_file::{self, Stored};
+use checked_raft::node::internal::lifecycle::Seat;
 use raft_testbed::disk::Disk;
 use raft_testing::{seeds, size};
 use rand::rngs::SmallRng;

@@ -17,8 +17,8 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use checked_raft::disk::Entry;
-use checked_raft::node::startup::start_with_sessions;
-use checked_raft::node::{Call, Reply};
+use checked_raft::node::internal::startup::start_with_sessions;
+use checked_raft::node::internal::{Call, Reply};
 use checked_raft::{CallError, NodeId, Replicated, State, encode};
 use raft_core::Node;
 use raft_testbed::application::{Application, ExchangeId, Start};

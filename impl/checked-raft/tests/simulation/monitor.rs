@@ -1,7 +1,8 @@
 //! Fencing, consistency checks and alarms, among crashes and partitions.
 
-use checked_raft::node::lifecycle::{Fence, Participation};
-use checked_raft::node::{Call, SkippedElection};
+use checked_raft::node::SkippedElection;
+use checked_raft::node::internal::Call;
+use checked_raft::node::internal::lifecycle::{Fence, Participation};
 use checked_raft::{Alarm, CallError, NodeId};
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
@@ -27,7 +28,7 @@ fn fence(run: &mut Run, server: NodeId) {
 }
 
 fn kinds(run: &Run, server: NodeId) -> Vec<(NodeId, &'static str)> {
-    run.cluster.alarms(server).iter().map(|(id, alarm)| (*id, alarm.kind())).collect()
+    run.cluster.alarms(server).iter().map(|(id, alarm)| (*id, alarm.kind().name())).collect()
 }
 
 fn skipped(run: &Run, server: NodeId) -> Option<SkippedElection> {

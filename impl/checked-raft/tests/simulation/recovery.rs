@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use checked_raft::disk::Directory;
-use checked_raft::node::startup::{Startup, check_identity, start_with_sessions};
-use checked_raft::node::{Call, Reply, backup, recover_with_gap_at_start};
+use checked_raft::node::RecoveryMode;
+use checked_raft::node::internal::startup::{Startup, check_identity, start_with_sessions};
+use checked_raft::node::internal::{Call, Reply, backup, force_new_cluster};
 use checked_raft::{BackupError, Index, NodeError, NodeId, Replicated};
 use raft_core::Node;
 use raft_testbed::disk::Disk;
@@ -77,7 +78,14 @@ fn a_recovery_happens_whole_or_not_at_all_and_a_cluster_grows_from_it() {
         let host = fleet.run.cluster.host(FIRST);
         let (disk, startup, mut kept) = (host.disk.clone(), startup(&host.setup, seed), Vec::new());
         for left in interrupted(&disk, seed, || {
-            recover_with_gap_at_start(&data(&disk), &startup, |_| BEHIND_GAP).unwrap();
+            force_new_cluster(
+                &data(&disk),
+                &startup.identity,
+                &startup.config,
+                startup.seed,
+                RecoveryMode::GapAtStart(|_| BEHIND_GAP, Vec::new()),
+            )
+            .unwrap();
             kept = start(&disk, &startup).unwrap().1;
         }) {
             let (node, found) = start(&left, &startup).unwrap();

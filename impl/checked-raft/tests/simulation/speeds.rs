@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use checked_raft::node::Bounds;
-use checked_raft::node::storage::log_store::Sizes;
+use checked_raft::node::internal::storage::log_store::Sizes;
 use checked_raft::{Alarm, CallError, NodeId};
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::{Speeds, Survives};

@@ -10,8 +10,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 
-use raft_node::Locked as _;
-use raft_node::storage::directory::{Directory, File};
+use raft_node::internal::Locked as _;
+use raft_node::internal::storage::directory::{Directory, File};
 use redb::StorageBackend;
 use tokio::sync::watch;
 

@@ -13,7 +13,7 @@ use super::snapshot::MAGIC;
 const INDEX_AT: usize = MAGIC.len() + size_of::<u32>();
 const HEADER: usize = INDEX_AT + size_of::<u64>();
 
-/// The [`Renumber`](raft_node::Renumber) of the key-value store.
+/// The [`Renumber`](raft_node::internal::Renumber) of the key-value store.
 pub fn renumber(view: Box<dyn SnapshotView>, index: Index) -> Box<dyn SnapshotView> {
     Box::new(Renumbered { view, index })
 }

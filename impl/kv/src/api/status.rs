@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use raft_node::AlarmKind;
 use serde::{Deserialize, Serialize};
 
 /// A comparison of the states of all members.
@@ -26,23 +27,6 @@ pub struct StateDigest {
     pub differs: bool,
 }
 
-/// A status, with the server's alarms, its latest consistency check and the versions of the members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StatusReport {
-    /// The status. In JSON, its fields stand beside the others.
-    #[serde(flatten)]
-    pub status: Status,
-    /// The alarms about the members.
-    #[serde(default)]
-    pub findings: Vec<Alarm>,
-    /// The latest comparison of the states; `None` also while one is about to begin.
-    #[serde(default)]
-    pub comparison: Option<Comparison>,
-    /// The members that run each version. A member is missing if it is not connected, or runs 0.1.0.
-    #[serde(default)]
-    pub versions: BTreeMap<String, Vec<u64>>,
-}
-
 /// A problem that the server has noticed about a member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
@@ -54,91 +38,8 @@ pub struct Alarm {
     pub message: String,
 }
 
-/// The kind of an [`Alarm`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum AlarmKind {
-    /// The member has come back without entries that it had acknowledged.
-    WentBack,
-    /// Its state differs from that of others.
-    Differs,
-    /// The answering server cannot connect to it.
-    NotReached,
-    /// It is refused. The message has its address.
-    Refused,
-    /// Another server with its id is refused.
-    Stranger,
-    /// It is reached at other addresses than the log says.
-    Moved,
-    /// Its disk is nearly full.
-    LowSpace,
-    /// Its disk or state machine is slow or hung, or it cannot keep up with the log.
-    Slow,
-    /// A kind of a later release.
-    Other,
-    /// Its latest snapshot could not be written. It tries again.
-    SnapshotFailed,
-    /// One of its snapshots was found damaged or missing. It takes another one.
-    SnapshotDamaged,
-    /// Its log has reached its limit.
-    LogFull,
-    /// It belongs to another cluster with this name.
-    SplitBrain,
-    /// It takes no part in its cluster, because it could cause a split brain.
-    Fenced,
-    /// Its log or a small file was found damaged or missing.
-    DiskDamaged,
-}
-
-impl AlarmKind {
-    /// Returns whether data is lost, differs, is damaged or cannot be stored. A kind of a later release may mean that too.
-    pub fn concerns_data(self) -> bool {
-        match self {
-            Self::WentBack
-            | Self::Differs
-            | Self::SplitBrain
-            | Self::Fenced
-            | Self::DiskDamaged
-            | Self::SnapshotDamaged
-            | Self::SnapshotFailed
-            | Self::LogFull
-            | Self::Other => true,
-            Self::NotReached
-            | Self::Refused
-            | Self::Stranger
-            | Self::Moved
-            | Self::LowSpace
-            | Self::Slow => false,
-        }
-    }
-}
-
-// `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
-impl<'de> Deserialize<'de> for AlarmKind {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<AlarmKind, D::Error> {
-        Ok(match String::deserialize(deserializer)?.as_str() {
-            "went_back" => AlarmKind::WentBack,
-            "differs" => AlarmKind::Differs,
-            "not_reached" => AlarmKind::NotReached,
-            "refused" => AlarmKind::Refused,
-            "stranger" => AlarmKind::Stranger,
-            "moved" => AlarmKind::Moved,
-            "low_space" => AlarmKind::LowSpace,
-            "slow" => AlarmKind::Slow,
-            "snapshot_failed" => AlarmKind::SnapshotFailed,
-            "snapshot_damaged" => AlarmKind::SnapshotDamaged,
-            "log_full" => AlarmKind::LogFull,
-            "split_brain" => AlarmKind::SplitBrain,
-            "fenced" => AlarmKind::Fenced,
-            "disk_damaged" => AlarmKind::DiskDamaged,
-            _ => AlarmKind::Other,
-        })
-    }
-}
-
 /// A server's view of itself and of its cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// The id of the server.
     pub id: u64,
@@ -181,6 +82,18 @@ pub struct Status {
     pub changing_members: bool,
     /// All servers of the cluster.
     pub members: Vec<Member>,
+    /// The alarms about the members.
+    #[serde(default)]
+    pub findings: Vec<Alarm>,
+    /// The latest consistency check; `None` also while one is about to begin.
+    #[serde(default)]
+    pub comparison: Option<Comparison>,
+    /// The connected members that run each version.
+    #[serde(default)]
+    pub versions: BTreeMap<String, Vec<u64>>,
+    /// Why the server starts no election although it has no leader, such as `lifecycle`.
+    #[serde(default)]
+    pub skipped_election: Option<String>,
 }
 
 /// A member of the cluster, as seen by the server that answers. This can be the member itself.
@@ -245,38 +158,4 @@ pub enum Replication {
     /// The follower refuses the leader's connections, or the leader refuses the follower's
     /// connections.
     Refused,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::AlarmKind::{self, *};
-
-    const KINDS: [AlarmKind; 10] = [
-        WentBack,
-        Differs,
-        NotReached,
-        Refused,
-        Stranger,
-        Moved,
-        LowSpace,
-        Slow,
-        Other,
-        SnapshotFailed,
-    ];
-
-    #[test]
-    fn the_kinds_of_alarms_keep_their_numbers() {
-        assert!(KINDS.map(|kind| kind as u8).into_iter().eq(0..10));
-    }
-
-    #[test]
-    fn every_kind_of_alarm_is_read_as_it_is_written() {
-        let json = serde_json::to_string(&KINDS).unwrap();
-        assert_eq!(serde_json::from_str::<[AlarmKind; 10]>(&json).unwrap(), KINDS);
-    }
-
-    #[test]
-    fn a_kind_of_a_later_release_is_read_as_other() {
-        assert_eq!(serde_json::from_str::<AlarmKind>("\"on_fire\"").unwrap(), Other);
-    }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use hyper::Uri;
-use raft_node::HostPort;
+use raft_node::internal::HostPort;
 
 /// The address at which a server serves clients: `http://host:port` or `https://host:port`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -10,8 +10,7 @@ use super::retry::{Answer, Call};
 use super::{Client, Error, Expected, Found, Session, Swapped};
 use crate::api::{
     self, CLIENT_HEADER, ComparisonStarted, Deleted, Drained, LeadershipTransferred, Members,
-    NewMember, Outcome, SERIAL_HEADER, SnapshotStarted, Status, StatusReport, StoredSnapshot,
-    Written,
+    NewMember, Outcome, SERIAL_HEADER, SnapshotStarted, Status, StoredSnapshot, Written,
 };
 
 /// The characters that are percent-encoded in a path. A dot is one of them, because `.` and `..`
@@ -119,17 +118,8 @@ impl Client {
         self.ask(&call).await?.json(StatusCode::OK)
     }
 
-    /// Returns the [status](Client::status) of a server, with its alarms and its latest consistency check.
-    ///
-    /// # Errors
-    ///
-    /// The server did not answer in time.
-    pub async fn report(&mut self) -> Result<StatusReport, Error> {
-        self.ask(&Call::read(Method::GET, "/v1/status".to_owned())).await?.json(StatusCode::OK)
-    }
-
     /// Makes the leader begin to compare the states of all servers. It is the [target](Client::target) then, and its
-    /// [report](Client::report) shows the result.
+    /// [status](Client::status) shows the result.
     ///
     /// # Errors
     ///

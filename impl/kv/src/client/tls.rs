@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_cli::text;
-use raft_node::certificates::{crypto_provider, pem};
+use raft_node::internal::certificates::{crypto_provider, pem};
 use rustls::pki_types::pem::Error as PemError;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, InvalidMessage, RootCertStore};

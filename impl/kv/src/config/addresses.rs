@@ -3,7 +3,7 @@
 //! `raftd init` and `raftd config check` refuse what is wrong. `raftd run` only warns of it, as far as earlier releases started
 //! with it, so that no upgrade keeps a server down.
 
-use raft_node::{AddressError, HostPort};
+use raft_node::internal::{AddressError, HostPort};
 
 use super::{Config, KeyError};
 

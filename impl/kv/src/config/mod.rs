@@ -28,8 +28,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft_core::{LeaderStability, NodeId};
-use raft_node::protocol::wire::MAX_CLUSTER_NAME;
-use raft_node::replica::timers::Timing;
+use raft_node::internal::protocol::wire::MAX_CLUSTER_NAME;
+use raft_node::internal::replica::timers::Timing;
 use raft_node::{Bounds, Options};
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, Deserializer};

@@ -1,6 +1,7 @@
 //! The latest comparison of the servers' states, as clients see it.
 
-use raft_node::{Digest, NodeHandle};
+use raft_node::NodeHandle;
+use raft_node::internal::Digest;
 
 use crate::api::{Comparison, StateDigest};
 

@@ -3,8 +3,9 @@
 use std::io;
 use std::net::SocketAddr;
 
+use raft_node::LifecycleError;
 use raft_node::NodeError;
-use raft_node::storage::log_store::LogStoreError;
+use raft_node::internal::storage::log_store::LogStoreError;
 use tokio::task::JoinError;
 
 use crate::config::KeyError;
@@ -32,9 +33,21 @@ pub enum ServerError {
     /// The node cannot start, or has failed.
     #[error("{0}{commands}", commands = commands_after(.0))]
     Node(#[from] NodeError),
+    /// A recovery or salvage is not safe. Nothing was changed.
+    #[error("{0}")]
+    Refused(String),
     /// The threads of the runtime or the recorder of metrics cannot be set up.
     #[error("system error: {0}")]
     System(io::Error),
+}
+
+impl From<LifecycleError> for ServerError {
+    fn from(error: LifecycleError) -> ServerError {
+        match error {
+            LifecycleError::Node(error) => ServerError::Node(error),
+            refusal => ServerError::Refused(refusal.to_string()),
+        }
+    }
 }
 
 /// Returns the error for a thread that has ended without a result.
@@ -72,7 +85,7 @@ impl ServerError {
             ServerError::Listen { .. } | ServerError::Node(NodeError::Listen { .. }) => 4,
             ServerError::Node(NodeError::Halt(_) | NodeError::Panicked(_))
             | ServerError::System(_) => 70,
-            ServerError::Store(_) | ServerError::Node(_) => 3,
+            ServerError::Store(_) | ServerError::Node(_) | ServerError::Refused(_) => 3,
         }
     }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Index, NodeId};
-use raft_node::{NodeError, Options, Recovery, RunningNode, Salvage};
+use raft_node::{LifecycleError, Options, Recovery, RecoveryMode, RunningNode, Salvage};
 
 use crate::config::{Config, KeyError};
 use crate::store::{KvStore, StoreError, renumber};
@@ -42,7 +42,7 @@ pub fn check(config: &Config) -> Result<(), KeyError> {
 }
 
 /// Creates the data of a new server: empty, or with the state in a backup. Versions and sessions then get numbers
-/// that the former cluster has not used: see [`RunningNode::create_data_behind_gap`].
+/// that the former cluster has not used: see [`RunningNode::create_data_from`].
 ///
 /// # Errors
 ///
@@ -53,37 +53,37 @@ pub fn create_data(config: &Config, backup: Option<&Path>) -> Result<(), ServerE
     config.warn_of_addresses();
     match backup {
         None => RunningNode::create_data(&options)?,
-        Some(backup) => RunningNode::create_data_behind_gap(&options, backup, renumber)?,
+        Some(backup) => RunningNode::create_data_from(&options, backup, renumber)?,
     }
     Ok(())
 }
 
 /// Reads what it would mean to make a server the only member of its cluster, and does it if `perform` is
-/// set. See [`RunningNode::recover_behind_gap`].
+/// set. See [`RunningNode::recover`].
 ///
 /// # Errors
 ///
 /// The data cannot be used, or the server runs.
 pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> {
     let options = config.node_options()?;
-    let recovery = RunningNode::recover(&options, false)?;
+    let recovery = RunningNode::recover(&options, RecoveryMode::Preview)?;
     if !perform {
         return Ok(recovery);
     }
     refuse_store_beyond(config, recovery.last.index)?;
     let options = with_certificates(config, options)?;
-    with_empty_store(config, |empty| RunningNode::recover_behind_gap(&options, empty, renumber))
+    with_empty_store(config, |mode| RunningNode::recover(&options, mode))
 }
 
 /// A recovery asks the other members whether they still have a quorum, and with TLS they answer only a peer.
-fn with_certificates(config: &Config, options: Options) -> Result<Options, ServerError> {
+fn with_certificates(config: &Config, mut options: Options) -> Result<Options, ServerError> {
     let load = |files| tls::watched(files, options.id, Arc::default());
-    let security = config.tls.as_ref().map(load).transpose()?.map(|it| it.for_peers());
-    Ok(Options { security, ..options })
+    options.security = config.tls.as_ref().map(load).transpose()?.map(|it| it.for_peers());
+    Ok(options)
 }
 
 /// Refuses a store with entries that the log has lost, because the start after a recovery overwrites the store.
-fn refuse_store_beyond(config: &Config, last: Index) -> Result<(), NodeError> {
+fn refuse_store_beyond(config: &Config, last: Index) -> Result<(), ServerError> {
     let path = config.data.join(STORE_DIRECTORY);
     // A store that cannot be opened is left to the start, which refuses it.
     let applied =
@@ -92,10 +92,11 @@ fn refuse_store_beyond(config: &Config, last: Index) -> Result<(), NodeError> {
         return Ok(());
     }
     let why = format!(
-        "the store has applied index {applied}, but the log ends at {last}. Recover another server, \
-         or add --salvage, which moves the store aside"
+        "the store in {} has applied index {applied}, but the log ends at {last}. Recover another server, \
+         or add --salvage, which moves the store aside",
+        path.display()
     );
-    Err(NodeError::File { path, error: io::Error::other(why) })
+    Err(ServerError::Refused(why))
 }
 
 /// Does what [`recover`] does, with what is left of a damaged log.
@@ -106,19 +107,20 @@ fn refuse_store_beyond(config: &Config, last: Index) -> Result<(), NodeError> {
 #[doc(hidden)]
 pub fn salvage(config: &Config, perform: bool) -> Result<Salvage, ServerError> {
     let options = config.node_options()?;
-    let preview = raft_node::salvage_preview(&options)?;
+    let salvage = |options: &Options, mode| {
+        RunningNode::salvage(options, mode, &options.data, STORE_DIRECTORY)
+    };
+    let preview = salvage(&options, RecoveryMode::Preview)?;
     if !perform {
         return Ok(preview);
     }
     let options = with_certificates(config, options)?;
-    with_empty_store(config, |empty| {
-        raft_node::salvage_behind_gap(&options, empty, renumber, STORE_DIRECTORY)
-    })
+    with_empty_store(config, |mode| salvage(&options, mode))
 }
 
 fn with_empty_store<T>(
     config: &Config,
-    recover: impl FnOnce(Box<KvStore>) -> Result<T, NodeError>,
+    recover: impl FnOnce(RecoveryMode) -> Result<T, LifecycleError>,
 ) -> Result<T, ServerError> {
     // The server's own store must not get entries that are not committed: the recovery may be interrupted.
     let scratch = config.data.join("kv-recovery");
@@ -130,7 +132,7 @@ fn with_empty_store<T>(
     }
     let mut empty = KvStore::open(&scratch, config.cache_mib << 20)?;
     empty.stop_at_unknown_commands();
-    let recovery = recover(Box::new(empty));
+    let recovery = recover(RecoveryMode::BehindGap(Box::new(empty), renumber));
     if let Err(error) = std::fs::remove_dir_all(&scratch) {
         tracing::warn!(%error, path = %scratch.display(), "cannot remove this temporary directory; delete it manually");
     }

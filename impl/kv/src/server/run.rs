@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
-use raft_node::certificates::Certificates;
-use raft_node::storage::directory::absolute;
+use raft_node::internal::certificates::Certificates;
+use raft_node::internal::storage::directory::absolute;
 use raft_node::{Bounds, NodeError, NodeHandle, Options};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raft_node::storage::directory::OsDirectory;
-use raft_node::{NodeError, Options, RunningNode, Storage};
+use raft_node::internal::storage::directory::OsDirectory;
+use raft_node::{NodeError, Options, RunningNode};
 use tokio::task::spawn_blocking;
 
 use super::disk::space::SpaceManager;
@@ -56,8 +56,9 @@ pub(super) fn start(
     }
     let (reader, manager) =
         (store.reader(), SpaceManager::new(settings, volume.clone(), store.usage()));
-    let storage = Storage { is_strict: settings.serving.strict_durability, ..Storage::default() };
-    let node = RunningNode::start_with_storage(&data, options, storage, Box::new(store))?;
+    (options.directory, options.strict_durability) =
+        (Some(data), settings.serving.strict_durability);
+    let node = RunningNode::start(options, Box::new(store))?;
     let measures = manager.clone();
     node.handle.adjust_space(move |space| measures.measure(space));
     Ok(Started { node, reader, manager, check })

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use raft_core::NodeId;
-use raft_node::certificate_name;
-use raft_node::certificates::{Certificates, PemError, PemFiles};
+use raft_node::internal::certificate_name;
+use raft_node::internal::certificates::{Certificates, PemError, PemFiles};
 
 use super::error::ServerError;
 use crate::config::{KeyError, TlsConfig};

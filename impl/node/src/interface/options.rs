@@ -12,6 +12,7 @@ use crate::decisions::lifecycle::{Member, Mode, NodeView, Record, Seat, Settings
 use crate::decisions::replica::timers::Timing;
 use crate::net::{Connector, Naming, Security, Transport};
 use crate::storage::ballast::Ballast;
+use crate::storage::directory::Directory;
 use crate::types::{Bounds, MAX_CLUSTER_NAME, MAX_VOTERS};
 
 /// A limit on election timeouts, so that their multiples can be added to a clock.
@@ -20,6 +21,7 @@ const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
 /// How a server is set up. [`Options::new`] has defaults for everything that need not be said.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
     /// The name of the cluster; servers of other clusters are refused. At most
     /// [`MAX_CLUSTER_NAME`](crate::types::MAX_CLUSTER_NAME) bytes.
@@ -50,81 +52,39 @@ pub struct Options {
     pub insecure_plaintext: bool,
     /// Where to append a log of everything that the node was told and asked for.
     pub trace_log: Option<PathBuf>,
-}
-
-/// How a server of a service deals with the others, besides what [`Options`] says.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct Network {
-    /// The streams of the program, in the place of [`Options::listen`] and [`Options::security`].
+    /// Whether sessions wrap the state machine, which [`NodeHandle::submit`](crate::NodeHandle::submit) needs. Entries
+    /// and snapshots then have another form, so all servers of a cluster need the same value from their first start on.
+    pub sessions: bool,
+    /// Whether a write waits for a second fsync, which lets a start detect the loss of an acknowledged transaction.
+    pub strict_durability: bool,
+    /// The streams of the program, in the place of [`listen`](Self::listen) and [`security`](Self::security).
     pub transport: Option<Transport>,
-    /// Where its id comes from.
-    pub mode: Mode,
-    /// The addresses at which it looks for its cluster, if it uses discovery.
-    pub seeds: BTreeSet<String>,
-    /// The result of discovery, once there is one.
-    pub seat: Option<Seat>,
     /// Whether a state that differs from the others' only raises an alarm.
     pub tolerates_divergence: bool,
-}
-
-/// How a server treats its data, besides what [`Options`] says.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default)]
-pub struct Storage {
-    /// See [`LogStore::set_strict`](crate::storage::log_store::LogStore::set_strict).
-    pub is_strict: bool,
+    /// The files of the server, in the place of those at [`data`](Self::data).
+    #[doc(hidden)]
+    pub directory: Option<Arc<dyn Directory>>,
     /// The ballast that the node uses and refills, unless the program does that itself.
+    #[doc(hidden)]
     pub ballast: Option<Arc<Ballast>>,
+    /// The addresses at which it looks for its cluster, if it uses discovery.
+    #[doc(hidden)]
+    pub seeds: Option<BTreeSet<String>>,
+    /// The result of discovery, once there is one.
+    #[doc(hidden)]
+    pub seat: Option<Seat>,
+    /// How it compares its initial state with those of its peers, if it does.
+    #[doc(hidden)]
+    pub initial_state: Option<InitialStateCheck>,
 }
 
-impl Network {
-    pub(crate) fn settings(&self, options: &Options) -> Settings {
-        if self.mode == Mode::FixedIds {
-            return Settings::with_fixed_ids(&options.address, &options.founders, BTreeSet::new());
-        }
-        let (address, seeds) = (options.address.clone(), self.seeds.clone());
-        Settings { address, seeds, mode: self.mode, without: BTreeSet::new() }
-    }
-
-    /// Returns the lifecycle of a server that starts with its data.
-    pub(crate) fn member(
-        &self,
-        options: &Options,
-        record: Option<Record>,
-        node: &NodeView,
-    ) -> Member {
-        // Releases up to 0.2.0 have no record. With discovery the log has the address; with fixed ids it may name a gateway.
-        let record = record.or_else(|| {
-            let seat = self.seat.as_ref()?;
-            let mut record = Record::at_first_address(seat);
-            record.move_to(node.members.addresses(&seat.founders).get(&seat.id)?);
-            Some(record)
-        });
-        let fixed = || Seat::with_fixed_id(options.id, &options.address, &options.founders);
-        let seat = self.seat.clone().unwrap_or_else(fixed);
-        Member::new(Arc::new(self.settings(options)), Arc::new(seat), record, node)
-    }
-
-    /// Returns why a server must not listen: it would admit every stranger on the network.
-    pub fn exposure(&self, options: &Options) -> Option<String> {
-        let Options { listen, security, insecure_plaintext, .. } = options;
-        let is_closed = listen.ip().to_canonical().is_loopback() || security.is_some();
-        (!is_closed && !insecure_plaintext && self.transport.is_none()).then(|| {
-            format!(
-                "{listen} is not a loopback address, so without TLS anyone who reaches it could \
-                 read and change the state. Set `Config::tls_files`, or `insecure_plaintext` if \
-                 only trusted hosts can reach it"
-            )
-        })
-    }
-
-    pub(crate) fn connector(&self, options: &Options) -> Connector {
-        let naming = if self.mode == Mode::FixedIds { Naming::Id } else { Naming::Host };
-        self.transport
-            .clone()
-            .map_or_else(|| Connector::Tcp(options.security.clone(), naming), Connector::Program)
-    }
+/// How a server compares its initial state with those of its peers.
+#[derive(Clone, Copy, Debug)]
+pub struct InitialStateCheck {
+    /// The schema version of the state.
+    pub version: u32,
+    /// Whether the initial state can change without an upgrade. Then each start is also compared with the previous start.
+    pub has_context: bool,
 }
 
 impl Options {
@@ -151,7 +111,63 @@ impl Options {
             security: None,
             insecure_plaintext: false,
             trace_log: None,
+            sessions: false,
+            strict_durability: false,
+            transport: None,
+            tolerates_divergence: false,
+            directory: None,
+            ballast: None,
+            seeds: None,
+            seat: None,
+            initial_state: None,
         }
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        let Some(seeds) = self.seeds.clone() else {
+            return Settings::with_fixed_ids(&self.address, &self.founders, BTreeSet::new());
+        };
+        Settings {
+            address: self.address.clone(),
+            seeds,
+            mode: Mode::Discovery,
+            without: BTreeSet::new(),
+        }
+    }
+
+    /// Returns the lifecycle of a server that starts with its data.
+    pub(crate) fn member(&self, record: Option<Record>, node: &NodeView) -> Member {
+        // The data of releases up to 0.2.0 has no record. With discovery the log has the address; with fixed ids it may name a gateway.
+        let record = record.or_else(|| {
+            let seat = self.seat.as_ref()?;
+            let mut record = Record::at_first_address(seat);
+            record.move_to(node.members.addresses(&seat.founders).get(&seat.id)?);
+            Some(record)
+        });
+        let fixed = || Seat::with_fixed_id(self.id, &self.address, &self.founders);
+        let seat = self.seat.clone().unwrap_or_else(fixed);
+        Member::new(Arc::new(self.settings()), Arc::new(seat), record, node)
+    }
+
+    /// Returns why a server must not listen: it would admit every stranger on the network.
+    #[doc(hidden)]
+    pub fn exposure(&self) -> Option<String> {
+        let Options { listen, security, insecure_plaintext, .. } = self;
+        let is_closed = listen.ip().to_canonical().is_loopback() || security.is_some();
+        (!is_closed && !insecure_plaintext && self.transport.is_none()).then(|| {
+            format!(
+                "{listen} is not a loopback address, so without TLS anyone who reaches it could \
+                 read and change the state. Set `Config::tls_files`, or `insecure_plaintext` if \
+                 only trusted hosts can reach it"
+            )
+        })
+    }
+
+    pub(crate) fn connector(&self) -> Connector {
+        let naming = if self.seeds.is_none() { Naming::Id } else { Naming::Host };
+        self.transport
+            .clone()
+            .map_or_else(|| Connector::Tcp(self.security.clone(), naming), Connector::Program)
     }
 
     /// Returns what is wrong with the first setting with which a server could not work.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use raft_core::{Index, Node, NodeId, Rejection, Role, Term};
 use tracing::info;
 
+use crate::types::AlarmKind;
 use crate::types::{Alarm, RestoreProgress, TransferError};
 #[cfg(feature = "metrics")]
 pub use catalog::*;
@@ -128,8 +129,11 @@ pub(crate) fn set_gauge(name: &'static str, labels: &[(&'static str, &str)], val
 
 /// Sets the gauge of every kind of alarm: those about the server `own`, and those about its peers.
 pub(crate) fn publish_alarms(own: NodeId, alarms: &[(NodeId, Alarm)]) {
-    for (kind, is_own) in Alarm::KINDS.iter().flat_map(|kind| [(*kind, true), (*kind, false)]) {
-        let active = alarms.iter().filter(|(id, it)| it.kind() == kind && (*id == own) == is_own);
+    for (kind, is_own) in
+        AlarmKind::ALL.iter().flat_map(|kind| [(kind.name(), true), (kind.name(), false)])
+    {
+        let active =
+            alarms.iter().filter(|(id, it)| it.kind().name() == kind && (*id == own) == is_own);
         let about = if is_own { "self" } else { "peers" };
         set_gauge("raft_alarms", &[("kind", kind), ("about", about)], active.count() as u64);
     }

@@ -27,7 +27,7 @@ use super::{
     Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
 use crate::decisions::lifecycle::{NodeView, Record};
-use crate::interface::options::{Network, Options};
+use crate::interface::options::Options;
 use crate::messages::inquiry::{Inquiry, Sender};
 use crate::messages::peer_message::FromPeer;
 use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
@@ -158,7 +158,7 @@ fn lifecycle_of(hello: &Hello, origin: u64) -> (Arc<SharedLifecycle>, watch::Sen
     record.cluster.founder_disks = Some([(ONE, origin)].into());
     let view =
         NodeView { last: LogPosition { term: Term(1), index: Index(1) }, ..NodeView::default() };
-    let member = Network::default().member(&Options { address, ..options }, Some(record), &view);
+    let member = Options { address, ..options }.member(Some(record), &view);
     let directory = tempfile::tempdir().unwrap();
     let files = SmallFiles::new(OsDirectory::at(directory.path()).unwrap());
     let lifecycle = SharedLifecycle {

@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use raft_core::{Index, Log};
 
 use super::error::NodeError;
+use crate::interface::options::InitialStateCheck;
 use crate::messages::digest::Digest;
 use crate::messages::initial_state::{Basis, InitialState, LogStage};
 use crate::storage::digest::digest;
@@ -16,15 +17,6 @@ use crate::types::{Identity, StateMachine};
 
 /// Releases up to 0.2.0 ignore this file. A server that has never written it is not compared.
 pub(super) const FILE: &str = "initial-state";
-
-/// How a server compares its initial state with those of its peers.
-#[derive(Clone, Copy, Debug)]
-pub struct InitialStateCheck {
-    /// The schema version of the state.
-    pub version: u32,
-    /// Whether the initial state can change without an upgrade. Then each start is also compared with the previous start.
-    pub has_context: bool,
-}
 
 impl InitialStateCheck {
     pub(super) fn run(

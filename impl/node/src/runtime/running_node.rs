@@ -15,7 +15,7 @@ use super::apply::sessions::REMEMBERED;
 use super::disk_maintenance::DiskMaintenance;
 use super::error::NodeError;
 use super::event_loop::{EventLoop, Inboxes, Outboxes, Workers};
-use super::initial_state_check::{self, InitialStateCheck, refuse_foreign_index};
+use super::initial_state_check::{self, refuse_foreign_index};
 use super::inquiries::Inquiries;
 use super::node_thread::{FailureLog, NodeThread};
 use super::peers::Peers;
@@ -27,7 +27,7 @@ use super::workers::{Disk, Machine, WorkerEvent};
 use crate::decisions::lifecycle::{NodeView, Record};
 use crate::decisions::monitor::Monitor;
 use crate::interface::handle::{NodeHandle, Routing, SharedHooks};
-use crate::interface::options::{Network, Options, Storage};
+use crate::interface::options::Options;
 use crate::interface::watch::Watch;
 use crate::messages::initial_state::Basis;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
@@ -107,59 +107,36 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
-        check(&options)?;
-        RunningNode::start_in(&existing_directory(&options)?, options, machine)
+        RunningNode::open(options, || Ok(machine))
     }
 
-    /// Starts the node as [`start`](RunningNode::start) does, with sessions around the state machine, which
-    /// [`NodeHandle::submit`] needs. Entries and snapshots then have another form. So all servers of a cluster have to
-    /// be started in this way from the first time on, and [`NodeHandle::propose`] submits its command.
+    /// Starts the node as [`start`](RunningNode::start) does, but opens the state machine only once the data is locked.
     ///
     /// # Errors
     ///
-    /// As for [`start`](RunningNode::start).
-    pub fn start_with_sessions(
+    /// As for `start`, or the error of `open_machine`.
+    pub fn open(
         options: Options,
-        machine: Box<dyn StateMachine>,
+        open_machine: impl FnOnce() -> Result<Box<dyn StateMachine>, NodeError>,
     ) -> Result<RunningNode, NodeError> {
-        RunningNode::open_with_sessions(
-            options,
-            Network::default(),
-            Storage::default(),
-            None,
-            || Ok((machine, ())),
-        )
-        .map(|(node, ())| node)
-    }
-
-    /// Locks the data, only then has the state machine opened, and starts the node with sessions. Also returns what else
-    /// `open` has made.
-    ///
-    /// # Errors
-    ///
-    /// As for [`start`](RunningNode::start), or that of `open`.
-    #[doc(hidden)]
-    pub fn open_with_sessions<T>(
-        options: Options,
-        network: Network,
-        storage: Storage,
-        initial_state: Option<InitialStateCheck>,
-        open: impl FnOnce() -> Result<(Box<dyn StateMachine>, T), NodeError>,
-    ) -> Result<(RunningNode, T), NodeError> {
         check(&options)?;
         let mut directory = existing_directory(&options)?;
-        if let Some(ballast) = &storage.ballast {
+        if let Some(ballast) = &options.ballast {
             directory = ballast.around_data(directory);
         }
         let startup = checked_startup(&directory, &options)?;
         let log = startup.open_log(&directory)?;
-        let (machine, made) = open()?;
-        // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
+        let machine = open_machine()?;
+        if !options.sessions {
+            let started = startup::start_from(&directory, &startup, log, machine, None, None)?;
+            return RunningNode::run(&directory, options, started, None);
+        }
         let start = || {
             refuse_foreign_index(&*directory, machine.applied(), log.0.identity(), &log.1.log)?;
             let files = SmallFiles::new(directory.clone());
-            let basis =
-                initial_state.map_or(Ok(None), |it| it.run(&files, &*machine, &log.1.log))?;
+            let basis = options
+                .initial_state
+                .map_or(Ok(None), |it| it.run(&files, &*machine, &log.1.log))?;
             let started = startup::start_from(
                 &directory,
                 &startup,
@@ -168,59 +145,26 @@ impl RunningNode {
                 Some((REMEMBERED, options.bounds.client_bytes())),
                 Some(FailureNote::open(&directory)),
             )?;
-            RunningNode::run(&directory, options, network, storage, started, true, basis)
+            RunningNode::run(&directory, options, started, basis)
         };
         // The start after a recovery applies commands.
         let start = || {
             catch_unwind(AssertUnwindSafe(start))
                 .unwrap_or_else(|panic| Err(NodeError::Panicked(describe("startup", &*panic))))
         };
-        Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
-    }
-
-    /// Starts the node as [`start`](RunningNode::start) does, with the data in any implementation
-    /// of [`Directory`].
-    ///
-    /// # Errors
-    ///
-    /// As for [`start`](RunningNode::start).
-    pub fn start_in(
-        directory: &Arc<dyn Directory>,
-        options: Options,
-        machine: Box<dyn StateMachine>,
-    ) -> Result<RunningNode, NodeError> {
-        RunningNode::start_with_storage(directory, options, Storage::default(), machine)
-    }
-
-    /// Starts the node as [`start_in`](RunningNode::start_in) does.
-    ///
-    /// # Errors
-    ///
-    /// As for [`start`](RunningNode::start).
-    #[doc(hidden)]
-    pub fn start_with_storage(
-        directory: &Arc<dyn Directory>,
-        options: Options,
-        storage: Storage,
-        machine: Box<dyn StateMachine>,
-    ) -> Result<RunningNode, NodeError> {
-        check(&options)?;
-        let started = startup::start(directory, &checked_startup(directory, &options)?, machine)?;
-        RunningNode::run(directory, options, Network::default(), storage, started, false, None)
+        // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
+        large_stack::run(start).map_err(NodeError::file("thread"))?
     }
 
     fn run(
         directory: &Arc<dyn Directory>,
         options: Options,
-        network: Network,
-        storage: Storage,
         started: Started,
-        has_sessions: bool,
         basis: Option<Basis>,
     ) -> Result<RunningNode, NodeError> {
-        check_listener(&options, &network)?;
+        check_listener(&options)?;
         let Started { node, mut log, snapshots, applier, state } = started;
-        log.set_strict(storage.is_strict);
+        log.set_strict(options.strict_durability);
         let files = SmallFiles::new(directory.clone());
         let (known_peers, stored, stored_alarms) = read_small_files(&files)?;
         let trace = options.trace_log.clone().map(|path| {
@@ -230,7 +174,7 @@ impl RunningNode {
         });
         let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
 
-        let connector = network.connector(&options);
+        let connector = options.connector();
         let (port, address) = connector
             .listen(&options.cluster, options.listen)
             .map_err(NodeError::listen(options.listen))?;
@@ -245,7 +189,7 @@ impl RunningNode {
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
         let view = NodeView::at_rest(&identity, Members::of(&node), node.log.last());
         let lifecycle = Arc::new(SharedLifecycle {
-            member: watch::Sender::new(network.member(&options, stored.clone(), &view)),
+            member: watch::Sender::new(options.member(stored.clone(), &view)),
             identity,
             members: known_members,
             overview: watch.clone(),
@@ -261,11 +205,11 @@ impl RunningNode {
             watch: Watch(watch),
             ticked,
             member,
-            has_sessions,
+            has_sessions: options.sessions,
             validate: None,
         };
-        *monitor.lock() = first_monitor(&node, stored_alarms, &files, &network);
-        if has_sessions {
+        *monitor.lock() = first_monitor(&node, stored_alarms, &files, &options);
+        if options.sessions {
             monitor.lock().addresses.store_automatically(options.address.clone());
         }
         let outboxes = Outboxes { members, overview, ticks, hooks: handle.hooks.clone() };
@@ -298,12 +242,12 @@ impl RunningNode {
                 all: [].into(),
                 dial: DialContext { lifecycle: lifecycle.clone(), address, connector, refusals },
                 founders: options.founders.clone(),
-                contacts: network.seat.map(|seat| seat.contacts),
+                contacts: options.seat.clone().map(|seat| seat.contacts),
                 lifecycle,
                 supervisor: supervisor.clone(),
             };
             let (parts, shared) = ((log, applier, snapshots), (monitor, outboxes.hooks.clone()));
-            let workers = start_workers(parts, files, storage, shared, supervisor, events);
+            let workers = start_workers(parts, files, &options, shared, supervisor, events);
             let event_loop = EventLoop::new(&options, node, peers, outboxes, workers, trace);
             let inboxes = Inboxes {
                 panics,
@@ -345,13 +289,13 @@ fn first_monitor(
     node: &Node,
     alarms: StoredAlarms,
     files: &SmallFiles,
-    network: &Network,
+    options: &Options,
 ) -> Monitor {
     #[cfg(feature = "metrics")]
     crate::metrics::describe(crate::metrics::METRICS);
     let mut monitor =
         Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
-    monitor.alarms.tolerate_divergence(network.tolerates_divergence);
+    monitor.alarms.tolerate_divergence(options.tolerates_divergence);
     (monitor.announcements, monitor.format_2_readers) = read_announcements(files);
     monitor
 }
@@ -359,7 +303,7 @@ fn first_monitor(
 fn start_workers(
     (log, applier, snapshots): (LogStore, Applier, SnapshotStore),
     files: Arc<SmallFiles>,
-    storage: Storage,
+    options: &Options,
     (monitor, hooks): (SharedMonitor, SharedHooks),
     supervisor: Supervisor,
     events: mpsc::Sender<WorkerEvent>,
@@ -370,7 +314,7 @@ fn start_workers(
         Scrubber::start(disk.store(), files.clone(), monitor.clone(), &supervisor, &events);
     let maintenance = DiskMaintenance::start(
         files,
-        storage.ballast,
+        options.ballast.clone(),
         snapshots.clone(),
         monitor,
         hooks,
@@ -425,13 +369,16 @@ impl Options {
 
 /// Opens the data directory without creating it.
 pub(crate) fn existing_directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
-    if !options.data.is_dir() {
+    if options.directory.is_none() && !options.data.is_dir() {
         return Err(NodeError::NoData { path: options.data.clone() });
     }
     directory(options)
 }
 
 pub(crate) fn directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
+    if let Some(directory) = &options.directory {
+        return Ok(directory.clone());
+    }
     let directory = OsDirectory::at(&options.data);
     Ok(directory.map_err(NodeError::file(&options.data))?)
 }
@@ -457,6 +404,6 @@ pub(crate) fn check(options: &Options) -> Result<(), NodeError> {
     options.complaint().map_or(Ok(()), |complaint| Err(NodeError::Config(complaint)))
 }
 
-pub(crate) fn check_listener(options: &Options, network: &Network) -> Result<(), NodeError> {
-    network.exposure(options).map_or(Ok(()), |why| Err(NodeError::Config(why)))
+pub(crate) fn check_listener(options: &Options) -> Result<(), NodeError> {
+    options.exposure().map_or(Ok(()), |why| Err(NodeError::Config(why)))
 }

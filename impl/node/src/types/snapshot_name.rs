@@ -65,7 +65,6 @@ impl FromStr for SnapshotName {
 
 /// An error of a snapshot.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SnapshotError {
     /// The handle is not the name of a snapshot, or is the name of another snapshot.
     #[error(

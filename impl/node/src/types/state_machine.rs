@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Opens the stored bytes of a snapshot at their beginning, as often as it is called.
-#[doc(hidden)]
 pub type Reopen<'a> = &'a dyn Fn() -> io::Result<Box<dyn Read>>;
 
 /// A deterministic state machine that reflects a prefix of the log.
@@ -64,8 +63,12 @@ pub trait StateMachine: Send + 'static {
     /// As for [`apply`](StateMachine::apply).
     fn sync(&mut self) -> Result<(), StateMachineError>;
 
-    /// Does what [`apply`](StateMachine::apply) does, with commands that are parts of their entries.
-    #[doc(hidden)]
+    /// Applies entries without copying their commands out of the envelopes of the sessions. The node calls this instead of
+    /// [`apply`](StateMachine::apply) if it has sessions. This and the following methods are optional optimisations.
+    ///
+    /// # Errors
+    ///
+    /// As for `apply`.
     fn apply_borrowed(
         &mut self,
         first: Index,
@@ -75,39 +78,44 @@ pub trait StateMachine: Send + 'static {
     }
 
     /// Learns at a start that the entry at this index, which the state reflects, was a retry that was not applied.
-    #[doc(hidden)]
     fn note_retry(&self, _index: Index) {}
 
     /// Returns work that shortens the next call of [`snapshot`](StateMachine::snapshot). Entries are applied while it runs.
-    #[doc(hidden)]
     fn prepare_snapshot(&self) -> Option<Preparation> {
         None
     }
 
     /// Returns a view for a consistency check. Nobody calls its [`write_to`](SnapshotView::write_to).
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    ///
+    /// As for [`snapshot`](StateMachine::snapshot).
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         self.snapshot()
     }
 
     /// Does what [`restore`](StateMachine::restore) does, with data that can be read more than once.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    ///
+    /// As for `restore`.
     fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
         self.restore(index, &mut open()?)
     }
 }
 
 /// An entry, and the command that the state machine gets for it.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct EntryRef<'e> {
     pub(crate) entry: &'e Entry,
+    /// The command, unless the entry has none or is a retry.
     pub command: Option<&'e [u8]>,
     /// Whether the sender has promised that its own program reads the command exactly as it is written.
     pub is_strict: bool,
 }
 
 impl<'e> EntryRef<'e> {
+    /// Returns each entry with its whole command.
     pub fn all(entries: &'e [Entry]) -> Vec<EntryRef<'e>> {
         let whole = |entry: &'e Entry| {
             let command = match &entry.payload {
@@ -135,7 +143,6 @@ impl<'e> EntryRef<'e> {
 }
 
 /// Work for another thread, before a snapshot.
-#[doc(hidden)]
 pub type Preparation = Box<dyn FnOnce() + Send>;
 
 /// An immutable, point-in-time view of a state, from which a snapshot is written.
@@ -164,30 +171,34 @@ pub trait SnapshotView: Send {
     }
 
     /// Returns what [`write_canonical`](SnapshotView::write_canonical) leaves out.
-    #[doc(hidden)]
     fn order(&self) -> Order {
         Order::InDigest
     }
 
     /// Does what [`write_to`](SnapshotView::write_to) does, once, for a caller that then calls
     /// [`verify_stored`](SnapshotView::verify_stored). A wrapper passes on both calls or neither.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    ///
+    /// As for `write_to`.
     fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         self.write_to(out)
     }
 
     /// Checks that the stored bytes restore this state. So they need not be in memory beside the copy that they become.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    ///
+    /// As for [`write_to`](SnapshotView::write_to).
     fn verify_stored(&self, _open: Reopen<'_>) -> Result<(), StateMachineError> {
         Ok(())
     }
 }
 
 /// The order of the lists in a state. Health reports carry it, so variants and fields keep their places.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// The digest of the state covers it, as in all releases that report no order.
+    /// The digest of the state covers it.
     #[default]
     InDigest,
     /// The digest leaves it out, and it is not compared.

@@ -63,7 +63,6 @@ pub struct PeerStatus {
 
 /// Whether a follower keeps up with the replication, as the leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Replication {
     /// The follower answers this leader. It has, and has applied, what the leader had a second ago.
     Current,

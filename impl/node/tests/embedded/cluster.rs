@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raft_core::{Bytes, NodeId};
 use raft_node::{NodeError, NodeHandle, NodeStatus, Options, RunningNode};
-use raft_testing::{PATIENCE, Ports, wait_for};
+use raft_testing::{Ports, WAIT_TIMEOUT, wait_for};
 use tempfile::TempDir;
 
 use super::bank::{Accounts, Bank};
@@ -12,7 +12,7 @@ use super::bank::{Accounts, Bank};
 /// A request that is never answered fails its test, and does not hang it.
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    runtime.block_on(async { tokio::time::timeout(PATIENCE, work).await }).expect("an answer")
+    runtime.block_on(async { tokio::time::timeout(WAIT_TIMEOUT, work).await }).expect("an answer")
 }
 
 pub(crate) struct Cluster {

@@ -4,7 +4,9 @@
 //! released program wrote.
 
 use raft_core::{LogWrite, NodeId, PersistentState, Snapshot, VoteRecord, Write};
-use raft_node::storage::log_store::{Identity, LogStore, LogStoreError, Sizes, check_identity};
+use raft_node::internal::storage::log_store::{
+    Identity, LogStore, LogStoreError, Sizes, check_identity,
+};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use redb::StorageBackend;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use raft_core::{Index, LeaderStability, LogPosition, Message, RequestVote, Term};
 use raft_node::Bounds;
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::replica::Replica;
-use raft_node::replica::timers::Timing;
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::replica::Replica;
+use raft_node::internal::replica::timers::Timing;
 
 use crate::support::{TWO, one_of_three};
 

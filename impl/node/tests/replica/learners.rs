@@ -7,8 +7,9 @@ use raft_core::{
     AppendEntries, Entry, Index, LeaderStability, LogPosition, Membership, Message, Payload,
     ReadRound, Term,
 };
-use raft_node::replica::timers::Timing;
-use raft_node::{Bounds, PASSED_OVER, SkippedElection};
+use raft_node::internal::PASSED_OVER;
+use raft_node::internal::replica::timers::Timing;
+use raft_node::{Bounds, SkippedElection};
 
 use super::{ONE, Server, THREE, TWO};
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Message, NodeId, PreVote, RequestVoteReply, Term};
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::replica::effect::{MemberChangeId, ReplicaEffect};
-use raft_node::replica::pending_requests::Waiting;
-use raft_node::replica::timers::Timing;
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::replica::effect::{MemberChangeId, ReplicaEffect};
+use raft_node::internal::replica::pending_requests::Waiting;
+use raft_node::internal::replica::timers::Timing;
 use raft_node::{Address, MemberChange, MemberChangeError};
 
 use super::{ONE, SECOND, Server, THREE, TWO};

@@ -6,14 +6,15 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot,
     LeaderStability, LogPosition, Message, Payload, ReadRound, Snapshot, Term,
 };
-use raft_node::applier::Done;
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::protocol::wire::Frame;
-use raft_node::replica::HOUSEKEEPING;
-use raft_node::replica::effect::ReplicaEffect;
-use raft_node::replica::timers::Timer;
-use raft_node::storage::snapshot_store::SnapshotName;
-use raft_node::{Bounds, PASSED_OVER, StateMachine as _};
+use raft_node::internal::PASSED_OVER;
+use raft_node::internal::applier::Done;
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::protocol::wire::Frame;
+use raft_node::internal::replica::HOUSEKEEPING;
+use raft_node::internal::replica::effect::ReplicaEffect;
+use raft_node::internal::replica::timers::Timer;
+use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node::{Bounds, StateMachine as _};
 
 use super::{IDLE, SECOND, Server, THREE};
 use crate::embedded::bank::Bank;

@@ -2,7 +2,7 @@
 
 use raft_core::{AppendEntriesReply, AppendOutcome, Index, Message, ReadRound, Term};
 use raft_node::Space;
-use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::internal::protocol::peer_message::PeerMessage;
 
 use super::{SECOND, Server};
 use crate::support::{THREE, TWO};

@@ -6,10 +6,11 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, LogPosition,
     Message, NodeId, ReadRound, RequestVote, Term,
 };
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::replica::timers::Timing;
-use raft_node::{Bounds, PASSED_OVER, ProposeError, ReadError, TransferError};
+use raft_node::internal::PASSED_OVER;
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node::internal::replica::timers::Timing;
+use raft_node::{Bounds, ProposeError, ReadError, TransferError};
 
 use super::{IDLE, ONE, SECOND, Server, THREE, TWO};
 

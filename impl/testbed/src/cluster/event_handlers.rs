@@ -4,10 +4,10 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use raft_core::{Message, NodeId};
-use raft_node::node_stepper::Task;
-use raft_node::protocol::peer_message::PeerMessage;
-use raft_node::protocol::wire::Frame;
-use raft_node::storage::snapshot_store::SnapshotError;
+use raft_node::internal::node_stepper::Task;
+use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node::internal::protocol::wire::Frame;
+use raft_node::internal::storage::snapshot_store::SnapshotError;
 use raft_trace::Action;
 use rand::RngExt;
 

@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::node_stepper::Task;
-use raft_node::storage::snapshot_store::SnapshotName;
+use raft_node::internal::node_stepper::Task;
+use raft_node::internal::storage::snapshot_store::SnapshotName;
 
 use super::Cluster;
 use super::event::Event;

@@ -22,7 +22,7 @@ use crate::cluster::asked_rules::Noting;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::Server;
 use crate::node_properties::fair_runs::Outcome;
-use crate::query::goals::{Goals, MOST_GOALS};
+use crate::query::goals::{Goals, MAX_GOALS};
 use crate::query::{Kind, Query};
 use crate::search::bounded_cluster::{
     BoundedCluster, BoundedModel, as_actions, broken_properties, down_within_steps, model_of,
@@ -106,7 +106,7 @@ pub(super) fn by_simulation(
         of_kind(Kind::Invariant).chain(of_kind(Kind::Reachable)).map(|it| it.goal.clone());
     let witnesses = |it: &Query| if aim.is_some() { it.witnesses() } else { Vec::new() };
     // The simulation is guided only towards targets.
-    let targets = targets.chain(of_kind(Kind::Invariant).flat_map(witnesses)).take(MOST_GOALS);
+    let targets = targets.chain(of_kind(Kind::Invariant).flat_map(witnesses)).take(MAX_GOALS);
     let goals =
         Goals::new(targets.collect(), task.config.queries.iter().flat_map(witnesses).collect());
     let goals = goals.with_liveness(Query::all_liveness(&task.config.queries));

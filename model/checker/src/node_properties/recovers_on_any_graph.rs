@@ -55,12 +55,12 @@ use crate::node_properties::stall::{STALL_ROUNDS, Stall};
 
 /// The largest cluster for which the property is checked in every state. Five servers would need 1,024 graphs times 120
 /// orders per state.
-pub const MOST_SERVERS: u64 = 4;
+pub const MAX_SERVERS: u64 = 4;
 
 /// Returns whether the property is claimed for every state of a cluster with these settings.
 pub const fn is_claimed(settings: &Settings) -> bool {
     let LeaderStability { pre_vote, check_quorum } = settings.stability;
-    pre_vote && check_quorum && settings.servers <= MOST_SERVERS && settings.spares == 0
+    pre_vote && check_quorum && settings.servers <= MAX_SERVERS && settings.spares == 0
 }
 
 /// Returns the number of rounds within which a cluster must settle. It allows two per server, to learn a later term and

@@ -15,9 +15,9 @@ use super::formula::{Formula, Liveness};
 use crate::node_properties::cancellation::Cancellation;
 
 /// The maximum number of goals in one search. Each needs one of the 64 bits that the built-in properties leave free.
-pub const MOST_GOALS: usize = 64 - Property::ALL.len();
+pub const MAX_GOALS: usize = 64 - Property::ALL.len();
 
-/// The goals of one search: at most [`MOST_GOALS`] formulas of each kind.
+/// The goals of one search: at most [`MAX_GOALS`] formulas of each kind.
 #[derive(Debug, Default)]
 pub(crate) struct Goals {
     /// The formulas for which the search must produce a run, such as negated invariants. A state that satisfies a
@@ -41,7 +41,7 @@ fn bits(formulas: &[Formula]) -> impl Iterator<Item = (u64, &Formula)> {
 impl Goals {
     pub(crate) fn new(targets: Vec<Formula>, witnesses: Vec<Formula>) -> Goals {
         assert!(
-            targets.len().max(witnesses.len()) <= MOST_GOALS,
+            targets.len().max(witnesses.len()) <= MAX_GOALS,
             "there are too many queries for one search"
         );
         let has_action_property = targets.iter().chain(&witnesses).any(Formula::is_about_steps);

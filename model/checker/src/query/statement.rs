@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::explanation::Evidence;
 use super::formula::{Footprint, Formula, Liveness};
-use super::goals::{Goals, MOST_GOALS};
+use super::goals::{Goals, MAX_GOALS};
 use super::liveness::Future;
 use super::parser::{CONNECTIVES, Parser};
 use super::run_states::RunStates;
@@ -151,12 +151,12 @@ impl Query {
     pub(crate) fn excess(queries: &[Query], checks_recovery: bool) -> Option<String> {
         // The outcomes of fair runs take the two highest bits of the premises.
         let has_liveness = checks_recovery || queries.iter().any(|it| it.liveness.is_some());
-        let max_premises = MOST_GOALS - 2 * usize::from(has_liveness);
-        if queries.len() > MOST_GOALS
+        let max_premises = MAX_GOALS - 2 * usize::from(has_liveness);
+        if queries.len() > MAX_GOALS
             || queries.iter().map(|it| it.witnesses().len()).sum::<usize>() > max_premises
         {
             return Some(format!(
-                "one search checks at most {MOST_GOALS} queries and {max_premises} premises"
+                "one search checks at most {MAX_GOALS} queries and {max_premises} premises"
             ));
         }
         let name = queries.iter().filter_map(|it| it.name.as_ref()).duplicates().next()?;

@@ -29,7 +29,7 @@ use crate::runs::replay::{self, Replay, ReplayError};
 use crate::scenario::file::Scenario;
 
 /// The maximum number of steps in a run, including the script.
-pub const MOST_STEPS: usize = 200;
+pub const MAX_STEPS: usize = 200;
 
 /// The maximum length of a client command, in bytes. A command is displayed in every log that contains it.
 const MAX_COMMAND_BYTES: usize = 64;
@@ -151,7 +151,7 @@ pub enum StepperError {
     #[error("a cluster needs 1 to {MAX_SERVERS} servers, and batch and window must be at least 1")]
     Settings,
     /// There are too many steps.
-    #[error("the run has {0} steps, but the limit is {MOST_STEPS}")]
+    #[error("the run has {0} steps, but the limit is {MAX_STEPS}")]
     TooLong(usize),
     /// A command is too long.
     #[error("the command of step {0} is longer than {MAX_COMMAND_BYTES} bytes")]
@@ -294,7 +294,7 @@ fn election_timeouts(actions: &[Action]) -> usize {
 
 /// Enforces the limits on the length of a run and of its commands, because the replay does not.
 fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
-    if actions.len() > MOST_STEPS {
+    if actions.len() > MAX_STEPS {
         return Err(StepperError::TooLong(actions.len()));
     }
     let too_long = actions.iter().position(|action| {

@@ -16,7 +16,7 @@ use crate::lone_server::{LoneServer, Stimulus};
 pub(super) type Kept = Result<(), &'static str>;
 
 /// More reports of the disk and the state machine than a server of any slice needs to become idle.
-const MOST_REPORTS: usize = 64;
+const MAX_REPORTS: usize = 64;
 
 pub(super) struct Step<'s> {
     protocol: &'s dyn Protocol,
@@ -59,7 +59,7 @@ impl<'s> Step<'s> {
     fn left_alone(&self) -> Taken {
         let (mut node, mut effects) = (self.after.clone(), self.effects.to_vec());
         let mut heartbeat = Some(Input::Heartbeat);
-        for _ in 0..MOST_REPORTS {
+        for _ in 0..MAX_REPORTS {
             let Some(input) = next_report(&node).or_else(|| heartbeat.take()) else { break };
             let Some((after, more)) = self.take(&node, input) else { break };
             node = after;

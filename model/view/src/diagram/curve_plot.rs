@@ -20,12 +20,12 @@ pub struct Curve {
 pub struct Panel {
     /// What it shows.
     pub title: String,
-    /// The curves; at most [`MOST_CURVES`] have colours of their own.
+    /// The curves; at most [`MAX_CURVES`] have colours of their own.
     pub curves: Vec<Curve>,
 }
 
 /// The number of colours.
-pub const MOST_CURVES: usize = 6;
+pub const MAX_CURVES: usize = 6;
 
 const WIDTH: f64 = 760.0;
 const HEIGHT: f64 = 260.0;
@@ -38,7 +38,7 @@ const BOTTOM: f64 = 40.0;
 const LINE: f64 = 16.0;
 
 /// The colours of curves, in the light and in the dark theme. They differ in brightness as well.
-const COLOURS: [(&str, &str); MOST_CURVES] = [
+const COLOURS: [(&str, &str); MAX_CURVES] = [
     ("#0969da", "#58a6ff"),
     ("#c2410c", "#f0883e"),
     ("#1a7f37", "#56d364"),
@@ -114,7 +114,7 @@ fn write_panel(out: &mut String, panel: &Panel, top: f64) {
     }
     let mut line = top + TOP + LINE / 2.0;
     for (number, curve) in panel.curves.iter().enumerate() {
-        let colour = number % MOST_CURVES;
+        let colour = number % MAX_CURVES;
         let point = |(seconds, value): &(f64, f64)| format!("{:.1},{:.1}", x(*seconds), y(*value));
         let path = curve.points.iter().map(point).join(" ");
         let (name, left) = (escape(&curve.name), right + 12.0);

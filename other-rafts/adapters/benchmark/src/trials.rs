@@ -15,7 +15,7 @@ use crate::subjects::{Bug, Harm, Subject};
 pub(crate) const LIMIT: Duration = Duration::from_mins(1);
 
 /// After so many misses, a bug cannot be found in nine seeds of ten any more, and gets no further seed.
-const MOST_MISSES: usize = 2;
+const MAX_MISSES: usize = 2;
 
 /// What the methods have made of one bug. A miss has no time.
 #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
@@ -40,7 +40,7 @@ pub(crate) fn run(subject: &Subject, settings: Settings) -> Result<Vec<Outcome>>
     let mut outcomes = vec![Outcome::default(); bugs.len()];
     for seed in 1..=seeds {
         let open: Vec<usize> =
-            (0..bugs.len()).filter(|it| outcomes[*it].misses() < MOST_MISSES).collect();
+            (0..bugs.len()).filter(|it| outcomes[*it].misses() < MAX_MISSES).collect();
         let wanted: Vec<&Bug> = open.iter().map(|place| &bugs[*place]).collect();
         for (place, seen) in open.iter().zip(hunt(&pipe, &wanted, Method::Whole, seed)?) {
             outcomes[*place].hunts.push(seen.after);

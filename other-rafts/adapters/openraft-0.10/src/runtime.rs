@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 pub(crate) const SOON: Duration = Duration::from_micros(100);
 
 /// Tasks that take more turns without a rest are in an endless loop.
-const MOST_TURNS: usize = 100_000;
+const MAX_TURNS: usize = 100_000;
 
 /// Openraft subtracts leases from the time.
 const START: Instant = Instant(Duration::from_hours(1));
@@ -78,7 +78,7 @@ impl Runtime {
     /// Lets some time pass, and then runs the tasks until they are at rest.
     pub(crate) fn pass(&mut self, time: Duration) {
         let end = now() + time;
-        for _ in 0..MOST_TURNS {
+        for _ in 0..MAX_TURNS {
             SPAWNED.with_borrow_mut(|spawned| self.tasks.append(spawned));
             if self.tasks.iter().any(Task::is_due) {
                 self.tasks.retain_mut(|task| !task.is_due() || task.run());

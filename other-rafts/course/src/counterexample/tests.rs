@@ -22,7 +22,7 @@ use crate::stage::Stage;
 use crate::subject::{in_tests, subject};
 
 /// The most steps of a healing that are kept.
-const MOST_HEALING: usize = 30;
+const MAX_HEALING: usize = 30;
 
 /// Finds a run, and returns it with a line for each step.
 fn record(mistake: &Mistake) -> String {
@@ -41,7 +41,7 @@ fn record(mistake: &Mistake) -> String {
     let Some(Counterexample { mut played, servers, .. }) = report.finding else {
         panic!("nothing is found")
     };
-    played.steps.truncate(played.folded().count() + MOST_HEALING);
+    played.steps.truncate(played.folded().count() + MAX_HEALING);
     let steps = played.steps.iter().map(|it| pruned(json!(it))).join(",\n");
     let (failure, start) = (json!(played.failure), pruned(json!(played.start)));
     format!(

@@ -25,7 +25,7 @@ use crate::subject::subject;
 const SEEDS: u64 = 150;
 
 /// The harness records no more steps of a run; see `recorder.go`.
-const MOST_RECORDED: usize = 800;
+const MAX_RECORDED: usize = 800;
 
 /// The first step that breaks one of the two properties, from 1 on, and the damage.
 type Verdict = Option<(usize, Damage)>;
@@ -65,7 +65,7 @@ fn compared(old: &str, new: &str) -> Vec<Option<Damage>> {
     let walk = Some(harness.profile.up_to(Stage::Snapshots));
     let runs = (1..=SEEDS).filter_map(|seed| {
         let run = harness.play(&Script::empty(3, seed), walk, Detail::Records, deadline);
-        let run = run.unwrap().filter(|run| run.steps.len() < MOST_RECORDED)?;
+        let run = run.unwrap().filter(|run| run.steps.len() < MAX_RECORDED)?;
         let (go, rust) = (verdict_of_go(&run), verdict_of_rust(&run));
         // The harness reports only the first damage of a step, which may be of another kind.
         let is_hidden = go.is_none()

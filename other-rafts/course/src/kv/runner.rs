@@ -12,10 +12,10 @@ use crate::process::{Limits, Process};
 const LIMITS: Limits = Limits { jobs: 60, bytes_of_a_line: 1 << 20, waiting: 64 };
 
 /// The most events that are kept of a run.
-const MOST_EVENTS: usize = 100_000;
+const MAX_EVENTS: usize = 100_000;
 
 /// The most that the texts of a run's events may have, in MiB.
-const MOST_TEXT: usize = 32;
+const MAX_TEXT: usize = 32;
 
 /// What a run can break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,13 +128,12 @@ impl<'c> Runner<'c> {
                     self.process = (!has_ended).then_some(process);
                     return Ok(Some(Run::of(events, None)));
                 }
-                Ok(_) if events.len() == MOST_EVENTS => (
+                Ok(_) if events.len() == MAX_EVENTS => {
+                    (Property::Harness, format!("A run exceeded the limit of {MAX_EVENTS} events."))
+                }
+                Ok(_) if bytes > MAX_TEXT << 20 => (
                     Property::Harness,
-                    format!("A run exceeded the limit of {MOST_EVENTS} events."),
-                ),
-                Ok(_) if bytes > MOST_TEXT << 20 => (
-                    Property::Harness,
-                    format!("A run exceeded the limit of {MOST_TEXT} MiB of events."),
+                    format!("A run exceeded the limit of {MAX_TEXT} MiB of events."),
                 ),
                 Ok(event) => {
                     bytes += event.bytes();

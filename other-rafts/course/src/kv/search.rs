@@ -21,7 +21,7 @@ use crate::verdict::Verdict;
 const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
 
 /// The most runs that fail without giving a confirmed violation.
-const MOST_SETBACKS: usize = 3;
+const MAX_SETBACKS: usize = 3;
 
 const LIMITS: &str =
     "These runs use 3 servers. Each covers one interleaving of goroutines and Raft messages.";
@@ -124,7 +124,7 @@ pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<O
     };
     if let Some(failure) = first.failure {
         search.examine((first_run(), failure))?;
-        search.setbacks = MOST_SETBACKS; // all other runs begin like this one
+        search.setbacks = MAX_SETBACKS; // all other runs begin like this one
     }
     let mut per_run = Duration::ZERO;
     for (number, (task, percent)) in TASKS.into_iter().enumerate() {
@@ -181,7 +181,7 @@ impl Search<'_> {
     }
 
     fn is_over(&self) -> bool {
-        self.setbacks >= MOST_SETBACKS || matches!(self.found, Some((Verdict::Violated, _)))
+        self.setbacks >= MAX_SETBACKS || matches!(self.found, Some((Verdict::Violated, _)))
     }
 
     /// Goes on with a task until it ends, or a run fails.

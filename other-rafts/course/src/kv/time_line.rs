@@ -12,7 +12,7 @@ const LABEL: usize = 58;
 const BARS: usize = 38;
 
 /// The most rows that are drawn. They are the last ones.
-const MOST_ROWS: usize = 20;
+const MAX_ROWS: usize = 20;
 
 /// The key of the calls that do more than fill the log.
 const KEY: &str = "k";
@@ -48,7 +48,7 @@ pub(super) fn draw(run: &Run) -> String {
     });
     let rows =
         calls.chain(faults).filter(|it| it.from <= end).sorted_by_key(|it| it.from).collect_vec();
-    let (hidden, rows) = rows.split_at(rows.len().saturating_sub(MOST_ROWS));
+    let (hidden, rows) = rows.split_at(rows.len().saturating_sub(MAX_ROWS));
     let times =
         rows.iter().flat_map(|it| [Some(it.from), it.to]).flatten().sorted().dedup().collect_vec();
     let column =

@@ -7,12 +7,12 @@ use raft_view::table::Row;
 
 use super::blame::blame;
 use super::explore::has_two_changes;
-use super::record::{MOST_HEALING, Record, Story};
+use super::record::{MAX_HEALING, Record, Story};
 use crate::change::sentences;
 use crate::part::Block;
 
 /// The most steps of an exchange that are shown.
-const MOST_REPEATED: usize = 6;
+const MAX_REPEATED: usize = 6;
 
 const LEGEND: &str = "A region begins at index 5 in term 5. Entries are shown as index@term; in the text, a6 is \
     command a of term 6. Message fields that are 0 are omitted. A message is lost if no step delivers it.";
@@ -114,7 +114,7 @@ pub(super) fn explanation(
         };
         let states = stuck.up.iter().map(state).join("\n");
         blocks.push(Block::Text(format!("The servers are stuck in this state:\n{states}")));
-        let round = last_round(story).into_iter().take(MOST_REPEATED);
+        let round = last_round(story).into_iter().take(MAX_REPEATED);
         let sender = |at| story.sender(at).map(|it| format!("\n    sent in {}", it.place()));
         let line = |at| format!("  {}{}", action(story, at), sender(at).unwrap_or_default());
         let round = round.map(line).join("\n");
@@ -134,7 +134,7 @@ fn last_round(story: &Story<'_>) -> Vec<usize> {
         all.clone().filter(|it| matches!(input(*it), Input::Heartbeat | Input::ElectionTimeout));
     let timers = timers.collect_vec();
     let (first, end) = match timers[..] {
-        [.., first, end] if all.len() == MOST_HEALING => (first, end),
+        [.., first, end] if all.len() == MAX_HEALING => (first, end),
         [.., first] => (first, all.end),
         [] => return Vec::new(),
     };

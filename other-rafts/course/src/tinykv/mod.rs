@@ -36,7 +36,7 @@ use program::{Program, Setup, Written};
 use record::Story;
 
 /// The most fields that searches learn to ignore.
-const MOST_IGNORED: usize = 8;
+const MAX_IGNORED: usize = 8;
 
 const LEFT_OUT: &str = "raftstore (2B, 3B) is not checked: raftcheck simulates it.";
 
@@ -202,7 +202,7 @@ impl Check<'_> {
             let driver = self.program.driver(&setup);
             match explore::search(&driver, plan, self.options.threads, deadline) {
                 (End::Grows(field), _)
-                    if !self.ignored.contains(&field) && self.ignored.len() < MOST_IGNORED =>
+                    if !self.ignored.contains(&field) && self.ignored.len() < MAX_IGNORED =>
                 {
                     self.ignored.push(field);
                 }

@@ -43,7 +43,7 @@ const LONGEST_BUILD: Duration = Duration::from_mins(5);
 const LONGEST_RUN: Duration = Duration::from_secs(20);
 
 /// The most lines of the compiler that are shown.
-const MOST_ERRORS: usize = 12;
+const MAX_ERRORS: usize = 12;
 
 /// What a process of the driver does; see `setup` in `main.go`.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -199,7 +199,7 @@ impl<'p> Program<'p> {
         build(&mut command, self.folder.path(), deadline.renewed(LONGEST_BUILD)).map_err(|error| {
             let Error::Build(text) = error else { return error };
             let is_error = |it: &&str| !it.starts_with('#') && !it.starts_with("go: downloading");
-            Error::Build(text.lines().filter(is_error).take(MOST_ERRORS).join("\n"))
+            Error::Build(text.lines().filter(is_error).take(MAX_ERRORS).join("\n"))
         })
     }
 

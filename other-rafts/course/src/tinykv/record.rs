@@ -9,10 +9,10 @@ use serde::Deserialize;
 use crate::change::Change;
 
 /// The most frames of a stack that are shown.
-const MOST_FRAMES: usize = 3;
+const MAX_FRAMES: usize = 3;
 
 /// The most steps of an attempt to recover that are recorded.
-pub(super) const MOST_HEALING: usize = 400;
+pub(super) const MAX_HEALING: usize = 400;
 
 /// What one input has done.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -51,7 +51,7 @@ impl Write {
     /// Returns its function with the callers.
     pub(super) fn place(&self) -> String {
         let shown = |Frame { function, file, line }: &Frame| format!("{function} ({file}:{line})");
-        self.stack.iter().take(MOST_FRAMES).map(shown).join(", from ")
+        self.stack.iter().take(MAX_FRAMES).map(shown).join(", from ")
     }
 
     pub(super) fn places(&self) -> Vec<Change> {
@@ -102,7 +102,7 @@ impl<'r> Story<'r> {
                 .push(record(connection.ask(&Request { start, inputs: Vec::new() }).ok()?)?);
             connections.push(connection);
         }
-        let healing = run.stuck.iter().flat_map(|it| &it.steps).take(MOST_HEALING);
+        let healing = run.stuck.iter().flat_map(|it| &it.steps).take(MAX_HEALING);
         for step in run.steps.iter().chain(healing) {
             if story.panic().is_some() {
                 break;

@@ -16,7 +16,7 @@ use crate::learning::transitions::StateId;
 use crate::search::membership::KnownMembers;
 
 /// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
-const MOST_ARRIVALS: usize = 100;
+const MAX_ARRIVALS: usize = 100;
 
 /// An attempt that fails.
 pub(crate) struct Failure {
@@ -121,7 +121,7 @@ impl Attempt<'_, '_, '_> {
     fn take(&mut self, place: usize, cause: Cause) -> Result<(), Problem> {
         let table = &self.automaton.table;
         let mut inputs = VecDeque::from([(place, cause)]);
-        for _ in 0..=MOST_ARRIVALS {
+        for _ in 0..=MAX_ARRIVALS {
             let Some((place, cause)) = inputs.pop_front().filter(|_| self.broken.is_none()) else {
                 break;
             };

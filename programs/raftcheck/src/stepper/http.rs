@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 
 /// The most bytes of a body.
-pub(crate) const MOST_BYTES: usize = 1 << 20;
+pub(crate) const MAX_BYTES: usize = 1 << 20;
 
 /// A request.
 pub(crate) struct Request<'a> {

@@ -12,10 +12,10 @@ use crate::failure::Failure;
 use crate::repository::git;
 
 /// The most fields, and the most functions, that are printed. The JSON has all.
-const MOST_SHOWN: usize = 4;
+const MAX_SHOWN: usize = 4;
 
 /// The most lines under one heading.
-const MOST_LINES: usize = 13;
+const MAX_LINES: usize = 13;
 
 /// The most characters of a line, beside its heading.
 const WIDTH: usize = 89;
@@ -40,7 +40,7 @@ impl Report {
 
     pub(super) fn text(&self) -> String {
         let mut parts = self.difference.describe();
-        parts.extend(self.fields.iter().take(MOST_SHOWN).map(
+        parts.extend(self.fields.iter().take(MAX_SHOWN).map(
             |Field { path, rust, model, .. }| {
                 let lines = [
                     vec![path.clone()],
@@ -50,13 +50,13 @@ impl Report {
                 ("differs", lines.concat())
             },
         ));
-        parts.extend(self.functions.iter().take(MOST_SHOWN).map(|(model, rust, why)| {
+        parts.extend(self.functions.iter().take(MAX_SHOWN).map(|(model, rust, why)| {
             ("look at", vec![model.to_string(), format!("  models {rust}: {why}")])
         }));
         let mut text = "\n".to_owned();
         for (heading, mut lines) in parts {
-            if lines.len() > MOST_LINES {
-                let (from, to) = (MOST_LINES / 2, lines.len() - MOST_LINES / 2);
+            if lines.len() > MAX_LINES {
+                let (from, to) = (MAX_LINES / 2, lines.len() - MAX_LINES / 2);
                 lines.splice(from..to, [format!("({} more lines)", to - from)]);
             }
             for (heading, line) in [heading].into_iter().chain(std::iter::repeat("")).zip(lines) {

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 const VERSION: &str = "27.1.0";
 
 /// Each job builds in a copy of its own.
-const MOST_JOBS: usize = 4;
+const MAX_JOBS: usize = 4;
 
 /// The exit codes of a run that came to its end: all caught, some missed, some did not end.
 const ENDED: [i32; 3] = [0, 2, 3];
@@ -99,7 +99,7 @@ impl<'a> CargoMutants<'a> {
         complain(format!("Testing {} mutations with {which}.", open.len()));
         let results = self.folder.join("mutants.out");
         let _ = std::fs::remove_dir_all(&results);
-        let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
+        let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MAX_JOBS);
         let mut run = self.command();
         run.env(raft_comparison::RECORDING, self.folder.join(RECORDED));
         run.args(target.map(|argument| format!("--cargo-arg={argument}")));

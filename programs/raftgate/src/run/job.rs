@@ -12,7 +12,7 @@ use raft_support::process::ProcessGroup;
 const GRACE: Duration = Duration::from_secs(10);
 
 /// The most bytes of a program's output that are kept: its end.
-const MOST_OUTPUT: u64 = 64 << 10;
+const MAX_OUTPUT: u64 = 64 << 10;
 
 /// The way in which a program ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ fn failed_tests(log: &Path) -> io::Result<String> {
 fn tail(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?;
     let len = file.seek(SeekFrom::End(0))?;
-    file.seek(SeekFrom::Start(len.saturating_sub(MOST_OUTPUT)))?;
+    file.seek(SeekFrom::Start(len.saturating_sub(MAX_OUTPUT)))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())

@@ -5,7 +5,7 @@ mod write_only;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use raft_node::{Announcement, large_stack};
+use raft_node::internal::{Announcement, large_stack};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 

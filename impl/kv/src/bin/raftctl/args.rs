@@ -8,7 +8,7 @@ use clap::{Parser, Subcommand};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::{duration, positive_duration};
 use raft_kv::client::Address;
-use raft_node::{AddressError, HostPort};
+use raft_node::internal::{AddressError, HostPort};
 
 /// Command-line client for raftd: read and write keys, and inspect, manage and benchmark a cluster.
 #[derive(Debug, Parser)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use raft_kv::api::{Alarm, AlarmKind, Comparison, Member, Replication, Status, StatusReport, Vote};
+use raft_kv::api::{Alarm, AlarmKind, Member, Replication, Status, Vote};
 use raft_kv::client::{Address, Client, Error, Options, Tls};
 use tokio::task::JoinSet;
 
@@ -128,28 +128,15 @@ pub(crate) struct ServerReply {
     /// The id of the server, from its own answer or from that of another server.
     pub(crate) id: Option<u64>,
     pub(crate) status: Result<Status, Error>,
-    pub(crate) findings: Vec<Alarm>,
-    pub(crate) comparison: Option<Comparison>,
 }
 
 impl ServerReply {
-    pub(crate) fn new(address: Address, report: Result<StatusReport, Error>) -> ServerReply {
-        match report {
-            Ok(StatusReport { status, findings, comparison, .. }) => ServerReply {
-                address,
-                id: Some(status.id),
-                status: Ok(status),
-                findings,
-                comparison,
-            },
-            Err(error) => ServerReply {
-                address,
-                id: None,
-                status: Err(error),
-                findings: Vec::new(),
-                comparison: None,
-            },
-        }
+    pub(crate) fn new(address: Address, status: Result<Status, Error>) -> ServerReply {
+        ServerReply { address, id: status.as_ref().ok().map(|it| it.id), status }
+    }
+
+    fn findings(&self) -> impl Iterator<Item = &Alarm> {
+        self.status.iter().flat_map(|it| &it.findings)
     }
 
     /// Returns a name such as `n1`, or the address if the server's id is not known.
@@ -214,7 +201,7 @@ impl StatusPoller {
         let mut asking = JoinSet::new();
         for (place, (address, mut client)) in self.clients.drain(..).enumerate() {
             asking.spawn(async move {
-                let status = client.report().await;
+                let status = client.status().await;
                 (place, address, client, status)
             });
         }
@@ -267,7 +254,7 @@ pub(crate) fn set_other_clusters_aside(seen: &mut [ServerReply]) {
 
 /// Returns the alarms of all servers, without duplicates.
 pub(crate) fn alarms(seen: &[ServerReply]) -> impl Iterator<Item = &Alarm> {
-    let all = seen.iter().flat_map(|server| &server.findings);
+    let all = seen.iter().flat_map(ServerReply::findings);
     all.map(|alarm| ((alarm.server, alarm.kind), alarm)).collect::<BTreeMap<_, _>>().into_values()
 }
 
@@ -377,7 +364,7 @@ pub(crate) fn deficient(seen: &[ServerReply], leader: &Status) -> BTreeMap<u64, 
         .collect();
     let restoring = statuses(seen).filter(|status| status.applied_index < status.snapshot_index);
     found.extend(restoring.map(|status| (status.id, "restoring a snapshot")));
-    let differing = alarms(seen).filter(|alarm| alarm.kind == AlarmKind::Differs);
+    let differing = alarms(seen).filter(|alarm| alarm.kind.is_divergence());
     found.extend(differing.map(|alarm| (alarm.server, "diverged")));
     let is_member = |id| leader.members.iter().any(|member| member.id == id);
     let (leaders, others): (Vec<_>, Vec<_>) = refusals(seen)
@@ -396,9 +383,7 @@ pub(crate) fn deficient(seen: &[ServerReply], leader: &Status) -> BTreeMap<u64, 
     let is_voter = |id| leader.members.iter().filter(votes).any(|member| member.id == id);
     for server in seen {
         let is_sound = server.id.is_some_and(|id| is_voter(id) && !found.contains_key(&id));
-        for alarm in
-            server.findings.iter().filter(|it| is_sound && it.kind == AlarmKind::NotReached)
-        {
+        for alarm in server.findings().filter(|it| is_sound && it.kind == AlarmKind::NotReached) {
             found.entry(alarm.server).or_insert("not reached by all");
         }
     }

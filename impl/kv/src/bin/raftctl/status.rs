@@ -109,7 +109,7 @@ fn wrapped(text: &str) -> String {
 
 /// Tells of a server's latest comparison, if it has found all states equal.
 fn equal_states(server: &ServerReply) -> Option<String> {
-    let Comparison { index, servers, .. } = server.comparison.as_ref()?;
+    let Comparison { index, servers, .. } = server.status.as_ref().ok()?.comparison.as_ref()?;
     let are_equal = servers.iter().all(|server| server.digest.is_some() && !server.differs);
     are_equal.then(|| format!("All servers had the same state at index {index}.\n"))
 }
@@ -313,15 +313,10 @@ mod tests {
             program_version: "0".to_owned(),
             changing_members: false,
             members: (1..=3).map(member).collect(),
+            ..Status::default()
         };
         let address = format!("http://127.0.0.1:710{id}").parse().expect("an address");
-        ServerReply {
-            address,
-            id: Some(id),
-            status: Ok(status),
-            findings: Vec::new(),
-            comparison: None,
-        }
+        ServerReply { address, id: Some(id), status: Ok(status) }
     }
 
     fn silent(id: u64) -> ServerReply {
@@ -535,7 +530,7 @@ Only n3 may be restarted now: the others are needed for a majority.
         assert_eq!(spare(&seen), [1, 2, 3]);
         seen[1].status.as_mut().expect("it answers").applied_index = 0;
         assert_eq!(spare(&seen), [2], "it restores");
-        seen[2].findings.push(Alarm {
+        seen[2].status.as_mut().expect("it answers").findings.push(Alarm {
             server: 1,
             kind: AlarmKind::Differs,
             message: String::new(),
@@ -549,6 +544,7 @@ Only n3 may be restarted now: the others are needed for a majority.
         let about_data = [
             WentBack,
             Differs,
+            Disputed,
             SplitBrain,
             Fenced,
             DiskDamaged,
@@ -557,10 +553,16 @@ Only n3 may be restarted now: the others are needed for a majority.
             LogFull,
             Other,
         ];
-        for kind in about_data.into_iter().chain([Stranger, Moved, LowSpace, Slow]) {
+        for kind in
+            about_data.into_iter().chain([Stranger, Moved, LowSpace, Slow, SlowDisk, CommitStalled])
+        {
             let mut seen = sound();
             // In a split brain, the server need not be a member.
-            seen[2].findings.push(Alarm { server: 7, kind, message: String::new() });
+            seen[2].status.as_mut().expect("it answers").findings.push(Alarm {
+                server: 7,
+                kind,
+                message: String::new(),
+            });
             let ((text, is_healthy), is_harmless) = (told(&seen), !about_data.contains(&kind));
             let may_restart = !json(&seen, Agreement::of(&seen)).may_restart.is_empty();
             let verdicts = [is_healthy, may_restart, text.contains("may be restarted")];

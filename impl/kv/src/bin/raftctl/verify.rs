@@ -3,8 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raft_cli::progress::Progress;
-use raft_kv::api::{Comparison, StateDigest, StatusReport};
-use raft_kv::client::Error;
+use raft_kv::api::{Comparison, StateDigest};
 
 use crate::args::VerifyArgs;
 use crate::cluster::{Cluster, ServerReply};
@@ -58,19 +57,15 @@ async fn compare(
     let began = Instant::now();
     let mut client = cluster.client()?;
     loop {
-        let started = client.compare_states().await.map_err(|error| match error {
-            Error::Refused { status: 404, .. } => {
-                Failure::NotCompared("the server's release does not support it; upgrade the server")
-            }
-            error => error.into(),
-        })?;
-        let report = client.report().await?;
-        let Some(id) = report.status.leader else { continue };
+        let started = client.compare_states().await?;
+        let report = client.status().await?;
+        let Some(id) = report.leader else { continue };
         let mut leader =
             cluster.client_of(&[ServerReply::new(client.target().clone(), Ok(report))], id)?;
         loop {
             tokio::time::sleep(PAUSE).await;
-            let StatusReport { status, comparison, .. } = leader.report().await?;
+            let mut status = leader.status().await?;
+            let comparison = status.comparison.take();
             let is_late = began.elapsed() >= patience;
             match comparison.filter(|comparison| comparison.index >= started.index) {
                 Some(comparison) if comparison.complete || is_late => return Ok(comparison),

@@ -18,7 +18,8 @@ use raft_cli::output::{Output, complain};
 use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError, Settings};
 use raft_kv::server::{self, Server, ServerError};
-use raft_node::{AddressBook, HostPort, Recovery};
+use raft_node::Recovery;
+use raft_node::internal::{AddressBook, HostPort};
 
 /// A replicated key-value server that runs the same Raft code that `raftcheck` model-checks.
 ///

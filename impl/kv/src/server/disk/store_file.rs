@@ -8,8 +8,8 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use raft_node::Locked as _;
-use raft_node::storage::directory::File;
+use raft_node::internal::Locked as _;
+use raft_node::internal::storage::directory::File;
 use redb::StorageBackend;
 
 use super::writeback::Writeback;

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
-use raft_node::Locked as _;
-use raft_node::storage::ballast::Ballast;
-use raft_node::storage::directory::{Directory, File};
-use raft_node::storage::{SNAPSHOT_DIRECTORY, shortage};
+use raft_node::internal::Locked as _;
+use raft_node::internal::storage::ballast::Ballast;
+use raft_node::internal::storage::directory::{Directory, File};
+use raft_node::internal::storage::{SNAPSHOT_DIRECTORY, shortage};
 use redb::StorageBackend;
 
 use super::store_file::StoreFile;

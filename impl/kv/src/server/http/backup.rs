@@ -10,9 +10,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use raft_node::storage::SNAPSHOT_DIRECTORY;
-use raft_node::storage::snapshot_store::SnapshotName;
-use raft_node::{Locked as _, NodeHandle};
+use raft_node::NodeHandle;
+use raft_node::internal::Locked as _;
+use raft_node::internal::storage::SNAPSHOT_DIRECTORY;
+use raft_node::internal::storage::snapshot_store::SnapshotName;
 
 use crate::api::StoredSnapshot;
 

@@ -154,7 +154,8 @@ pub(crate) fn not_applied(error: ProposeError) -> Refusal {
         ProposeError::Overloaded => Refusal::overloaded("too many requests in flight; retry later"),
         ProposeError::Stopped => Refusal::overloaded("the server is stopping"),
         ProposeError::TooLarge => Refusal::too_large("a value", MAX_VALUE),
-        ProposeError::Unknown => Refusal::unknown(
+        ProposeError::Failed(reason) => Refusal::overloaded(&reason.to_string()),
+        _ => Refusal::unknown(
             "the server lost leadership or shut down; the write may still take effect",
         ),
     }
@@ -172,6 +173,7 @@ pub(crate) fn not_read(error: ReadError) -> Refusal {
             "read timed out waiting for a majority to confirm leadership; retry",
         ),
         ReadError::Stopped => Refusal::overloaded("the server is stopping"),
+        other => Refusal::overloaded(&other.to_string()),
     }
 }
 
@@ -180,13 +182,13 @@ pub(crate) fn not_read(error: ReadError) -> Refusal {
 pub(crate) fn not_transferred(error: TransferError) -> Refusal {
     match error {
         TransferError::NotLeader { .. } => Refusal::no_leader(),
-        TransferError::NoLeader => Refusal::unknown(&error.to_string()),
         TransferError::Stopped => Refusal::overloaded("the server is stopping"),
         TransferError::BadTarget => Refusal::bad_request(error.to_string()),
         TransferError::TimedOut => not_transferred_yet(&error).perhaps_done(),
         TransferError::NobodyAnswers
         | TransferError::UnderWay { .. }
         | TransferError::OtherLeader { .. } => not_transferred_yet(&error),
+        _ => Refusal::unknown(&error.to_string()),
     }
 }
 
@@ -212,7 +214,7 @@ pub(crate) fn not_changed(error: &MemberChangeError) -> Refusal {
         MemberChangeError::UnderWay | MemberChangeError::NotNow | MemberChangeError::Stopped => {
             Refusal::overloaded(&message)
         }
-        MemberChangeError::Unknown => Refusal::unknown(&message),
+        _ => Refusal::unknown(&message),
     }
 }
 
@@ -314,7 +316,7 @@ mod tests {
     fn what_was_refused_is_said_to_be_not_done() {
         let leader = Some(NodeId(2));
         for error in [ProposeError::Overloaded, ProposeError::Stopped, ProposeError::Superseded] {
-            assert_eq!(outcome(&not_applied(error)), Outcome::NotDone, "{error}");
+            assert_eq!(outcome(&not_applied(error.clone())), Outcome::NotDone, "{error}");
         }
         for error in [MemberChangeError::UnderWay, MemberChangeError::Behind(NodeId(4))] {
             assert_eq!(outcome(&not_changed(&error)), Outcome::NotDone, "{error}");

@@ -3,20 +3,12 @@
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::{Address, Alarm, NodeStatus, Replication, SkippedElection, Space};
-use serde::Serialize;
+use raft_node::{Address, Alarm, NodeStatus, Replication, Space};
 
-use crate::api::{self, AlarmKind, Vote};
+use crate::api::{self, Vote};
 use crate::config::Config;
 
-/// The answer to a request for the status. The released type cannot get another field.
-#[derive(Serialize)]
-pub(super) struct WithElection {
-    #[serde(flatten)]
-    pub(super) report: api::StatusReport,
-    pub(super) skipped_election: Option<SkippedElection>,
-}
-
+/// Returns the status, without the alarms, the consistency check and the versions.
 pub(crate) fn describe(
     config: &Config,
     node: &NodeStatus,
@@ -68,6 +60,7 @@ pub(crate) fn describe(
         program_version: env!("CARGO_PKG_VERSION").to_owned(),
         changing_members: node.is_changing_members,
         members: node.membership.members().into_iter().map(member).collect(),
+        ..api::Status::default()
     }
 }
 
@@ -86,123 +79,88 @@ fn replication(replication: Replication) -> api::Replication {
 }
 
 /// Puts an alarm of server `here` into words, with what to do about it.
-pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
-    let (kind, message) = match alarm {
-        Alarm::WentBack => (
-            AlarmKind::WentBack,
-            format!(
-                "{id} restarted with an older copy of its data. The leader resends the \
+pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> api::Alarm {
+    let kind = alarm.kind();
+    let message = match alarm {
+        Alarm::WentBack => format!(
+            "{id} restarted with an older copy of its data. The leader resends the \
                  missing entries. A disk that rolls back can lose acknowledged writes: \
                  replace {id} unless the cause is fixed."
-            ),
         ),
-        Alarm::Differs(index) => (
-            AlarmKind::Differs,
-            format!(
-                "The state of {id} diverged from the majority at index {index}, so it no \
+        Alarm::Differs(index) => format!(
+            "The state of {id} diverged from the majority at index {index}, so it no \
                  longer serves clients. Keep its data for investigation, and replace {id}."
-            ),
         ),
-        Alarm::Disputed(index) => (
-            AlarmKind::Differs,
-            format!(
-                "The state of {id} differs from another server's at index {index}, and no \
+        Alarm::Disputed(index) => format!(
+            "The state of {id} differs from another server's at index {index}, and no \
                  state has a majority. Start all servers, and run `raftctl verify`."
-            ),
         ),
         Alarm::NotReached(address) => {
-            (AlarmKind::NotReached, format!("n{here} cannot connect to {id} at {address}."))
+            format!("n{here} cannot connect to {id} at {address}.")
         }
         Alarm::Refused(origin) => {
-            (AlarmKind::Refused, format!("The rejected server {id} is at {origin}."))
+            format!("The rejected server {id} is at {origin}.")
         }
         Alarm::Stranger { origin, reason } => {
             // The advice after the reason is meant for the operators of that server.
             let reason = [": ", ". ", "; "]
                 .into_iter()
                 .fold(reason.as_str(), |text, end| text.split(end).next().unwrap_or(text));
-            (
-                AlarmKind::Stranger,
-                format!(
-                    "The server at {origin} claims to be {id} and is rejected ({reason}). Stop \
+            format!(
+                "The server at {origin} claims to be {id} and is rejected ({reason}). Stop \
                      that server, or correct its configuration. If {id} runs elsewhere, it is \
                      unaffected."
-                ),
             )
         }
-        Alarm::Moved(Address { peer, client }) => (
-            AlarmKind::Moved,
-            format!(
-                "{id} has moved, but the log still has its old address. To update it, \
+        Alarm::Moved(Address { peer, client }) => format!(
+            "{id} has moved, but the log still has its old address. To update it, \
                  run:\nraftctl member add {} --peer {peer} --client {client}",
-                id.0
-            ),
+            id.0
         ),
-        Alarm::SplitBrain(address) => (
-            AlarmKind::SplitBrain,
-            format!(
-                "The server at {address} belongs to another cluster with this name, and both may be taking \
+        Alarm::SplitBrain(address) => format!(
+            "The server at {address} belongs to another cluster with this name, and both may be taking \
              writes. Decide which cluster to keep, and stop the other."
-            ),
         ),
-        Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
-        other => resource_alarm(id, other)?,
+        Alarm::Fenced(reason) => format!("{id} is fenced: {reason}."),
+        other => resource_alarm(id, other),
     };
-    Some(api::Alarm { server: id.0, kind, message })
+    api::Alarm { server: id.0, kind, message }
 }
 
 /// Describes the alarms about a member's disk or speed.
-fn resource_alarm(id: NodeId, alarm: Alarm) -> Option<(AlarmKind, String)> {
-    Some(match alarm {
-        Alarm::LowSpace(space) => (AlarmKind::LowSpace, low_space(id, space)),
-        Alarm::Slow => (
-            AlarmKind::Slow,
-            format!(
-                "{id} is applying entries too slowly, so replication to it is paused. \
+fn resource_alarm(id: NodeId, alarm: Alarm) -> String {
+    match alarm {
+        Alarm::LowSpace(space) => low_space(id, space),
+        Alarm::Slow => format!(
+            "{id} is applying entries too slowly, so replication to it is paused. \
                  Check its disk."
-            ),
         ),
-        Alarm::SlowDisk(time) => (AlarmKind::Slow, slow(id, "log", time)),
-        Alarm::SlowStateMachine(time) => (AlarmKind::Slow, slow(id, "key-value store", time)),
-        Alarm::FallingBehind => (
-            AlarmKind::Slow,
-            format!(
-                "{id} is too slow for the load, and needs a snapshot. Check its link, disk and CPU."
-            ),
+        Alarm::SlowDisk(time) => slow(id, "log", time),
+        Alarm::SlowStateMachine(time) => slow(id, "key-value store", time),
+        Alarm::FallingBehind => format!(
+            "{id} is too slow for the load, and needs a snapshot. Check its link, disk and CPU."
         ),
-        Alarm::CommitStalled(index) => (
-            AlarmKind::Slow,
-            format!(
-                "Writes are stalled: the leader {id} has committed nothing after index {index}. \
+        Alarm::CommitStalled(index) => format!(
+            "Writes are stalled: the leader {id} has committed nothing after index {index}. \
                  Check the links to its followers and their disks, and start servers that are down."
-            ),
         ),
-        Alarm::SnapshotFailed(why) => (
-            AlarmKind::SnapshotFailed,
-            format!(
-                "{id} could not write a snapshot ({why}). Its log grows until a retry \
+        Alarm::SnapshotFailed(why) => format!(
+            "{id} could not write a snapshot ({why}). Its log grows until a retry \
                  succeeds. Check its disk."
-            ),
         ),
-        Alarm::SnapshotDamaged(what) => (
-            AlarmKind::SnapshotDamaged,
-            format!(
-                "{id} has a corrupt or missing snapshot ({what}) and is replacing it. \
+        Alarm::SnapshotDamaged(what) => format!(
+            "{id} has a corrupt or missing snapshot ({what}) and is replacing it. \
                  Check its disk."
-            ),
         ),
-        Alarm::LogFull => (
-            AlarmKind::LogFull,
-            format!(
-                "The log of {id} is full. As leader, it rejects writes until its next \
+        Alarm::LogFull => format!(
+            "The log of {id} is full. As leader, it rejects writes until its next \
                  snapshot completes."
-            ),
         ),
         Alarm::DiskDamaged(what) => {
-            (AlarmKind::DiskDamaged, format!("Disk corruption on {id}: {what}. Check its disk."))
+            format!("Disk corruption on {id}: {what}. Check its disk.")
         }
-        _ => return None,
-    })
+        other => format!("{id}: {other}"),
+    }
 }
 
 fn slow(id: NodeId, part: &str, time: Duration) -> String {

@@ -45,7 +45,12 @@ fn kinds_at(monitor: &mut Monitor, now: Duration) -> Vec<&'static str> {
     let mut replica = replica();
     monitor.pass_reports(now, &mut replica);
     monitor.advance(now, &mut replica, |_| Links::default());
-    monitor.status(now, &replica, &Links::default()).1.iter().map(|(_, it)| it.kind()).collect()
+    monitor
+        .status(now, &replica, &Links::default())
+        .1
+        .iter()
+        .map(|(_, it)| it.kind().name())
+        .collect()
 }
 
 /// Lets server `own` compare its report with those of the servers that are up.

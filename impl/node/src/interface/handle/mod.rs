@@ -297,7 +297,7 @@ impl NodeHandle {
     }
 
     /// Makes the node leave the leadership to other servers, or ends that. A draining node votes and
-    /// replicates as usual, and starts an election only after [`PASSED_OVER`](crate::PASSED_OVER)
+    /// replicates as usual, and starts an election only after [`PASSED_OVER`](crate::internal::PASSED_OVER)
     /// election timeouts in a row. The call does not hand over a leadership:
     /// [`transfer`](NodeHandle::transfer) does.
     pub async fn drain(&self, draining: bool) {

@@ -29,9 +29,10 @@ use crate::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
 use crate::types::{Identity, SnapshotName, SnapshotView, StateMachine};
 
 /// What a recovery does.
-pub(crate) enum Mode {
-    /// It changes nothing.
-    Look,
+#[non_exhaustive]
+pub enum RecoveryMode {
+    /// Nothing is changed: the result says what a recovery would do.
+    Preview,
     /// The log goes on with the next index.
     NextIndex,
     /// The log goes on behind a gap. The state machine is an empty one, in which the state is computed.
@@ -56,12 +57,12 @@ pub struct Recovery {
 /// # Errors
 ///
 /// There is no data, or it is in use, belongs to another server, or is damaged.
-pub(crate) fn recover(
+pub fn recover(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
     config: &Config,
     seed: u64,
-    mode: Mode,
+    mode: RecoveryMode,
 ) -> Result<Recovery, NodeError> {
     startup::check_identity(directory, identity)?;
     let (store, state) = open_log(directory, identity, seed, Sizes::default())?;
@@ -83,7 +84,7 @@ pub(super) fn decide(
     Ok(())
 }
 
-/// Does all that precedes the deciding transaction, and returns its write. There is none for [`Mode::Look`].
+/// Does all that precedes the deciding transaction, and returns its write. There is none for [`RecoveryMode::Preview`].
 /// `remembered` is a configuration that a damaged log may have lost.
 pub(super) fn prepare(
     directory: &Arc<dyn Directory>,
@@ -91,7 +92,7 @@ pub(super) fn prepare(
     remembered: Option<&Membership>,
     config: &Config,
     seed: u64,
-    mode: Mode,
+    mode: RecoveryMode,
 ) -> Result<(Recovery, Option<Write>), NodeError> {
     let last = state.log.last();
     let members = config.membership_at(&state.log, last.index);
@@ -105,13 +106,13 @@ pub(super) fn prepare(
         LogWrite::Append { first, entries }
     };
     let log = match mode {
-        Mode::Look => return Ok((Recovery { last, membership }, None)),
-        Mode::NextIndex => append_after(Vec::new()),
-        Mode::GapAtStart(first_index, replacements) => {
+        RecoveryMode::Preview => return Ok((Recovery { last, membership }, None)),
+        RecoveryMode::NextIndex => append_after(Vec::new()),
+        RecoveryMode::GapAtStart(first_index, replacements) => {
             index_gap::set_pending(&**directory, first_index(last.index)).map_err(io)?;
             append_after(replacements)
         }
-        Mode::BehindGap(machine, renumber) => {
+        RecoveryMode::BehindGap(machine, renumber) => {
             let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
             let snapshots = SnapshotStore::new(inside, u64::MAX);
             let mut applier = Applier::new(machine, snapshots.clone());
@@ -167,7 +168,8 @@ mod tests {
 
         let (limits, stability) = (Limits::default(), LeaderStability::default());
         let config = Config::new(one, identity.founders.clone(), limits, stability);
-        let recovered = recover(&directory, &identity, &config, 1, Mode::NextIndex).unwrap();
+        let recovered =
+            recover(&directory, &identity, &config, 1, RecoveryMode::NextIndex).unwrap();
         assert_eq!(recovered.membership.voters, [one].into());
         assert_eq!(AddressBook::of(&recovered.membership).removed, [two, three].into());
     }

@@ -33,7 +33,7 @@ use crate::types::{Identity, SnapshotName, SnapshotView, StateMachine, StateMach
 const AGREED: &str = "agreed";
 
 impl RunningNode {
-    /// Completes [`create_data_behind_gap`](RunningNode::create_data_behind_gap): waits until a majority of the
+    /// Completes [`create_data_from`](RunningNode::create_data_from): waits until a majority of the
     /// founders has made this call, and moves the log to a random place on which they agree. Returns at once for any
     /// other data. Must be called before the start, and not on an asynchronous runtime.
     ///

@@ -6,9 +6,9 @@
 
 use raft_core::{Bytes, Entry, Index, Log, Payload};
 
-use super::force_new_cluster::{self, Mode, Recovery};
+use super::force_new_cluster::{self, Recovery, RecoveryMode};
 use crate::decisions::lifecycle::offline::Refusal;
-use crate::interface::options::{Network, Options};
+use crate::interface::options::Options;
 use crate::messages::envelope::Envelope;
 use crate::offline::discovery::{LifecycleError, operations};
 use crate::runtime::running_node::{checked_startup, existing_directory};
@@ -27,14 +27,13 @@ pub fn command_at(options: &Options, index: Index) -> Result<Bytes, LifecycleErr
     Ok(command.into())
 }
 
-/// Does what [`recover_with_gap_at_start`](super::recover_with_gap_at_start) does, without the command at `index`.
+/// Does what [`RunningNode::recover`](crate::RunningNode::recover) does, without the command at `index`.
 ///
 /// # Errors
 ///
 /// As for a recovery, or the state machine has not failed at that entry. The call can be repeated.
 pub fn recover_without(
     options: &Options,
-    network: &Network,
     index: Index,
     first_index: fn(Index) -> Index,
 ) -> Result<Recovery, LifecycleError> {
@@ -48,8 +47,8 @@ pub fn recover_without(
         Some(failed) => return Err(Refusal::FailedElsewhere(index, *failed.start()).into()),
         None => return Err(Refusal::NotFailed(index).into()),
     }
-    operations::Stopped::with_log(options, network, store.identity(), &state.log)?.recover(|| {
-        let mode = Mode::GapAtStart(first_index, entries);
+    operations::Stopped::with_log(options, store.identity(), &state.log)?.recover(|| {
+        let mode = RecoveryMode::GapAtStart(first_index, entries);
         let (recovery, write) = force_new_cluster::prepare(
             &directory,
             &state,

@@ -13,7 +13,7 @@ use raft_core::{
     Index, LogPosition, LogWrite, Membership, PersistentState, Snapshot, TermAt, Write,
 };
 
-use super::force_new_cluster::{self, Mode};
+use super::force_new_cluster::{self, RecoveryMode};
 use crate::messages::index_gap::separates;
 use crate::runtime::error::NodeError;
 use crate::runtime::record_file;
@@ -145,7 +145,7 @@ impl Remains {
         directory: &Arc<dyn Directory>,
         startup: &Startup,
         remembered: Option<&Membership>,
-        mode: Mode,
+        mode: RecoveryMode,
     ) -> Result<Salvage, NodeError> {
         let home = directory.path("");
         let copies = set_aside::unused_name(&home, "before-salvage-", self.number)

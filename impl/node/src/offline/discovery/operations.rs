@@ -13,7 +13,7 @@ use super::search::{PAUSE, runtime};
 use super::seat_file;
 use crate::decisions::lifecycle::offline::{self, Refusal};
 use crate::decisions::lifecycle::{Answers, Member, Mode, NodeView, Obstacle, Record, Seat};
-use crate::interface::options::{Network, Options};
+use crate::interface::options::Options;
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer};
 use crate::runtime::error::NodeError;
@@ -53,16 +53,15 @@ pub fn create_data(options: &Options) -> Result<(), NodeError> {
 /// A server has data, or the caller `gives_up`.
 pub fn bootstrap(
     options: &Options,
-    network: &Network,
     gives_up: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), LifecycleError> {
-    let (settings, founders) = (network.settings(options), &options.founders);
+    let (settings, founders) = (options.settings(), &options.founders);
     // With fixed ids, a certificate has to name the id.
     let expected = |address: &str| {
         let founder = founders.iter().find(|(_, at)| *at == address);
         founder.filter(|_| settings.mode == Mode::FixedIds).map(|(id, _)| *id)
     };
-    with_client(options, network, |client| {
+    with_client(options, |client| {
         let mut requested = BTreeSet::new();
         loop {
             let ask = |addresses| client.ask(&addresses, expected);
@@ -92,9 +91,9 @@ pub fn bootstrap(
 /// # Errors
 ///
 /// That could create a second cluster.
-pub fn permit_restore(options: &Options, network: &Network) -> Result<(), LifecycleError> {
-    with_client(options, network, |client| {
-        Ok(offline::restore(&network.settings(options), |it| client.ask(&it, |_| None))?)
+pub fn permit_restore(options: &Options) -> Result<(), LifecycleError> {
+    with_client(options, |client| {
+        Ok(offline::restore(&options.settings(), |it| client.ask(&it, |_| None))?)
     })
 }
 
@@ -104,12 +103,11 @@ pub fn permit_restore(options: &Options, network: &Network) -> Result<(), Lifecy
 ///
 /// That could create a second cluster or spread a diverged state, or the data cannot be opened or written. The call
 /// can be repeated.
-pub fn recover<T>(
+pub(crate) fn recover<T>(
     options: &Options,
-    network: &Network,
     rewrite_log: impl FnOnce() -> Result<T, NodeError>,
 ) -> Result<T, LifecycleError> {
-    let (stopped, lock) = Stopped::open(options, network)?;
+    let (stopped, lock) = Stopped::open(options)?;
     stopped.recover(|| {
         drop(lock);
         rewrite_log()
@@ -121,9 +119,9 @@ pub fn recover<T>(
 /// # Errors
 ///
 /// The directory is a copy, or cannot be opened or written.
-pub fn confirm_move(options: &Options, network: &Network) -> Result<(), LifecycleError> {
-    let (Stopped { files, member, node, .. }, _lock) = Stopped::open(options, network)?;
-    let record = with_client(options, network, |client| {
+pub fn confirm_move(options: &Options) -> Result<(), LifecycleError> {
+    let (Stopped { files, member, node, .. }, _lock) = Stopped::open(options)?;
+    let record = with_client(options, |client| {
         let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
         Ok(offline::confirm_move(&member, &node, ask)?)
     })?;
@@ -133,7 +131,6 @@ pub fn confirm_move(options: &Options, network: &Network) -> Result<(), Lifecycl
 /// The lifecycle of a server that does not run.
 pub(crate) struct Stopped<'s> {
     options: &'s Options,
-    network: &'s Network,
     files: Arc<SmallFiles>,
     member: Member,
     node: NodeView,
@@ -141,23 +138,22 @@ pub(crate) struct Stopped<'s> {
 
 impl<'s> Stopped<'s> {
     /// Also returns the log, which locks the data.
-    fn open(options: &'s Options, network: &'s Network) -> Result<(Self, LogStore), NodeError> {
+    fn open(options: &'s Options) -> Result<(Self, LogStore), NodeError> {
         let directory = existing_directory(options)?;
         let (store, state) = checked_startup(&directory, options)?.open_log(&directory)?;
-        Ok((Stopped::with_log(options, network, store.identity(), &state.log)?, store))
+        Ok((Stopped::with_log(options, store.identity(), &state.log)?, store))
     }
 
     pub(crate) fn with_log(
         options: &'s Options,
-        network: &'s Network,
         identity: &Identity,
         log: &Log,
     ) -> Result<Self, NodeError> {
         let files = SmallFiles::new(existing_directory(options)?);
         let membership = config(options).membership_at(log, log.last_index());
         let node = NodeView::at_rest(identity, Members::at_rest(membership), log.last());
-        let member = network.member(options, record_file::read(&files)?, &node);
-        Ok(Stopped { options, network, files, member, node })
+        let member = options.member(record_file::read(&files)?, &node);
+        Ok(Stopped { options, files, member, node })
     }
 
     /// Returns the latest configuration with which the server has run, whatever is left of its log.
@@ -169,16 +165,16 @@ impl<'s> Stopped<'s> {
         self,
         rewrite_log: impl FnOnce() -> Result<T, NodeError>,
     ) -> Result<T, LifecycleError> {
-        let Stopped { options, network, files, member, node } = self;
+        let Stopped { options, files, member, node } = self;
         let alarms = StoredAlarms::read(&files)
             .map_err(NodeError::file(files.directory.path(alarms_file::FILE)))?;
         // A disputed state is not refused, because a recovery is how an operator settles a dispute.
         if let Some(Alarm::Differs(index)) = alarms.differing.get(&options.id)
-            && !network.tolerates_divergence
+            && !options.tolerates_divergence
         {
             return Err(Refusal::Diverged(*index).into());
         }
-        let record = with_client(options, network, |client| {
+        let record = with_client(options, |client| {
             let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
             Ok(offline::recover(&member, &node, ask)?)
         })?;
@@ -250,12 +246,11 @@ impl Damaged {
     pub fn permit_healing(
         &self,
         options: &Options,
-        network: &Network,
         attempts: usize,
         gives_up: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), LifecycleError> {
-        let (settings, founders) = (network.settings(options), self.founders.as_ref());
-        with_client(options, network, |client| {
+        let (settings, founders) = (options.settings(), self.founders.as_ref());
+        with_client(options, |client| {
             loop {
                 match offline::heal(&settings, attempts, founders, |it| client.ask(&it, |_| None)) {
                     Err(Refusal::NoQuorum) if !gives_up() => std::thread::sleep(PAUSE),
@@ -277,10 +272,9 @@ struct Client<'c> {
 /// Does the work on another thread, because this one may belong to an asynchronous runtime.
 fn with_client<T: Send>(
     options: &Options,
-    network: &Network,
     work: impl FnOnce(&Client) -> Result<T, LifecycleError> + Send,
 ) -> Result<T, LifecycleError> {
-    let (connector, cluster) = (network.connector(options), &options.cluster);
+    let (connector, cluster) = (options.connector(), &options.cluster);
     let named = RefCell::default();
     large_stack::run(|| work(&Client { runtime: runtime()?, connector, cluster, named }))
         .map_err(NodeError::file("thread"))?

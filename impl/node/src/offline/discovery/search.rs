@@ -10,7 +10,7 @@ use tracing::{info, warn};
 use super::error::LifecycleError;
 use super::seat_file::{self, Stored};
 use crate::decisions::lifecycle::{Newcomer, Obstacle, Seat};
-use crate::interface::options::{Network, Options};
+use crate::interface::options::Options;
 use crate::messages::inquiry::{Inquiry, Sender};
 use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening, WARNING};
 use crate::runtime::error::NodeError;
@@ -29,13 +29,9 @@ const CALLER_LIFETIME: Duration = Duration::from_secs(30);
 /// # Errors
 ///
 /// After any error it can be called again.
-pub fn find_seat(
-    options: &Options,
-    network: &Network,
-    gives_up: &dyn Fn() -> bool,
-) -> Result<Seat, LifecycleError> {
+pub fn find_seat(options: &Options, gives_up: &dyn Fn() -> bool) -> Result<Seat, LifecycleError> {
     check(options)?;
-    check_listener(options, network)?;
+    check_listener(options)?;
     let directory = directory(options)?;
     let _lock = seat_file::lock(&*directory)?;
     let id = match seat_file::open(&directory, &options.cluster, rand::random())? {
@@ -43,10 +39,10 @@ pub fn find_seat(
         Stored::Id(id) => id,
     };
     let search = Arc::new(Search {
-        newcomer: Mutex::new(Newcomer::new(Arc::new(network.settings(options)), id)),
+        newcomer: Mutex::new(Newcomer::new(Arc::new(options.settings()), id)),
         calls: Mutex::default(),
         cluster: options.cluster.clone(),
-        connector: network.connector(options),
+        connector: options.connector(),
     });
     let (port, address) = search
         .connector

@@ -81,7 +81,10 @@ impl Server {
         let mut notes = self.witness.notes();
         (notes.memory, notes.sprung) = (notes.disk, None);
         drop(notes);
-        RunningNode::start_in(&self.directory(), options(), Box::new(self.witness.clone()))
+        RunningNode::start(
+            Options { directory: Some(self.directory()), ..options() },
+            Box::new(self.witness.clone()),
+        )
     }
 
     /// Starts it, and returns when it leads and has applied its log.

@@ -2,7 +2,7 @@
 
 use raft_checker::config::Catalog;
 use raft_checker::scenario::catalog;
-use raft_checker::scenario::stepper::MOST_STEPS;
+use raft_checker::scenario::stepper::MAX_STEPS;
 
 use super::*;
 
@@ -10,7 +10,7 @@ const PAGE_OF_ADDRESS: &str = "http://127.0.0.1:3000";
 
 fn api() -> Api {
     let scenarios = catalog::all().expect("they are sound");
-    Api::new(Catalog::embedded().expect("they are sound").all_with_queries(), scenarios)
+    Api::new(Catalog::embedded().expect("they are sound").all().to_vec(), scenarios)
 }
 
 fn request<'a>(method: &'a str, path: &'a str, body: &'a [u8]) -> Request<'a> {
@@ -61,7 +61,7 @@ fn the_page_and_the_configurations_are_there() {
 #[test]
 fn the_file_of_the_user_comes_first() {
     let catalog = Catalog::embedded().expect("they are sound");
-    let mut own = catalog.all_with_queries().remove(1);
+    let mut own = catalog.all().to_vec().remove(1);
     own.about = "Mine.".to_owned();
     let mut api = api();
     api.begin_with_configuration(own);
@@ -252,7 +252,7 @@ fn actions_that_are_not_possible_are_refused() {
     let long = json!({ "propose": { "server": 1, "command": "a".repeat(65) } });
     let reason = refused(view(&election(), &json!([long])), 400);
     assert_eq!(reason, "the command of step 1 is longer than 64 bytes");
-    let timeouts = vec![json!({ "election_timeout": { "server": 1 } }); MOST_STEPS + 1];
+    let timeouts = vec![json!({ "election_timeout": { "server": 1 } }); MAX_STEPS + 1];
     let reason = refused(view(&election(), &json!(timeouts)), 400);
     assert_eq!(reason, "the run has 201 steps, but the limit is 200");
 }
@@ -281,7 +281,7 @@ fn bodies_that_are_no_request_are_refused() {
             assert_eq!((answer.status, answer.content_type), (400, "application/json"));
         }
         assert_eq!(api().answer(&request("POST", path, &[0xff, 0xfe])).status, 400);
-        let huge = vec![b' '; MOST_BYTES + 1];
+        let huge = vec![b' '; MAX_BYTES + 1];
         assert_eq!(api().answer(&request("POST", path, &huge)).status, 413);
     }
 }
