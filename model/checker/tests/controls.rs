@@ -1,8 +1,8 @@
 //! A negative control on the properties themselves: Leader Completeness without the term of
 //! commitment would report a violation in correct Raft.
 
+use raft_checker::cluster::unfolded_server::UnfoldedServer;
 use raft_checker::config::BoundedConfig;
-use raft_checker::node_properties::UnfoldedServer;
 use raft_checker::runs::replay::Replay;
 use raft_checker::search::bounded_cluster::script;
 

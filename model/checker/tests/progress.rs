@@ -6,7 +6,7 @@ use raft_checker::config::Catalog;
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::evidence::mutants::trial::Trial;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::runs::explanation::explain_clauses;
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;

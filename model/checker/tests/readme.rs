@@ -3,7 +3,7 @@
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::evidence::mutants;
-use raft_checker::node_properties::FAIRNESS;
+use raft_checker::fair_runs::FAIRNESS;
 use raft_steps::{ProgressObligation, Scale};
 use raft_view::bounds::ANY;
 use raft_view::obligations::Obligation;

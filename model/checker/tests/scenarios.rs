@@ -158,7 +158,8 @@ impl Scenario {
     /// Returns a server's log as letters: commands as they are, blank entries as `-`, snapshots
     /// unfolded.
     fn log(&self, server: u64) -> String {
-        let entries = raft_checker::node_properties::UnfoldedServer::of(self.server(server)).log;
+        let entries =
+            raft_checker::cluster::unfolded_server::UnfoldedServer::of(self.server(server)).log;
         let letter = |entry: &Entry| match &entry.payload {
             Payload::Noop => "-".to_owned(),
             Payload::Command(command) => command.to_string(),

@@ -1,7 +1,7 @@
 //! The message of a failed test.
 
 use itertools::Itertools as _;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::runs::explanation::explain_clauses;
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::lenient::{LenientRun, Violation};

@@ -8,7 +8,7 @@ use itertools::Itertools as _;
 use proptest::strategy::{Just, Strategy as _};
 use proptest::test_runner::Config;
 use raft_checker::config::BoundedConfig;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lenient::{Condition, LenientRun, Test};
 use raft_checker::runs::scope::Scope;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use itertools::Itertools as _;
 use raft_checker::check::{self, LivenessReport, Options, QueryReport, Report, Verdict};
 use raft_checker::config::{BoundedConfig, Strategy};
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_checker::query::Kind;
 use raft_checker::runs::lenient::Test;
 use raft_support::text_width::wrap;

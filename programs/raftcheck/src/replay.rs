@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{self, Query};
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;

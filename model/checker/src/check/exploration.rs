@@ -21,7 +21,7 @@ use super::task::Task;
 use crate::cluster::asked_rules::Noting;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::Server;
-use crate::node_properties::fair_runs::Outcome;
+use crate::fair_runs::Outcome;
 use crate::query::goals::{Goals, MAX_GOALS};
 use crate::query::{Kind, Query};
 use crate::search::bounded_cluster::{

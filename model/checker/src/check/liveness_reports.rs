@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::exploration::Explored;
 use super::plan::explore;
 use super::task::Task;
-use crate::node_properties::fair_runs::{Answer, FairRuns, Fairness, Outcome};
+use crate::fair_runs::{Answer, FairRuns, Fairness, Outcome};
 use crate::query::Query;
 use crate::runs::lasso::Lasso;
 use crate::search::bounded_cluster::broken_properties;

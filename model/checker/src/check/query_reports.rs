@@ -16,7 +16,7 @@ use super::task::Task;
 use crate::cluster::Cluster;
 use crate::config::trivial_queries::fixed_by_settings;
 use crate::config::{BoundedConfig, Strategy};
-use crate::node_properties::fair_runs::Answer;
+use crate::fair_runs::Answer;
 use crate::query::formula::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
 use crate::query::{Kind, Query};

@@ -12,7 +12,7 @@ use raft_view::verdict::Network;
 use super::options::Options;
 use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::config::{BoundedConfig, Strategy};
-use crate::node_properties::cancellation::Cancellation;
+use crate::fair_runs::cancellation::Cancellation;
 use crate::query::goals::Goals;
 use crate::query::liveness::Future;
 use crate::query::{Evidence, Query};

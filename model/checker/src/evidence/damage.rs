@@ -24,7 +24,7 @@ use crate::cluster::Cluster;
 use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::config::BoundedConfig;
 use crate::evidence::mutants::Mutant;
-use crate::node_properties::fair_runs::Fairness;
+use crate::fair_runs::Fairness;
 use crate::runs::replay::{Replay, ReplayError};
 use crate::search::bounded_cluster::{BoundedCluster, model_of};
 use crate::search::fair_graphs::FairGraphs;

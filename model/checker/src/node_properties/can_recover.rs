@@ -1,7 +1,7 @@
 //! **Can recover** (paper, sections 5.4.3 and 5.6): as long as a majority can talk to each other, the cluster elects a
 //! leader and makes progress.
 //!
-//! It is checked in [all fair runs](super::fair_runs) from every state, for *every* majority, with the other servers
+//! It is checked in [all fair runs](crate::fair_runs) from every state, for *every* majority, with the other servers
 //! down. The majority's servers are called *live*. They have recovered when:
 //!
 //! - one of them leads, and has no transfer or membership change in progress;
@@ -37,7 +37,7 @@ use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
 use crate::cluster::server::{Server, leadership};
-use crate::node_properties::fair_runs::{
+use crate::fair_runs::{
     Case, Deliveries, FairRuns, Fairness, Goal, Outcome, Question, Seen, Servers, Start, Turn,
     may_be_in_force,
 };

@@ -9,7 +9,7 @@
 
 use raft_view::history::History;
 
-use super::unfolded_server::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 
 /// Returns whether a server's commit index points to an entry that no leader has committed.
 pub fn broken(view: &UnfoldedServer, history: &History) -> bool {

@@ -1,5 +1,5 @@
 //! One deterministic, fault-free schedule. The properties about leader stability, leadership transfer and cut links run it
-//! forward from each state, on a copy of the servers. [`fair_runs`](super::fair_runs) searches all schedules instead.
+//! forward from each state, on a copy of the servers. [`fair_runs`](crate::fair_runs) searches all schedules instead.
 //!
 //! Messages are delivered in FIFO order. A timer fires only when the caller executes its action.
 

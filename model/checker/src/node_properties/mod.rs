@@ -18,19 +18,15 @@
 //! | membership changes | [`latest_membership`], [`one_change_at_a_time`] |
 //! | reads, and the contract of `step` | [`reads_end`], [`nothing_rejected`] |
 //! | leader stability and leadership transfer | [`undisturbed`], [`no_captive_leader`], [`transfer_ends`] |
-//! | liveness in all fair runs | [`can_recover`]; [`fair_runs`] is the search, also for queries |
+//! | liveness in all fair runs | [`can_recover`]; its search is [`crate::fair_runs`] |
 //! | liveness with cut links, within some rounds | [`recovers_on_any_graph`], [`connectivity`] |
 //! | one order of deliveries, for that and for leader stability | `fair_schedule`; `stall` shows its loops |
-//! | aborts long evaluations when a search is stopped | `cancellation` |
-//! | a server as the cluster-wide checks read it | `unfolded_server`, `viewed_server` |
 
 pub mod can_recover;
-pub(crate) mod cancellation;
 pub mod commit_is_fact;
 pub mod commit_not_stalled;
 pub mod connectivity;
 pub mod disk_is_fact;
-pub mod fair_runs;
 pub(crate) mod fair_schedule;
 pub mod honest_pre_votes;
 pub mod latest_membership;
@@ -46,11 +42,4 @@ pub mod snapshot_prefix;
 pub(crate) mod stall;
 pub mod transfer_ends;
 pub mod undisturbed;
-mod unfolded_server;
-pub(crate) mod viewed_server;
 pub mod votes_are_facts;
-
-#[doc(hidden)]
-pub use fair_runs::FAIRNESS;
-pub use unfolded_server::UnfoldedServer;
-pub(crate) use unfolded_server::unfolded;

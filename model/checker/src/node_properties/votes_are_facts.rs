@@ -14,7 +14,7 @@
 
 use raft_core::{Membership, NodeId, Term};
 
-use super::unfolded_server::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 
 /// Returns whether a candidate or a leader relies on a vote that is not on the voter's disk, or a disk has a vote for a
 /// server that has not reached that term.

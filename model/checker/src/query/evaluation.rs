@@ -15,9 +15,9 @@ use super::formula::{
 };
 use crate::cluster::place;
 use crate::cluster::server::leadership;
-use crate::node_properties::cancellation::Cancellation;
-use crate::node_properties::fair_runs::Servers;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
+use crate::fair_runs::Servers;
+use crate::fair_runs::cancellation::Cancellation;
 
 /// The number of quantifiers that an evaluation may enter before it becomes cancellable. Short evaluations always
 /// finish, so that a stopped search can still build its counterexample.

@@ -12,7 +12,7 @@ use raft_view::properties::Property;
 use super::closeness::{Closeness, closeness};
 use super::evaluation::State;
 use super::formula::{Formula, Liveness};
-use crate::node_properties::cancellation::Cancellation;
+use crate::fair_runs::cancellation::Cancellation;
 
 /// The maximum number of goals in one search. Each needs one of the 64 bits that the built-in properties leave free.
 pub const MAX_GOALS: usize = 64 - Property::ALL.len();

@@ -1,4 +1,4 @@
-//! Evaluates a [`Liveness`] property in [all fair runs](crate::node_properties::fair_runs).
+//! Evaluates a [`Liveness`] property in [all fair runs](crate::fair_runs).
 //!
 //! Along a run, an assignment of values to the variables becomes *pending* when the trigger is true for it, and stays
 //! pending until the response is true for it. The faults may end in any state. The messages in flight are then lost, and
@@ -24,12 +24,12 @@ use super::formula::{Domain, Liveness, MAX_VARIABLES, Variable};
 use super::precision::precision;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
-use crate::node_properties::cancellation::Cancellation;
-use crate::node_properties::fair_runs::{
+use crate::cluster::viewed_server::ViewedServer;
+use crate::fair_runs::cancellation::Cancellation;
+use crate::fair_runs::{
     Case, FairRuns, Fairness, Goal, Outcome, Precision, Question, Seen, Servers, Start,
     may_be_in_force,
 };
-use crate::node_properties::viewed_server::ViewedServer;
 
 /// The number of assignments between two checks for cancellation. A property with many variables has millions.
 const ASSIGNMENTS_AT_ONCE: usize = 1 << 10;

@@ -8,7 +8,7 @@
 use std::mem::discriminant;
 
 use super::formula::{Domain, Field, Formula, INDEXES, Liveness, Number, Operand, Place, Variable};
-use crate::node_properties::fair_runs::Precision;
+use crate::fair_runs::Precision;
 
 /// Beyond this margin, renumbering saves nothing.
 const MAX_MARGIN: u64 = 1 << 10;

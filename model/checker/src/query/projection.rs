@@ -12,7 +12,7 @@ use raft_core::{Entry, Index, Log, Membership, NodeId, Role, Term};
 
 use super::formula::{Field, Formula, Number, Operand, Place, Quantifier, Sequence, Status};
 use crate::cluster::server::leadership;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
 
 /// A part of a server that only some formulas read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -13,8 +13,8 @@ use super::formula::{Formula, Liveness};
 use super::goals::Goals;
 use super::liveness::{Future, Pending};
 use crate::cluster::Cluster;
-use crate::node_properties::cancellation::Cancellation;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
+use crate::fair_runs::cancellation::Cancellation;
 
 /// The states of a run: the servers and the history at the start and after each step. Each history includes the
 /// flags for served reads.

@@ -14,7 +14,7 @@ use super::parser::{CONNECTIVES, Parser};
 use super::run_states::RunStates;
 use super::vacuity::premises;
 use crate::cluster::Cluster;
-use crate::node_properties::fair_runs::{FairRuns, Fairness};
+use crate::fair_runs::{FairRuns, Fairness};
 use crate::query::text_error::Mistake;
 
 /// The kind of claim that a query makes about its predicate.

@@ -12,7 +12,7 @@ use super::formula::{
 };
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, value};
-use crate::node_properties::unfolded;
+use crate::cluster::unfolded_server::unfolded;
 
 /// Returns the premise of each implication in a formula: its text, and a closed formula that is true in the states
 /// where the premise and all enclosing premises hold.

@@ -14,7 +14,7 @@ use raft_view::protocol::Protocol;
 use super::lasso::Lasso;
 use super::lenient::{Test, Violation};
 use super::trace_file;
-use crate::node_properties::fair_runs::Fairness;
+use crate::fair_runs::Fairness;
 use crate::query::Query;
 
 /// The folder of the counterexamples, relative to the root of the repository.

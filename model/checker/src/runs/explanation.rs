@@ -12,7 +12,7 @@ use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
 use raft_view::protocol::Protocol;
 
-use crate::node_properties::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::runs::failed_clause::Rerun;
 use crate::runs::replay::{Replay, ReplayedStep};
 

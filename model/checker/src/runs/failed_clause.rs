@@ -8,11 +8,11 @@ use raft_view::properties::{Property, monotonic};
 use raft_view::protocol::Protocol;
 
 use crate::cluster::server::{Event, Observer, Server};
+use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::node_properties::stall::Stall;
 use crate::node_properties::{
-    UnfoldedServer, disk_is_fact, honest_pre_votes, no_captive_leader, one_change_at_a_time,
-    promise_is_durable, reads_end, recovers_on_any_graph, snapshot_prefix, transfer_ends,
-    undisturbed, votes_are_facts,
+    disk_is_fact, honest_pre_votes, no_captive_leader, one_change_at_a_time, promise_is_durable,
+    reads_end, recovers_on_any_graph, snapshot_prefix, transfer_ends, undisturbed, votes_are_facts,
 };
 use crate::runs::replay::Replay;
 

@@ -13,13 +13,13 @@ use raft_view::run::Run;
 use super::replay::Replay;
 use super::trace_file;
 use crate::cluster::Cluster;
-use crate::node_properties::can_recover::{self, Recovery};
-use crate::node_properties::cancellation::Cancellation;
-pub use crate::node_properties::fair_runs::LassoError;
-use crate::node_properties::fair_runs::{
+pub use crate::fair_runs::LassoError;
+use crate::fair_runs::cancellation::Cancellation;
+use crate::fair_runs::{
     Case, Deliveries, FairRuns, Fairness, Goal, Outcome, Question, Servers, Start, Validated,
     validate,
 };
+use crate::node_properties::can_recover::{self, Recovery};
 use crate::query::Query;
 use crate::query::formula::Liveness;
 use crate::query::liveness::Pending;

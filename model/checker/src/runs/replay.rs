@@ -12,9 +12,10 @@ use raft_view::run::{self, Departure, Fate, Run};
 use raft_view::{View, Viewed as _, checks};
 
 use crate::cluster::asked_rules::{Answer, Listening};
+use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::cluster::{Cluster, Impossible};
 use crate::node_properties::property_checks::check_stability;
-use crate::node_properties::{UnfoldedServer, can_recover, recovers_on_any_graph};
+use crate::node_properties::{can_recover, recovers_on_any_graph};
 
 /// A replayed run.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use raft_core::{Entry, NodeId, Term, quorum};
 use raft_trace::DiskMode;
 
 use super::file::Scenario;
-use crate::node_properties::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 
 /// Returns an explanation if the scenario's initial state is found to be unreachable in Raft.
 pub(super) fn impossible_start(scenario: &Scenario) -> Option<String> {

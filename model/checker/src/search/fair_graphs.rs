@@ -6,9 +6,9 @@ use std::sync::Arc;
 use raft_explore::Findings;
 
 use crate::config::BoundedConfig;
+use crate::fair_runs::cancellation::Cancellation;
+use crate::fair_runs::{FairRuns, Fairness, Outcome};
 use crate::node_properties::can_recover::KnownRecoveries;
-use crate::node_properties::cancellation::Cancellation;
-use crate::node_properties::fair_runs::{FairRuns, Fairness, Outcome};
 use crate::query::Query;
 use crate::query::formula::Liveness;
 

@@ -8,7 +8,7 @@ use raft_checker::check::{Options, Verdict, check};
 use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
-use raft_checker::node_properties::fair_runs::{Answer, Deliveries, Fairness};
+use raft_checker::fair_runs::{Answer, Deliveries, Fairness};
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lasso::Lasso;
 use raft_core::Paper;

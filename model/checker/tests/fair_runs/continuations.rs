@@ -1,7 +1,7 @@
 //! The runs after the faults end, unfolded up to a horizon. A set of servers is a bit mask of their positions.
 
 use raft_checker::cluster::server::Server;
-use raft_checker::node_properties::fair_runs::Deliveries;
+use raft_checker::fair_runs::Deliveries;
 use raft_core::{NodeId, Term};
 use raft_trace::Action;
 

@@ -7,7 +7,7 @@ use raft_checker::check::{LivenessReport, check};
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants::{self, Mutant};
-use raft_checker::node_properties::fair_runs::{Answer, Fairness};
+use raft_checker::fair_runs::{Answer, Fairness};
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::Counterexample;
 use raft_checker::runs::lasso::{Lasso, LassoError};

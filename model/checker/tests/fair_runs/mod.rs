@@ -15,7 +15,7 @@ mod steps;
 
 use raft_checker::check::Options;
 use raft_checker::config::Strategy;
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 
 use cases::{Case, Judged, balanced, usual};
 use oracle::ANSWERS;

@@ -3,7 +3,7 @@
 use itertools::Itertools as _;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::BoundedConfig;
-use raft_checker::node_properties::fair_runs::{Answer, Fairness};
+use raft_checker::fair_runs::{Answer, Fairness};
 use raft_view::protocol::SharedProtocol;
 
 use super::continuations::{Continuations, Edge, Live};

@@ -1,7 +1,7 @@
 //! Liveness properties of the user.
 
 use raft_checker::check::{QueryReport, Verdict};
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_checker::query::Kind::Liveness;
 use raft_checker::query::Query;
 use raft_checker::runs::corpus::Counterexample;

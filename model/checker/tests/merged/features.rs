@@ -4,7 +4,7 @@
 use std::sync::Mutex;
 
 use itertools::Itertools as _;
-use raft_checker::node_properties::UnfoldedServer;
+use raft_checker::cluster::unfolded_server::UnfoldedServer;
 use raft_checker::search::bounded_cluster::{BoundedCluster, broken_properties};
 use raft_checker::search::merged::{Detail, RaftPartition};
 use raft_explore::merged::{Cell, Partition as _};

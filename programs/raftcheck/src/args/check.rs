@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use clap::ValueEnum;
 use raft_checker::config::Strategy;
-use raft_checker::node_properties::fair_runs::{Deliveries, Fairness};
+use raft_checker::fair_runs::{Deliveries, Fairness};
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
 use raft_trace::{ApplyMode, DiskMode};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Output;
 
 use raft_checker::config::BoundedConfig;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lasso::Lasso;
 use raft_core::Paper;

@@ -15,7 +15,7 @@ use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Strategy, Tier};
 use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_cli::file::Destination;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use raft_checker::check::Report;
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use raft_checker::evidence::mutants;
-use raft_checker::node_properties::fair_runs::Fairness;
+use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::corpus::{self, Counterexample, EXTENSION, FOLDER, Recurrence};
 use raft_checker::runs::lasso::Lasso;

@@ -5,7 +5,7 @@
 //! `can-recover`.
 
 use raft_checker::check::LivenessReport;
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_checker::runs::lasso::Lasso;
 use raft_cli::output::Output;
 use raft_core::Payload;

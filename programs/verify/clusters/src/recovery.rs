@@ -2,7 +2,7 @@
 
 use itertools::Itertools as _;
 use raft_checker::check::LivenessReport;
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_checker::runs::corpus::EXTENSION;
 use raft_cli::file::FileError;
 use raft_cli::output::Output;

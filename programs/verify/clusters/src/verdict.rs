@@ -8,7 +8,7 @@ use itertools::Itertools as _;
 use raft_checker::check::{LivenessReport, MergedReport, QueryReport, Report};
 use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::evidence::baseline::Changes;
-use raft_checker::node_properties::fair_runs::Answer;
+use raft_checker::fair_runs::Answer;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;

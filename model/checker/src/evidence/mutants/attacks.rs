@@ -8,7 +8,7 @@ use raft_view::properties::Property;
 use raft_view::snapshot_data::encode;
 
 use super::{Change, Moment, Mutant, Origin, Outcome};
-use crate::node_properties::unfolded;
+use crate::cluster::unfolded_server::unfolded;
 
 fn attack(id: &str, wrong: &'static str) -> Mutant {
     Mutant::new(Origin::Attack, id, "", wrong)

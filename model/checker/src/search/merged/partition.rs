@@ -15,7 +15,7 @@ use crate::cluster::budget::Used;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::place;
 use crate::cluster::server::leadership;
-use crate::node_properties::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::query::projection::{Parts, Projection};
 use crate::search::bounded_cluster::{BoundedCluster, ViewedServer};
 

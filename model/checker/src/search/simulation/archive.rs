@@ -8,7 +8,7 @@ use fastrand::Rng;
 
 use super::walk::Walk;
 use crate::cluster::fingerprint::fingerprint;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
 
 /// The size of the tournament: how many random states are compared to choose a rarely visited one.
 const TOURNAMENT: usize = 4;

@@ -13,7 +13,7 @@ use raft_view::history::History;
 use crate::cluster::budget::Used;
 use crate::cluster::place;
 use crate::cluster::server::Server;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
 use crate::query::closeness::Closeness;
 use crate::query::evaluation::State;
 use crate::runs::choice::Kinds;

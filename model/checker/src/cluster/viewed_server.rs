@@ -10,7 +10,7 @@ use std::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::server::Server;
-use crate::node_properties::UnfoldedServer;
+use crate::cluster::unfolded_server::UnfoldedServer;
 
 /// A [`Server`] with its [`UnfoldedServer`] cached, so that snapshots are not decoded again for every property check.
 ///

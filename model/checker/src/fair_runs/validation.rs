@@ -11,8 +11,8 @@ use super::goal::{Question, Seen, Turn, at_start, local_work};
 use super::normal_form::{Changes, Idle};
 use super::tables::Timer;
 use crate::cluster::server::Server;
+use crate::cluster::viewed_server::ViewedServer;
 use crate::cluster::{Cluster, place};
-use crate::node_properties::viewed_server::ViewedServer;
 
 /// The reason why a trace is not a counterexample to a liveness property. Steps are counted from 1.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
-use crate::node_properties::unfolded_server::unfolded;
+use crate::cluster::unfolded_server::unfolded;
 
 /// The fairness assumption of every liveness property. `scheduler.rs` generates exactly the runs that satisfy it.
 pub const FAIRNESS: &str = "Fairness: once the faults end, a majority stays up. Messages, writes and applies finish before \

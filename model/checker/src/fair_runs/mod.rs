@@ -24,7 +24,9 @@
 //! | `search` | the entry point, and its limits |
 //! | `continuation` | turns a component into a run |
 //! | `validation` | tests that a run is a fair lasso, without the graph |
+//! | `cancellation` | aborts this search, and the evaluation of queries, when a check is stopped |
 
+pub(crate) mod cancellation;
 mod components;
 mod continuation;
 mod fairness;

@@ -4,13 +4,13 @@ use std::fmt;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::cancellation::Cancellation;
 use super::components::{Components, Outcome};
 use super::continuation::{Continuation, continuation};
 use super::fairness::{Deliveries, Fairness, Servers};
 use super::goal::{Case, Question, Start};
 use super::scheduler::Scheduler;
 use crate::cluster::rename::Renaming;
-use crate::node_properties::cancellation::Cancellation;
 
 /// The most states that a graph holds, at about 70 bytes each. A full graph is cleared, so this limits only the states
 /// that can be reached from a single start.

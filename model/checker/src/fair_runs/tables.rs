@@ -14,7 +14,7 @@ use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
 
 /// What a goal remembers beside the servers: the history that it reads, and the values of its variables.
 #[derive(Clone, PartialEq, Eq, Hash)]

@@ -7,7 +7,7 @@ use raft_view::protocol::Protocol;
 use super::fairness::Servers;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::{Event, Observer, Reaction, Server};
-use crate::node_properties::viewed_server::ViewedServer;
+use crate::cluster::viewed_server::ViewedServer;
 
 /// The condition that a liveness property waits for. A query reads states, and `can-recover` acts as a client.
 pub(crate) trait Goal {
