@@ -1,27 +1,30 @@
-//! Tarjan's algorithm for strongly connected components, without recursion, on a graph that is built as it is searched.
-//! It knows nothing of Raft. Every node keeps its [`Outcome`], so a later search stops at the nodes of earlier ones.
+//! An iterative version of Tarjan's algorithm for strongly connected components, on a graph that is built on the fly.
+//! It is independent of Raft. The [`Outcome`] of every node is memoized, so a later search stops at nodes that an
+//! earlier search has finished.
 
 use std::ops::{BitOr, BitOrAssign};
 
 use rustc_hash::FxHashMap;
 
-/// What can be reached from a node without passing the goal, as a set of flags.
+/// A set of flags that describes the parts of the graph that a node can reach without passing through the goal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Outcome(pub(super) u8);
 
 impl Outcome {
     /// Every fair run reaches the goal.
     pub(crate) const REACHED: Outcome = Outcome(0);
-    /// A fair cycle that has a way out.
+    /// A fair cycle is reachable, but its component has an exit.
     pub(crate) const LOOP: Outcome = Outcome(1);
-    /// A node from which the goal is unreachable, or that violates the property by itself. Other flags may be missing.
+    /// A node is reachable that cannot reach the goal, or that violates the property by itself. The search ends at the
+    /// first such node, so the other flags may be incomplete.
     pub(crate) const STUCK: Outcome = Outcome(2);
-    /// A part of the graph that is not finite, or a cycle of deliveries that has a way out and may be unfair.
+    /// The result is undecided, because a reachable part of the graph is infinite, or has a cycle of deliveries that
+    /// has an exit and may be unfair.
     pub(crate) const UNBOUNDED: Outcome = Outcome(4);
     /// The search gave up, because the graph is too large or because it was cancelled.
     pub(crate) const ABORTED: Outcome = Outcome(8);
 
-    /// Returns whether it has one of these flags.
+    /// Returns whether any of `flags` is set.
     pub(crate) fn has(self, flags: Outcome) -> bool {
         self.0 & flags.0 != 0
     }
@@ -30,7 +33,8 @@ impl Outcome {
         self.has(Outcome::UNBOUNDED | Outcome::ABORTED)
     }
 
-    /// Returns whether it violates a property that demands every fair run, or only probability 1.
+    /// Returns whether this outcome violates the property. A fair cycle with an exit is a violation only if the
+    /// property must hold in every fair run, and not just with probability 1.
     pub(crate) fn violates(self, demands_every_run: bool) -> bool {
         self.has(Outcome::STUCK) || demands_every_run && self.has(Outcome::LOOP)
     }
@@ -52,12 +56,12 @@ impl BitOrAssign for Outcome {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EdgeKind {
-    /// A delivery, a write or an apply. A cycle of these is a livelock.
+    /// A delivery, a write or an apply. A cycle of only such edges is a livelock.
     Work,
     /// A timeout, a client's request, or bookkeeping.
     Time,
-    /// Every timer has had its turn since the last edge of this kind. So a cycle with such an edge is fair, like an
-    /// accepting cycle of a Büchi automaton.
+    /// Ends a period, when every election timer has fired, been reset or been inactive since the previous accepting
+    /// edge. So a cycle that contains such an edge is fair, like an accepting cycle of a Büchi automaton.
     Accepting,
 }
 
@@ -65,7 +69,7 @@ pub(super) enum EdgeKind {
 pub(super) struct Edge {
     pub(super) to: u32,
     pub(super) kind: EdgeKind,
-    /// The number of the action, or `None` for bookkeeping.
+    /// The id of the action, or `None` for an edge that only updates the scheduler's own state.
     pub(super) action: Option<u32>,
 }
 
@@ -75,15 +79,16 @@ pub(super) struct Component {
     pub(super) has_exit: bool,
 }
 
-/// The mark of a node that no search has visited. An open node has its position on the stack plus 1.
+/// The mark of an unvisited node. The mark of an *open* node, which is on Tarjan's stack, is its stack position plus 1.
 const NEW: u32 = 0;
-/// The bit in the mark of a node whose component is complete. The low bits are its outcome.
+/// This bit is set in the mark of a node whose component is complete. The low bits of that mark hold the node's
+/// [`Outcome`].
 const CLOSED: u32 = 1 << 31;
 
-/// A node whose edges are being followed.
+/// A frame of the depth-first search: a node whose edges are being explored.
 struct Frame {
     position: u32,
-    /// The lowest position of an open node that it is known to reach.
+    /// Tarjan's lowlink: the lowest stack position of an open node that this node is known to reach.
     low: u32,
     first_edge: usize,
     next_edge: usize,
@@ -97,17 +102,18 @@ pub(super) struct Components {
     marks: Vec<u32>,
     /// The components that counterexamples are built from.
     pub(super) found: Vec<Component>,
-    /// The visited nodes whose component is not complete.
+    /// Tarjan's stack: the visited nodes whose component is not complete yet.
     open: Vec<u32>,
     frames: Vec<Frame>,
     /// The edges of the nodes in `frames`.
     edges: Vec<Edge>,
-    /// The edges between open nodes, with the positions of their ends.
+    /// The edges between open nodes, as (stack position of the source, stack position of the target, kind).
     inner_edges: Vec<(u32, u32, EdgeKind)>,
 }
 
 impl Components {
-    /// Returns the outcome of a node. `expand` appends the edges of a node, or returns its outcome if it has none.
+    /// Returns the outcome of the node `start`. The callback `expand` appends the outgoing edges of a node, or returns
+    /// the node's outcome if it is terminal.
     pub(super) fn outcome(
         &mut self,
         start: u32,
@@ -125,7 +131,7 @@ impl Components {
             }
             let Some(frame) = self.frames.last_mut() else { return closed(self.mark(start)) };
             if frame.outcome.has(Outcome::STUCK) {
-                // Every open node reaches this node.
+                // Every node on the stack can reach the current node, so all of them have the outcome `STUCK` too.
                 return self.unwind(CLOSED | u32::from(Outcome::STUCK.0), Outcome::STUCK);
             }
             let Some(edge) = self.edges.get(frame.next_edge) else {
@@ -133,7 +139,7 @@ impl Components {
                 continue;
             };
             match self.marks.get(edge.to as usize).copied().unwrap_or(NEW) {
-                // The edge is followed again when its end has been visited.
+                // Do not advance `next_edge`: this edge is examined again after its target has been visited.
                 NEW => next = Some(edge.to),
                 mark if mark & CLOSED != 0 => {
                     frame.outcome |= closed(mark);
@@ -187,7 +193,8 @@ impl Components {
         });
     }
 
-    /// Leaves the node whose edges have all been followed, and closes its component if it is the root.
+    /// Pops the frame of a node whose edges have all been explored. If that node is the root of a component, completes
+    /// the component.
     fn leave(&mut self) {
         let Some(frame) = self.frames.pop() else { return };
         self.edges.truncate(frame.first_edge);
@@ -235,7 +242,7 @@ fn closed(mark: u32) -> Outcome {
     Outcome(mark.to_le_bytes()[0])
 }
 
-/// Returns whether the edges of work contain a cycle, by Kahn's algorithm.
+/// Returns whether the [`EdgeKind::Work`] edges contain a cycle, using Kahn's topological sort.
 fn has_livelock(edges: &[(u32, u32, EdgeKind)]) -> bool {
     let mut nodes: FxHashMap<u32, (usize, Vec<u32>)> = FxHashMap::default();
     for (from, to, _) in edges.iter().filter(|(_, _, kind)| *kind == EdgeKind::Work) {

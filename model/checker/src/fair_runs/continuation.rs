@@ -1,5 +1,5 @@
-//! Builds a counterexample: finds a short path into a component and a fair cycle within it, and then executes both on
-//! the real servers, whose terms and indexes are not renumbered.
+//! Builds a counterexample: finds a short path to a violating component, and a fair cycle within that component. Then
+//! it executes both on the real servers, whose terms and indexes are not renumbered.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,8 @@ use super::scheduler::{Phase, Scheduler};
 use crate::cluster::place;
 use crate::cluster::server::Server;
 
-/// The number of passes of the loop to try. The real gaps between terms may need more than one pass to become wide.
+/// The maximum number of loop iterations in a counterexample. The real gaps between terms may need several iterations
+/// to grow wide enough that the normal form repeats.
 const MAX_PASSES: usize = 4;
 
 /// The steps after the faults end.
@@ -25,11 +26,11 @@ pub(crate) struct Continuation {
     pub(crate) can_leave: bool,
 }
 
-/// An edge with the state that it leaves.
+/// An edge, preceded by its source state.
 type Move = (u32, Edge);
 
-/// Returns the runs from the state `first` into the nearest component that was found, with one to [`MAX_PASSES`] passes
-/// of its loop. Components without an exit come first.
+/// Returns the lassos from the state `first` to the nearest violating component, with one to [`MAX_PASSES`] iterations
+/// of the loop. Components without an exit are preferred.
 pub(super) fn continuation(
     question: Question<'_>,
     start: Start<'_>,
@@ -40,7 +41,8 @@ pub(super) fn continuation(
 ) -> Option<Vec<Continuation>> {
     let can_leave = components.found.iter().all(|it| it.has_exit);
     let found = components.found.iter().filter(|it| it.has_exit == can_leave);
-    // A loop begins in normal form, unless it is a livelock.
+    // Enter each component at a state in normal form, so that the loop starts there. A livelock has no such state, and
+    // may be entered anywhere.
     let mut entries = FxHashMap::default();
     for component in found {
         let is_normal = |node: &&u32| scheduler.states[**node].clock.phase == Phase::Election;
@@ -80,13 +82,14 @@ pub(super) fn continuation(
 
 struct Paths<'a> {
     question: Question<'a>,
-    /// Whether to give up. It is asked for each state.
+    /// Returns whether to abort the path search. It is called once per state.
     is_cancelled: &'a dyn Fn() -> bool,
     scheduler: &'a mut Scheduler,
 }
 
 impl Paths<'_> {
-    /// Returns a shortest path through permitted states whose last edge is wanted.
+    /// Returns a shortest path that visits only states accepted by `permits`, and ends with an edge accepted by
+    /// `is_wanted`.
     fn shortest(
         &mut self,
         from: u32,
@@ -113,8 +116,9 @@ impl Paths<'_> {
         None
     }
 
-    /// Returns a fair cycle from `entry` through a component: with an accepting edge, or else a livelock that delivers
-    /// every message and gives every busy server a step. Returns `None` if the component is a state without edges.
+    /// Returns a fair cycle through `entry` within a component. The cycle contains an accepting edge if possible.
+    /// Otherwise it is a livelock that delivers every message, and gives a step to every server with pending work.
+    /// Returns `None` if the component is a single state without edges.
     fn cycle(&mut self, entry: u32, component: &FxHashSet<u32>) -> Option<Vec<Move>> {
         let inside = |state| component.contains(&state);
         let end = |path: &[Move]| path.last().map_or(entry, |(_, edge)| edge.to);
@@ -141,19 +145,19 @@ impl Paths<'_> {
     }
 }
 
-/// The real servers, in lockstep with a path of the graph.
+/// Replays a path of the graph on the real servers, whose terms and indexes are not renumbered.
 struct RealRun<'a> {
     question: Question<'a>,
     scheduler: &'a mut Scheduler,
     case: &'a Case,
     servers: Vec<Server>,
-    /// The messages in flight, each with the number of its delivery in the graph.
+    /// The real messages in flight, each with the id of the corresponding `Deliver` action in the graph.
     in_flight: Vec<(u32, Envelope)>,
     actions: Vec<Action>,
 }
 
 impl<'a> RealRun<'a> {
-    /// Crashes the servers that stay down, and loses the messages to them.
+    /// Starts the run: crashes the servers that stay down, and drops the messages addressed to them.
     fn new(
         question: Question<'a>,
         scheduler: &'a mut Scheduler,
@@ -186,7 +190,7 @@ impl<'a> RealRun<'a> {
         }
     }
 
-    /// Takes the steps of a path. Returns `None` if the real servers cannot.
+    /// Executes the steps of a path on the real servers. Returns `None` if their behaviour diverges from the path.
     fn follow(&mut self, path: &[Move]) -> Option<()> {
         for (state, action) in path.iter().filter_map(|(state, edge)| Some((*state, edge.action?)))
         {

@@ -27,9 +27,10 @@ pub struct Fairness {
     pub deliveries: Deliveries,
     /// Whether every server restarts when the faults end. Otherwise a minority may stay down.
     pub all_up: bool,
-    /// Whether `can-recover` must hold in every fair run also after a membership change.
+    /// Whether `can-recover` must hold in every fair run even after a membership change. Otherwise probability 1 is
+    /// enough in that case.
     pub every_run: bool,
-    /// Whether a liveness query may hold only with probability 1. Otherwise it must hold in every fair run.
+    /// Whether it is enough for a liveness query to hold with probability 1. Otherwise it must hold in every fair run.
     #[serde(rename = "probability-1")]
     pub probability_1: bool,
 }
@@ -42,8 +43,8 @@ pub enum Deliveries {
     /// Every order of deliveries, writes and applies.
     #[default]
     Any,
-    /// All messages in flight arrive, in any order, before the messages that they cause. Unlike first-in, first-out,
-    /// this treats all servers alike, so no verdict depends on their names.
+    /// All messages in flight arrive, in any order, before any message sent in response to them. Unlike FIFO delivery,
+    /// this is symmetric in the servers, so no verdict depends on server ids.
     Rounds,
 }
 
@@ -57,7 +58,7 @@ pub enum Answer {
     /// A fair loop never reaches the goal, but random timers leave every such loop with probability 1.
     #[serde(rename = "probability-1")]
     ProbabilityOne,
-    /// The goal is unreachable from some state, or a fair loop exists although every fair run is demanded.
+    /// The goal is unreachable from some state, or a fair loop avoids a goal that must be reached in every fair run.
     Violated,
     /// The search could not decide.
     Undecided,
@@ -76,8 +77,8 @@ impl Answer {
 }
 
 impl Fairness {
-    /// Returns the settings for judging a single run, which has to be quick: every order of deliveries for up to three
-    /// servers, and rounds for more.
+    /// Returns the settings for checking a single run, which has to be fast: every delivery order for up to three
+    /// servers, and delivery in rounds for larger clusters.
     pub(crate) fn for_one_run(settings: &Settings) -> Fairness {
         let deliveries = if settings.servers <= 3 { Deliveries::Any } else { Deliveries::Rounds };
         Fairness { deliveries, ..Fairness::default() }
@@ -88,7 +89,7 @@ impl Fairness {
         self.every_run || !self.probability_1
     }
 
-    /// States the assumption under these settings, in whole sentences.
+    /// Describes the fairness assumption under these settings, in full sentences for the user.
     pub fn assumption(self) -> String {
         let deliveries = match self.deliveries {
             Deliveries::Any => "Messages arrive in any order.",
@@ -106,7 +107,8 @@ impl Fairness {
         format!("{FAIRNESS} {deliveries} {minority}{request}")
     }
 
-    /// Returns the sets of servers that may be the live ones when the faults end, smallest first.
+    /// Returns every set of servers that may stay up after the faults end, smallest first. Each set contains a majority
+    /// of every membership in `in_force`.
     pub(crate) fn live_sets(self, servers: usize, in_force: &[Arc<Membership>]) -> Vec<Servers> {
         let all = Servers::first(servers);
         let mut sets: Vec<Servers> = (1..=all.0).map(Servers).collect();
@@ -116,9 +118,9 @@ impl Fairness {
     }
 }
 
-/// Returns the latest committed configuration, and every later configuration in a log, on a disk or in a message in
-/// flight. Messages count because a leader sends an entry before it is durable, so after a crash the entry may exist
-/// only in a message.
+/// Returns the memberships that may be in force: the latest committed membership, and every later membership in a log,
+/// on a disk or in a message in flight. Messages count because a leader sends an entry before it is durable, so after a
+/// crash the entry may exist only in a message.
 pub(crate) fn may_be_in_force(
     servers: &[&Server],
     in_flight: &[&Envelope],
@@ -136,7 +138,7 @@ pub(crate) fn may_be_in_force(
         all.extend(unfolded(log).iter().skip(known).filter_map(Entry::membership).cloned());
     }
     for Envelope { to, message, .. } in in_flight {
-        // A receiver rejects the requests of earlier terms.
+        // Skip requests from a term below the receiver's, because the receiver would reject them.
         if let Message::AppendEntries(request) = message
             && servers.get(place(*to)).is_some_and(|it| request.term >= it.current_term())
         {
@@ -148,7 +150,7 @@ pub(crate) fn may_be_in_force(
     all
 }
 
-/// A set of servers, as a bit for each position in the cluster.
+/// A set of servers, as a bit mask indexed by position in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Servers(u8);
 

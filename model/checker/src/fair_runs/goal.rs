@@ -9,19 +9,22 @@ use crate::cluster::rename::Renaming;
 use crate::cluster::server::{Event, Observer, Reaction, Server};
 use crate::cluster::viewed_server::ViewedServer;
 
-/// The condition that a liveness property waits for. A query reads states, and `can-recover` acts as a client.
+/// The condition that a liveness property waits for. The goal of a query only inspects states. The goal of
+/// `can-recover` also sends requests, like a client.
 pub(crate) trait Goal {
     /// Returns whether the goal is reached. It is called in every state.
     fn is_reached(&self, _: &Seen<'_>) -> bool {
         false
     }
 
-    /// Decides what happens once in each period, when the heartbeats and all that they caused have arrived.
+    /// Chooses the goal's action for this period. It is called once per period, after the heartbeats and all the
+    /// messages that they trigger have been delivered.
     fn after_heartbeats(&self, _: &Seen<'_>) -> Turn {
         Turn::Wait(Servers::NONE)
     }
 
-    /// Returns the milestones that a step reaches, as bits. The goal sees their union over the run so far.
+    /// Returns a bit mask of the milestones that a step reaches. Milestones are events that the goal defines and wants
+    /// to remember. The search accumulates them over the run in [`Seen::milestones`].
     fn milestones(&self, _: &Action, _before: &Server, _after: &Server, _: &[Fact]) -> u8 {
         0
     }
@@ -31,18 +34,18 @@ pub(crate) trait Goal {
         false
     }
 
-    /// Records facts in a history, and returns the part of it that the goal reads. The rest would only distinguish
-    /// states that behave alike.
+    /// Records facts in a history, and returns only the part of the history that the goal reads. Keeping the rest would
+    /// split equivalent states, and enlarge the graph.
     fn history_after(&self, _: &History, _: &[Fact]) -> History {
         History::default()
     }
 
-    /// Returns how exactly the goal can observe terms and indexes, with these values of its variables.
+    /// Returns how precisely the goal can observe terms and indexes, given the values of its quantified variables.
     fn precision(&self, _bindings: &[usize]) -> Precision {
         Precision::default()
     }
 
-    /// Renames the servers among the values of its variables.
+    /// Applies a renaming to the variable bindings that denote servers.
     fn renamed(&self, bindings: &[usize], _: &Renaming) -> Vec<usize> {
         bindings.to_vec()
     }
@@ -50,7 +53,8 @@ pub(crate) trait Goal {
 
 /// A state of a fair run, as a goal sees it.
 pub(crate) struct Seen<'a> {
-    /// All servers, n1 first. A server that is not live has an empty disk, so that its real disk does not matter.
+    /// All servers, n1 first. A server that stays down is given an empty disk, so that states which differ only in that
+    /// disk are equal.
     pub(crate) servers: &'a [&'a ViewedServer],
     pub(crate) live: Servers,
     pub(crate) history: &'a History,
@@ -63,19 +67,22 @@ pub(crate) enum Turn {
     Reached,
     /// A client sends this request.
     Request(Action),
-    /// Nothing happens. It is a needless election if one of these servers can time out in this period.
+    /// The goal sends no request. If one of these servers can time out in this period, that is a needless election,
+    /// which violates the property.
     Wait(Servers),
 }
 
-/// How exactly a goal can observe terms and indexes. The normal form of a state preserves that much.
+/// How precisely a goal can observe terms and indexes. The normal form of a state preserves everything that is
+/// observable at this precision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Precision {
-    /// The highest term or index whose value matters.
+    /// Terms and indexes up to this value are never renumbered, because the goal may depend on their exact values.
     pub(crate) fixed: u64,
-    /// The smallest distance between two terms that the goal cannot tell from a larger distance. `None` if it compares
-    /// terms with other numbers.
+    /// The goal cannot distinguish a gap of this size between two terms from any larger gap. `None` if the goal
+    /// compares terms with other kinds of numbers, so that terms must not be renumbered.
     pub(crate) term_margin: Option<u64>,
-    /// The same for indexes. `None` if the goal could notice a missing entry in another way.
+    /// The goal cannot distinguish a gap of this size between two log indexes from any larger gap. `None` if the goal
+    /// could notice a removed entry in some other way, so that no entry may be removed.
     pub(crate) index_margin: Option<u64>,
 }
 
@@ -86,7 +93,7 @@ impl Default for Precision {
     }
 }
 
-/// A goal, and the code that the servers run.
+/// The problem that a search decides: a goal, and the settings and protocol that the servers run.
 #[derive(Clone, Copy)]
 pub(crate) struct Question<'a> {
     pub(crate) settings: &'a Settings,
@@ -98,12 +105,12 @@ pub(crate) struct Question<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Start<'a> {
     pub(crate) servers: &'a [&'a Server],
-    /// The messages that still arrive.
+    /// The messages in flight that will still be delivered.
     pub(crate) in_flight: &'a [&'a Envelope],
     pub(crate) history: &'a History,
 }
 
-/// One way to go on from a [`Start`]: the servers that stay up, and the values of the goal's variables.
+/// One case to check from a [`Start`]: a choice of the servers that stay up, and of values for the goal's variables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) live: Servers,
@@ -137,8 +144,8 @@ impl Question<'_> {
     }
 }
 
-/// Returns a server as a fair run starts with it: without the vote that only safety properties read, and without any
-/// state if it stays down.
+/// Returns a server's state at the start of a fair run. `released_vote` is cleared, because only safety properties read
+/// it. A server that stays down loses all of its state.
 pub(super) fn at_start(server: &Server, is_live: bool) -> Server {
     if is_live {
         return Server { released_vote: None, ..server.clone() };
@@ -147,7 +154,8 @@ pub(super) fn at_start(server: &Server, is_live: bool) -> Server {
     Server { id: server.id, disk, state_machine, process: None, released_vote: None }
 }
 
-/// Returns the actions with which a server can continue its pending writes, applies and snapshot.
+/// Returns the enabled actions that advance a server's pending work: syncing writes, applying entries and finishing a
+/// snapshot.
 pub(super) fn local_work(server: &Server) -> Vec<Action> {
     let (Some(process), server) = (&server.process, server.id) else { return Vec::new() };
     let syncs = (1..=process.writes.len()).map(|writes| Action::Sync { server, writes });

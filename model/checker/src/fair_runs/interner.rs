@@ -1,4 +1,5 @@
-//! Numbers values in the order of their first appearance, so that a state of the graph is a few integers.
+//! Interns values: assigns consecutive ids in order of first appearance, so that a state of the graph consists of only
+//! a few integers.
 
 use std::borrow::Borrow;
 use std::hash::{BuildHasher as _, Hash};
@@ -11,9 +12,11 @@ use rustc_hash::FxBuildHasher;
 const CHUNK: usize = 1 << 16;
 
 pub(super) struct Interner<T> {
-    /// Chunks of [`CHUNK`] values. One vector would take twice its memory while it grows, and overshoot a limit.
+    /// The values, in chunks of [`CHUNK`]. A single vector would temporarily need twice its memory when it reallocates,
+    /// and could exceed a memory limit.
     values: Vec<Vec<T>>,
-    /// Each number with 32 bits of its value's hash, so that the table can grow without reading the values.
+    /// Pairs of an id and 32 bits of its value's hash. Storing the hash lets the table grow without rehashing the
+    /// values.
     ids: HashTable<(u32, u32)>,
 }
 
@@ -24,14 +27,14 @@ impl<T> Default for Interner<T> {
 }
 
 impl<T> Interner<T> {
-    /// Returns the number of the value that equals `key`. If there is none yet, `make` creates it.
+    /// Returns the id of the value that equals `key`. If no such value is interned yet, `make` creates it.
     pub(super) fn intern<K: Eq + Hash + ?Sized>(&mut self, key: &K, make: impl FnOnce() -> T) -> u32
     where
         T: Borrow<K>,
     {
         let Interner { values, ids } = self;
         let hash = (FxBuildHasher.hash_one(key) >> 32) as u32;
-        // The table uses both the lowest and the highest bits.
+        // The hash table uses both the lowest and the highest bits of a 64-bit hash, so fill both halves.
         let spread = |hash: u32| u64::from(hash) << 32 | u64::from(hash);
         let is_key = |&(id, other): &(u32, u32)| {
             other == hash && values[id as usize / CHUNK][id as usize % CHUNK].borrow() == key
@@ -49,7 +52,7 @@ impl<T> Interner<T> {
         }
     }
 
-    /// Returns the number of a value, and copies the value if it is new.
+    /// Returns the id of a value, and stores a clone of the value if it is new.
     pub(super) fn id(&mut self, value: &T) -> u32
     where
         T: Clone + Eq + Hash,

@@ -4,26 +4,28 @@
 //! which ends wherever the goal of the property is reached. The strongly connected components of that graph give the
 //! [`Answer`]:
 //!
-//! | what can be reached without the goal | answer |
+//! | reachable without passing through the goal | answer |
 //! | --- | --- |
-//! | a component with no way out | violated: the goal is unreachable from there |
-//! | otherwise, a component with a fair cycle | probability 1: random timers take a way out sooner or later |
-//! | neither | every fair run |
+//! | a component with no outgoing edge | violated: the goal is unreachable from there |
+//! | otherwise, a component with a fair cycle | probability 1: random timers eventually leave the cycle |
+//! | neither | the goal is reached in every fair run |
 //!
-//! The graph is built on demand, and remembers the result for each of its states. So an exhaustive search can ask about
-//! every state that it visits, and pays for each continuation once.
+//! The graph is built on demand, and the result for each of its states is memoized. So an exhaustive search can query
+//! every state that it visits, and each continuation is still explored only once.
+//!
+//! A server is *live* if it stays up after the faults end. A server's *place* is its index in the cluster.
 //!
 //! | file | content |
 //! | --- | --- |
-//! | `fairness` | the assumption, its settings, and the majorities that may be live |
-//! | `goal` | what a property tells the search |
+//! | `fairness` | the fairness assumption, its settings, and the sets of servers that may be live |
+//! | `goal` | the interface that a liveness property implements |
 //! | `scheduler` | **the fair runs, as code**: the successors of a state |
 //! | `normal_form` | how the graph becomes finite, and why that is sound |
-//! | `tables`, `interner` | the numbering of servers and messages, and the cache of steps |
+//! | `tables`, `interner` | interned servers and messages, and the cache of steps |
 //! | `components` | Tarjan's algorithm |
 //! | `search` | the entry point, and its limits |
-//! | `continuation` | turns a component into a run |
-//! | `validation` | tests that a run is a fair lasso, without the graph |
+//! | `continuation` | builds a counterexample from a component |
+//! | `validation` | checks that a run is a fair lasso, independently of the graph |
 //! | `cancellation` | aborts this search, and the evaluation of queries, when a check is stopped |
 
 pub(crate) mod cancellation;

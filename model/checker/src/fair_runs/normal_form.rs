@@ -1,35 +1,37 @@
 //! Makes the graph of fair runs finite. Lost elections raise terms for ever, and won elections append no-op entries for
 //! ever. So whenever the cluster is idle, its state is replaced by a smaller state that behaves in the same way.
 //!
-//! Both rules map a state to a *bisimilar* one: the two have the same steps, to bisimilar states, and the goal cannot
-//! tell them apart. That preserves fair cycles and the reachability of the goal, and so all three answers. The
-//! quotient is finite, so a way out that stays possible is taken with probability 1. Where a rule cannot be sure, the
-//! answer is undecided.
+//! Two rules, for terms and for logs, map a state to a *bisimilar* state: both states have the same steps, which lead
+//! to bisimilar states, and the goal cannot distinguish them. That preserves fair cycles and the reachability of the
+//! goal, and so all three answers. The quotient is finite, so an exit from a loop that remains possible is taken with
+//! probability 1. If a rule cannot guarantee bisimilarity, the answer is undecided.
 //!
 //! # Terms
 //!
-//! Raft compares terms, copies them, and adds 1 at an election. So only their order matters, and the gaps that a server
-//! can still count up through.
+//! Raft compares terms, copies them, and adds 1 at an election. So only two things matter: the order of the terms, and
+//! the size of each gap between them that a server can still cross by incrementing its term.
 //!
 //! - A gap below the term of every server that leads or has an election timer never changes. It shrinks to the
 //!   [margin](Precision::term_margin), which is 1 for most goals. The other servers adopt a later term before they
 //!   campaign again.
-//! - Any other gap is kept if it is small. A larger gap becomes *wide*, and stands for "at least the margin plus 2". A
-//!   server at its lower end narrows it by at most 1 between two idle states, so no comparison can depend on the real
-//!   width yet. The gap then stands for "at least the margin plus 1". If it narrows again, the answer is undecided.
+//! - Any other gap is kept if it is small. A larger gap is abstracted to *wide*, which means "at least the margin plus
+//!   2". A server whose term is at the lower end of the gap narrows it by at most 1 between two idle states, so no
+//!   comparison can depend on the real width yet. The gap then means "at least the margin plus 1". If it narrows again,
+//!   the answer is undecided.
 //!
 //! # Logs
 //!
-//! Raft compares indexes, and counts from the end of a log, from a commit index, or from a follower's progress. It never
-//! reads below what every member has applied. So an entry is cut out of the middle of a run of no-op entries if no such
-//! index is near it, and every live server either has applied the whole run, or has none of it and is no member any
-//! more. No leader sends entries to a server of the second kind, and it cannot win without the committed run.
+//! Raft compares indexes, and computes them relative to the end of a log, a commit index, or a follower's progress. It
+//! never reads entries that every member has applied. So an entry is removed (*cut*) from the middle of a sequence of
+//! no-op entries if none of those indexes is near it, and every live server either has applied the whole sequence, or
+//! has none of it and is no longer a member. No leader sends entries to such a former member, and it cannot win an
+//! election without those committed entries.
 //!
 //! # What is trusted
 //!
-//! That the code treats terms and indexes in these ways only. Code that behaves differently from term 1,000 on would not
-//! be noticed here; `cargo verify` reports such constants as undeclared thresholds. A counterexample does not rest on
-//! this: it is executed with the real numbers.
+//! The normal form assumes that the code uses terms and indexes only in these ways. Code that behaves differently from
+//! term 1,000 on would not be noticed here; `cargo verify` reports such constants as undeclared thresholds. A
+//! counterexample does not depend on this assumption, because it is executed with the real terms and indexes.
 
 use raft_core::{Entry, Index, Log, Pace, Payload, Role, Term};
 use raft_view::history::History;
@@ -37,8 +39,9 @@ use raft_view::history::History;
 use super::goal::Precision;
 use crate::cluster::server::{Server, leadership};
 
-/// How far beyond the goal's precision the no-op entries at the end of a log, or the terms above a log, may grow where no
-/// rule applies.
+/// Limits the growth that the normal form cannot remove: the number of no-op entries at the end of a log, and the
+/// distance between a server's term and the term of its last entry. If either exceeds the goal's precision by more than
+/// this, the state counts as [`Unbounded`].
 const MAX_GROWTH: u64 = 12;
 
 /// The state has no normal form: it keeps growing, or a wide gap has become too narrow.
@@ -50,7 +53,8 @@ pub(super) struct Idle<'a> {
     pub(super) history: &'a History,
     /// The lowest term of a live server that leads or has an election timer.
     pub(super) lowest_active_term: Term,
-    /// Whether the terms are those of a real run, so that no gap is wide yet.
+    /// Whether the terms are the real terms of a run. If so, they have never been renumbered, and no gap encodes a wide
+    /// gap.
     pub(super) is_real: bool,
 }
 
@@ -65,13 +69,14 @@ pub(super) struct Changes {
 
 impl Changes {
     pub(super) fn of(state: &Idle<'_>, precision: Precision) -> Result<Changes, Unbounded> {
-        // A mutant may hold a message back for ever. Then the queues contain numbers too.
+        // A mutant may keep a message queued for ever. Queued items contain terms and indexes that `Changes` does not
+        // rewrite, so both rules are disabled while any queue is non-empty.
         let mut processes = state.live.iter().filter_map(|it| it.process.as_ref());
         let is_waiting = processes.any(|it| !it.outbox.is_empty() || !it.apply_queue.is_empty());
         let Precision { fixed, term_margin, index_margin } = precision;
         let [term_margin, index_margin] =
             [term_margin, index_margin].map(|it| it.filter(|_| !is_waiting));
-        // Snapshots are left as they are.
+        // Snapshots are never rewritten, so the terms up to the last term of any snapshot must keep their values.
         let bases = state.live.iter().flat_map(|it| [it.log().base(), it.disk.log.base()]);
         let fixed_term = bases.map(|it| it.term).fold(Term(fixed), Term::max);
         let cuts = index_margin.map(|margin| cuts(state, (Index(fixed), fixed_term), margin));
@@ -115,7 +120,8 @@ impl Changes {
         terms.retain(|term| *term > fixed);
         terms.sort_unstable();
         terms.dedup();
-        // A wide gap is stored as `wide` plus the width that it is known to have. Sums of such gaps keep that form.
+        // A wide gap is encoded as `wide` plus a lower bound on its real width. When adjacent gaps merge, their sum
+        // modulo `wide` is still such a lower bound.
         let (enough, wide) = (margin + 2, 8 * (margin + 2));
         let (mut below, mut new_below, mut changed) = (fixed, fixed, Vec::new());
         for term in terms {
@@ -136,7 +142,7 @@ impl Changes {
         Ok(changed)
     }
 
-    /// Returns the items that are not cut from a sequence that begins after the index `base`.
+    /// Returns the items of a sequence that are not cut. The first item has the log index `base + 1`.
     fn kept<'a, T>(&self, base: Index, items: &'a [T]) -> impl Iterator<Item = &'a T> {
         (base.0 + 1..)
             .zip(items)
@@ -194,7 +200,8 @@ impl Changes {
     }
 }
 
-/// Returns the indexes that can be cut, because each has `margin` no-op entries on both sides that nothing refers to.
+/// Returns the indexes of the entries that can be removed: no-op entries with `margin` further no-op entries on each
+/// side, none of which any step will read again.
 fn cuts(state: &Idle<'_>, (fixed_index, fixed_term): (Index, Term), margin: u64) -> Vec<Index> {
     let applied = state.live.iter().map(|it| it.applied().0).max().unwrap_or(0);
     let candidates = fixed_index.0 + margin + 1..=applied.saturating_sub(margin);
@@ -211,7 +218,8 @@ fn is_unused(state: &Idle<'_>, first: Index, last: Index, fixed_term: Term) -> b
     if !indexes().all(|index| reference.log().entry(index).is_some_and(is_noop)) {
         return false;
     }
-    // A query can compare a server's term with the terms of entries, so that term marks a place in the log too.
+    // A query can compare a server's current term with the terms of entries, so a current term also identifies a
+    // position in the log. That position must not lie within the range.
     let [first_term, last_term] =
         [first, last].map(|it| reference.log().entry(it).map(|it| it.term));
     if state.live.iter().any(|it| (first_term..last_term).contains(&Some(it.current_term()))) {
@@ -228,7 +236,8 @@ fn is_unused(state: &Idle<'_>, first: Index, last: Index, fixed_term: Term) -> b
                 .followers
                 .values()
                 .map(|it| (it.match_index, it.next_index.prev(), it.pace));
-            // While it replicates, a leader counts the entries between the two indexes.
+            // While a leader replicates to a follower, it counts the entries between `match_index` and `next_index`.
+            // Cutting one of them would change that count.
             let spans =
                 |(matched, sent, pace)| pace == Pace::Replicate && matched < first && sent >= last;
             followers.all(|it| is_outside(it.0) && is_outside(it.1) && !spans(it))

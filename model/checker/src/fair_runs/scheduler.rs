@@ -2,8 +2,9 @@
 //!
 //! *Work* (deliveries, writes, applies and snapshots) happens in any order, and has priority over timers. When the
 //! cluster is idle, time passes in *periods*, each with the [phases](Phase) from `EndTransfer` to `Election`. Within a
-//! phase the servers go in any order. A period may end without any election timeout, so one timer can run out any number
-//! of times before another. Fairness only forbids that a timer waits for ever: [`Clock::owed`] tracks that.
+//! phase the servers go in any order. A period may end without any election timeout, so one timer can run out any
+//! number of times before another. Fairness only requires that no timer is postponed for ever, which [`Clock::owed`]
+//! tracks.
 
 use itertools::Itertools as _;
 use raft_core::Term;
@@ -18,28 +19,30 @@ use super::tables::{Memory, Tables, Timer};
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 
-/// Limits that only a cluster with a bug reaches, if it multiplies messages or entries without ever becoming idle.
+/// Limits on the messages in flight and on the log length. Only a buggy protocol reaches them, by producing messages or
+/// entries endlessly without ever becoming idle.
 const MAX_IN_FLIGHT: usize = 256;
 const MAX_LOG_LENGTH: u64 = 1024;
 
-/// With [`Deliveries::Rounds`], this bit marks the messages of the next round. They sort last.
+/// With [`Deliveries::Rounds`], this bit is set in the ids of the messages that belong to the next round, so they sort
+/// after the messages of the current round.
 const NEXT_ROUND: u32 = 1 << 31;
 
-/// What happens next when the cluster is idle.
+/// The phase of a period. It determines which event comes next once the cluster is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Phase {
-    /// The live servers that are down restart. Only this phase has priority over work.
+    /// Crashed servers that belong to the live set restart. This is the only phase that has priority over pending work.
     Restart,
-    /// The state gets its normal form, and the first period begins.
+    /// The state is converted to its normal form, and the first period begins.
     Begin,
     EndTransfer,
     Heartbeat,
-    /// The goal has its [turn](Turn).
+    /// The goal takes its [turn](Turn), in which it may send a client request.
     Client,
     CheckQuorum,
     /// Followers whose timer was not reset in this period lose contact with their leader.
     LeaderSilent,
-    /// The state gets its normal form.
+    /// The state is converted to its normal form.
     Normalize,
     /// A server whose timer was not reset in this period times out, or the period ends.
     Election,
@@ -48,18 +51,19 @@ pub(super) enum Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Clock {
     pub(super) phase: Phase,
-    /// The servers that have had their turn in this phase.
+    /// The servers whose timer for the current phase has already fired.
     fired: Servers,
     /// The servers whose election timer was reset or has run out in this period.
     reset: Servers,
-    /// The servers whose election timer has only waited since the last accepting edge.
+    /// The servers whose election timer has been running, without firing or being reset, since the last accepting edge.
+    /// The edge that ends a period is accepting if this set becomes empty.
     owed: Servers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct State {
     pub(super) servers: [u32; Servers::MAX],
-    /// The messages in flight, as a sorted list of deliveries. 0 is the empty list.
+    /// The messages in flight, as the id of a sorted list of `Deliver` actions. Id 0 is the empty list.
     network: u32,
     memory: u32,
     live: Servers,
@@ -78,17 +82,19 @@ pub(super) struct Scheduler {
     pub(super) tables: Tables,
     pub(super) states: Interner<State>,
     networks: Interner<Vec<u32>>,
-    /// The network that is being built. It is kept to avoid an allocation for each edge.
+    /// A scratch buffer for the messages of a successor state, reused to avoid an allocation per edge.
     messages: Vec<u32>,
     size: usize,
     deliveries: Deliveries,
     renamings: Vec<Renaming>,
-    /// Whether only the election timers have a choice. Everything else happens in one order.
+    /// Whether to explore only a sample of the runs: the graph branches on election timeouts, and all other events
+    /// happen in one fixed order.
     pub(super) is_sample: bool,
 }
 
 impl Scheduler {
-    /// Creates an empty graph for a cluster of `size` servers. Fewer than two renamings mean no symmetry reduction.
+    /// Creates an empty graph for a cluster of `size` servers. With fewer than two renamings, symmetry reduction is
+    /// off.
     pub(super) fn new(size: usize, deliveries: Deliveries, renamings: Vec<Renaming>) -> Scheduler {
         let (states, mut networks) = (Interner::default(), Interner::default());
         networks.id(&Vec::new());
@@ -104,7 +110,7 @@ impl Scheduler {
         }
     }
 
-    /// Returns the first state of each case.
+    /// Returns the id of the initial state of each case.
     pub(super) fn starts(
         &mut self,
         question: Question<'_>,
@@ -141,7 +147,7 @@ impl Scheduler {
         cases.iter().map(first_state).collect()
     }
 
-    /// Appends the edges of a state, or returns its outcome if the run ends there.
+    /// Appends the outgoing edges of a state to `edges`. If the state is terminal, returns its outcome instead.
     pub(super) fn expand(
         &mut self,
         question: Question<'_>,
@@ -214,7 +220,8 @@ impl Scheduler {
         })
     }
 
-    /// Returns the state after an action. `delivered` is the position in the network of the message that it consumes.
+    /// Returns the state after an action. For a delivery, `delivered` is the index of the delivered message in the list
+    /// of messages in flight.
     fn act(
         &mut self,
         question: Question<'_>,
@@ -263,7 +270,8 @@ impl Scheduler {
         }
     }
 
-    /// Appends an edge for each distinct message of a round.
+    /// Appends a delivery edge for each distinct message of one round. `round` is 0 for the current round, or
+    /// [`NEXT_ROUND`].
     fn deliver(
         &mut self,
         question: Question<'_>,
@@ -300,7 +308,8 @@ impl Scheduler {
             let server = &self.tables.servers[state.servers[place]].server;
             let is_due = match timer {
                 Timer::Restart => server.process.is_none(),
-                // A counterexample should show a heartbeat that sends nothing.
+                // A leader's heartbeat fires even if it has no effect, so that a counterexample shows a heartbeat that
+                // sends nothing.
                 Timer::Heartbeat if server.is_leader() => true,
                 Timer::LeaderSilent if state.clock.reset.contains(place) => false,
                 _ => self.has_effect(question, state, timer, place),
@@ -346,7 +355,8 @@ impl Scheduler {
             .find(|place| self.has_effect(question, state, Timer::Election, *place))
     }
 
-    /// Returns the timeout that is a needless election, in a state for which `expand` has reported one.
+    /// Returns the id of the timeout action that starts a needless election. Call it for a state in which `expand` has
+    /// found that violation.
     pub(super) fn needless_election(&mut self, question: Question<'_>, id: u32) -> Option<u32> {
         let state = self.states[id];
         let Turn::Wait(followers) = self.seen(&state, |seen| question.goal.after_heartbeats(seen))
@@ -378,7 +388,7 @@ impl Scheduler {
         ));
     }
 
-    /// Returns the normal form of an idle state, in the next phase.
+    /// Converts an idle state to its normal form, and advances it to the next phase.
     fn normal_form(&mut self, question: Question<'_>, state: State) -> Result<State, Unbounded> {
         let is_real = state.clock.phase == Phase::Begin;
         let mut state = state.in_phase(if is_real { Phase::EndTransfer } else { Phase::Election });
@@ -409,13 +419,14 @@ impl Scheduler {
         Ok(self.representative(question, state))
     }
 
-    /// Returns the same state for all renamings of an idle state. The clock is renamed too, so a cycle through
-    /// representatives is fair exactly if the run that it stands for is.
+    /// Returns the canonical representative of an idle state under symmetry. The clock is renamed along with the
+    /// servers, so a cycle of representatives is fair if and only if the corresponding real run is fair.
     fn representative(&mut self, question: Question<'_>, state: State) -> State {
         if self.renamings.len() < 2 {
             return state;
         }
-        // Renaming a server is expensive, so only the renamings that put the signatures into the least order are tried.
+        // Renaming a server is expensive, so try only the renamings that put the servers' signatures into the
+        // lexicographically smallest order.
         let signatures = |renaming: &Renaming| {
             let mut all = [0; Servers::MAX];
             for id in Servers::first(self.size).ids() {
@@ -447,7 +458,7 @@ impl Scheduler {
         best.into_iter().map(renamed).min().unwrap_or(state)
     }
 
-    /// Returns the deliveries of the messages in flight.
+    /// Returns the ids of the `Deliver` actions for the messages in flight in a state.
     pub(super) fn in_flight(&self, id: u32) -> impl Iterator<Item = u32> {
         self.networks[self.states[id].network].iter().map(|it| it & !NEXT_ROUND)
     }

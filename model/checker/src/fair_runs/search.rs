@@ -1,4 +1,5 @@
-//! The entry point: judges the fair runs from one state after another, in one graph that all threads share.
+//! The entry point of the search. It checks the fair runs from one start state at a time, in a single graph that all
+//! threads share.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::Relaxed};
@@ -12,23 +13,25 @@ use super::goal::{Case, Question, Start};
 use super::scheduler::Scheduler;
 use crate::cluster::rename::Renaming;
 
-/// The most states that a graph holds, at about 70 bytes each. A full graph is cleared, so this limits only the states
-/// that can be reached from a single start.
+/// The maximum number of states in a graph, at about 70 bytes each. A full graph is cleared and rebuilt, so this limits
+/// only the number of states that are reachable from a single start state.
 const MAX_STATES: usize = 1 << 24;
 
-/// The limit for a search that may give up, for all its starts together: a few seconds.
+/// The state limit of a best-effort search, summed over all its start states. Reaching it takes a few seconds.
 const MAX_STATES_OF_ATTEMPT: usize = 1 << 21;
 
-/// The limit for a graph that judges a single run.
+/// The state limit when a single run is checked, for example in a replay.
 const MAX_STATES_OF_ONE_RUN: usize = 1 << 18;
 
-/// The limit for a sample. A property-based test takes one for each of its hundreds of runs.
+/// The state limit of a [sample](FairRuns::sample). It is low because a property-based test takes a sample for each of
+/// its hundreds of runs.
 const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
 
-/// A server takes as much memory as this many states.
+/// An interned server state takes about as much memory as this many graph states.
 const SERVER_WEIGHT: usize = 32;
 
-/// The states that a graph may still add after a stop, so that a small counterexample can be built.
+/// The number of states that may still be visited after cancellation is requested, so that a small counterexample can
+/// still be built.
 const STATES_AFTER_A_STOP: usize = 1 << 14;
 
 /// The graph of the fair runs towards one goal, for one protocol and one set of settings.
@@ -37,7 +40,8 @@ pub(crate) struct FairRuns {
     renamings: Vec<Renaming>,
     max_states: usize,
     is_sample: bool,
-    /// Whether a full graph is given up, instead of cleared for the next start.
+    /// Whether the search gives up when the graph is full. Otherwise it clears the graph and retries the current start
+    /// state.
     is_attempt: bool,
     cancellation: Arc<Cancellation>,
     states_after_a_stop: AtomicUsize,
@@ -49,7 +53,8 @@ pub(crate) struct FairRuns {
 enum Graph {
     Empty,
     Built(Box<(Scheduler, Components)>),
-    /// The runs from one start did not fit. Other starts would take as long to fail, so none is tried.
+    /// The graph exceeded its state limit, and the search gave up. No further start state is tried, because each would
+    /// probably take as long to fail.
     Overflowed,
 }
 
@@ -60,8 +65,8 @@ impl fmt::Debug for FairRuns {
 }
 
 impl FairRuns {
-    /// Creates the graph for an exhaustive search. The goal must not tell the states apart that `renamings` map to each
-    /// other.
+    /// Creates the graph for an exhaustive search. The goal must be invariant under `renamings`, which are used for
+    /// symmetry reduction.
     pub(crate) fn new(
         fairness: Fairness,
         renamings: Vec<Renaming>,
@@ -81,7 +86,7 @@ impl FairRuns {
         }
     }
 
-    /// Creates the graph for a search that seeks a violation, and claims nothing if it finds none.
+    /// Creates the graph for a best-effort search, which looks for a violation but proves nothing if it finds none.
     pub(crate) fn of_attempt(renamings: Vec<Renaming>) -> FairRuns {
         FairRuns {
             max_states: MAX_STATES_OF_ATTEMPT,
@@ -90,7 +95,7 @@ impl FairRuns {
         }
     }
 
-    /// Creates a graph with a low limit, for callers that cannot wait or be cancelled.
+    /// Creates a graph with a low state limit, for callers that need a quick answer and cannot be cancelled.
     pub(crate) fn of_one_run(fairness: Fairness) -> FairRuns {
         FairRuns {
             max_states: MAX_STATES_OF_ONE_RUN,
@@ -98,8 +103,8 @@ impl FairRuns {
         }
     }
 
-    /// Creates a small part of the graph: every order of election timeouts, but one order of everything else. Another
-    /// order may lead out of a loop, so a violation has to be confirmed in the whole graph.
+    /// Creates a small subgraph: it has every order of election timeouts, but only one order of all other events. An
+    /// omitted order might leave a loop, so a violation found here must be confirmed in the full graph.
     pub(crate) fn sample(fairness: Fairness) -> FairRuns {
         FairRuns {
             max_states: MAX_STATES_OF_SAMPLE,
@@ -112,16 +117,16 @@ impl FairRuns {
         &self.cancellation
     }
 
-    /// Returns the union of the outcomes of all starts so far.
+    /// Returns the union of the outcomes of all start states checked so far.
     pub(crate) fn seen(&self) -> Outcome {
         Outcome(self.seen.load(Relaxed))
     }
 
-    /// Returns the union of the outcomes of the cases.
+    /// Searches the fair runs from `start` in each of the cases, and returns the union of their outcomes.
     ///
     /// # Errors
     ///
-    /// The position of the first case that violates the property.
+    /// Returns the index of the first case that violates the property.
     pub(crate) fn judge(
         &self,
         question: Question<'_>,
@@ -158,7 +163,8 @@ impl FairRuns {
         result
     }
 
-    /// Counts one more state, and returns whether it is beyond those that a stopped search may still add.
+    /// Returns whether the search must abort. It is called once per state: after cancellation is requested, it allows
+    /// another [`STATES_AFTER_A_STOP`] states.
     fn is_cancelled(&self) -> bool {
         self.cancellation.is_requested()
             && self.states_after_a_stop.fetch_add(1, Relaxed) > STATES_AFTER_A_STOP
@@ -184,8 +190,8 @@ impl FairRuns {
         })
     }
 
-    /// Returns the fair runs that never reach the goal in one case: preferably into a state that cannot reach it. They
-    /// differ only in how often they repeat their loop before its last pass.
+    /// Returns candidate counterexamples for one case: fair runs that never reach the goal. Runs into a state from
+    /// which the goal is unreachable are preferred. The candidates differ only in how often they repeat the loop.
     pub(crate) fn counterexamples(
         deliveries: Deliveries,
         question: Question<'_>,
@@ -193,7 +199,7 @@ impl FairRuns {
         case: &Case,
         cancellation: &Arc<Cancellation>,
     ) -> Vec<Continuation> {
-        // Without symmetry reduction, the actions of the graph are those of the real servers.
+        // Symmetry reduction is off here, so that the actions in the graph refer to the real server ids.
         let runs = FairRuns::new(Fairness::default(), Vec::new(), Arc::clone(cancellation));
         let mut scheduler = Scheduler::new(start.servers.len(), deliveries, Vec::new());
         let mut components = Components::default();

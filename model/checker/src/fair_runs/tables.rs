@@ -1,5 +1,5 @@
-//! The servers, messages and histories of the graph as numbers, with a cache for each operation on them. The graph has
-//! far more states than servers, so raft-core runs only for a small part of its edges.
+//! Interns the server states, messages and histories of the graph, and memoizes each operation on them. The graph has
+//! far more cluster states than distinct server states, so raft-core runs for only a small fraction of the edges.
 
 use raft_core::NodeId;
 use raft_trace::Action;
@@ -16,7 +16,7 @@ use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
 use crate::cluster::viewed_server::ViewedServer;
 
-/// What a goal remembers beside the servers: the history that it reads, and the values of its variables.
+/// The goal's own part of a state: the history that it reads, and the values of its variables.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Memory {
     pub(super) history: History,
@@ -26,7 +26,7 @@ pub(super) struct Memory {
 /// The cached result of an action on a server. A disabled action changes nothing.
 pub(super) struct Step {
     pub(super) after: u32,
-    /// The deliveries of the messages that it sends, in the order of sending.
+    /// The ids of the `Deliver` actions for the messages that the step sends, in the order of sending.
     pub(super) sent: Box<[u32]>,
     facts: Box<[Fact]>,
     pub(super) milestones: u8,
@@ -34,11 +34,11 @@ pub(super) struct Step {
     pub(super) has_effect: bool,
 }
 
-/// What the scheduler needs to know about a server.
+/// Precomputed data that the scheduler needs about a server state.
 pub(super) struct Summary {
-    /// The actions that continue its pending writes, applies and snapshot.
+    /// The ids of the actions that advance the server's pending writes, applies and snapshot.
     pub(super) work: Box<[u32]>,
-    /// A hash of some of its state, which is the same under every renaming.
+    /// A hash of parts of the server's state that no renaming changes. Symmetry reduction sorts the servers by it.
     pub(super) signature: u64,
     pub(super) log_length: u64,
 }
@@ -81,7 +81,7 @@ pub(super) struct Tables {
     pub(super) servers: Interner<ViewedServer>,
     summaries: Vec<Summary>,
     pub(super) actions: Interner<Action>,
-    /// The position of the server that takes each action.
+    /// For each action id, the index of the server that takes the action.
     actors: Vec<usize>,
     timers: Vec<[u32; Timer::ALL.len()]>,
     pub(super) memories: Interner<Memory>,
@@ -138,7 +138,8 @@ impl Tables {
         self.timers[place][timer as usize]
     }
 
-    /// Returns the position in `steps` of a server's step.
+    /// Returns the index in `steps` of the result of an action on a server state. Executes the action unless the result
+    /// is cached.
     pub(super) fn step(&mut self, question: Question<'_>, server: u32, action: u32) -> usize {
         if let Some(known) = self.step_ids.get(&(server, action)) {
             return *known;
@@ -198,7 +199,7 @@ impl Tables {
         })
     }
 
-    /// Returns a server after the [`Changes`] with this number.
+    /// Applies the interned [`Changes`] with id `changes` to a server state, and returns the id of the result.
     pub(super) fn changed(&mut self, server: u32, changes: u32) -> u32 {
         if let Some(known) = self.changed.get(&(server, changes)) {
             return *known;
@@ -208,7 +209,8 @@ impl Tables {
         after
     }
 
-    /// Returns a server after a renaming, which comes with its position among all renamings.
+    /// Applies a renaming to a server state, and returns the id of the result. `number` is the renaming's index in the
+    /// list of all renamings, and serves as the cache key.
     pub(super) fn renamed(&mut self, server: u32, (number, renaming): (usize, &Renaming)) -> u32 {
         if let Some(known) = self.renamed.get(&(server, number)) {
             return *known;

@@ -1,5 +1,6 @@
-//! Tests that a run is a counterexample: a fair lasso that never reaches the goal. It executes the run on the real
-//! servers, and checks the sentences of [`FAIRNESS`](super::FAIRNESS) one by one, without the graph and its periods.
+//! Checks that a run is a valid counterexample: a fair lasso that never reaches the goal. The run is executed on the
+//! real servers, and checked against each condition of [`FAIRNESS`](super::FAIRNESS). This is independent of the graph
+//! and its periods.
 
 use itertools::Itertools as _;
 use raft_core::{NodeId, Term};
@@ -24,25 +25,25 @@ pub enum LassoError {
     /// The step is not enabled.
     #[error("step {0} is not possible")]
     Impossible(usize),
-    /// The step is a fault, or a request that the property does not make.
+    /// The step is a fault, or a client request that the property's goal does not send.
     #[error("step {0} is a fault or a request, although the faults have ended")]
     Fault(usize),
-    /// Too many servers stay down, or one that the query is about.
+    /// The servers that stay up are not a majority, or do not include a server that the query refers to.
     #[error("a server that is needed stays down")]
     NoMajority,
-    /// A timer fires while work is pending, or an election timer before a leader's heartbeat.
+    /// A timer fires while work is pending, or an election timer fires before a leader has sent its heartbeat.
     #[error("the timeout at step {0} comes too early")]
     EarlyTimeout(usize),
-    /// A timer of this server, or a message to it, waits throughout the loop.
+    /// A timer of this server never fires during the loop, or a message to this server is never delivered.
     #[error("the loop is unfair to {0}: a timer or message waits for ever")]
     Starved(NodeId),
-    /// The state after the loop is not like the state before it.
+    /// The state at the end of the loop is not equivalent to the state at its start.
     #[error("the loop does not return to its first state")]
     NoLoop,
-    /// The marks say that the goal is unreachable, but it is not.
+    /// The trace claims that the goal is unreachable, but the goal can still be reached.
     #[error("the goal stays reachable, although the trace says otherwise")]
     CanLeave,
-    /// Nothing is waiting when the faults end, or the goal is reached later.
+    /// No goal is pending when the faults end, or the run reaches the goal later.
     #[error("the property is not violated: nothing waits for ever")]
     Reached,
 }
@@ -50,21 +51,22 @@ pub enum LassoError {
 /// The result of a successful validation.
 pub(crate) struct Validated {
     pub(crate) live: Servers,
-    /// The number of crashes and losses with which the continuation begins.
+    /// The number of crashes and message losses at the start of the continuation.
     pub(crate) last_faults: usize,
     /// Whether the loop returns to exactly its first state, without higher terms or longer logs.
     pub(crate) is_exact: bool,
     pub(crate) is_livelock: bool,
     /// The steps of the loop, counted from 0, in which a message resets an election timer.
     pub(crate) resets: Vec<usize>,
-    /// The state in which the goal had its last turn, or else the last state.
+    /// The servers at the goal's last [`Turn`], or at the end of the run if the goal had no turn.
     servers: Vec<ViewedServer>,
     history: History,
     milestones: u8,
 }
 
 impl Validated {
-    /// Calls `look` with a state that shows what the goal is waiting for.
+    /// Calls `look` with the state at the goal's last turn, or else the final state, so that the caller can explain
+    /// which condition is still unmet.
     pub(crate) fn look<T>(&self, bindings: &[usize], look: impl FnOnce(&Seen<'_>) -> T) -> T {
         let (servers, Validated { live, history, milestones, .. }) =
             (self.servers.iter().collect_vec(), self);
@@ -72,7 +74,7 @@ impl Validated {
     }
 }
 
-/// A step, as the rules about timers need it.
+/// An executed step, with the data that the fairness checks on timers need.
 struct Record {
     number: usize,
     action: Action,
@@ -82,7 +84,7 @@ struct Record {
     before: Cluster,
 }
 
-/// Validates the steps of a trace from `faults_end` on. `cluster` is the state there.
+/// Validates the steps of a trace from index `faults_end` on. `cluster` is the state before those steps.
 pub(crate) fn validate(
     question: Question<'_>,
     cluster: &Cluster,
@@ -177,7 +179,8 @@ impl FairRun<'_> {
         })
     }
 
-    /// Executes the steps after step number `first`. Returns the servers that must not time out in the last step.
+    /// Executes `actions`, which follow step number `first` of the trace. Returns the servers for which a timeout in
+    /// the last step would be a needless election.
     fn execute(&mut self, first: usize, actions: &[Action]) -> Result<Servers, LassoError> {
         let (goal, mut has_turn, mut followers) = (self.question.goal, false, Servers::NONE);
         for (number, action) in (first + 1..).zip(actions.iter().map(Some).chain([None])) {
@@ -308,9 +311,11 @@ fn is_timer(action: &Action) -> bool {
     )
 }
 
-/// Checks that a server times out only after a heartbeat of each server that has led since its timer was last reset.
+/// Checks that heartbeats come before election timeouts. A server may time out only after a heartbeat from every server
+/// that has been leader ever since the election timer was last reset.
 fn check_heartbeats<'a>(records: impl Iterator<Item = &'a Record>) -> Result<(), LassoError> {
-    // For each server, the others that have neither sent a heartbeat nor been without leadership since then.
+    // `awaited[s]` holds the servers that have been leader continuously since the timer of server `s` was last reset,
+    // and have not sent a heartbeat since.
     let mut awaited = [Servers::first(Servers::MAX); Servers::MAX];
     for Record { number, action, resets_timer, before, .. } in records {
         let Some(server) = action.server().map(place) else { continue };
@@ -330,7 +335,8 @@ fn check_heartbeats<'a>(records: impl Iterator<Item = &'a Record>) -> Result<(),
     Ok(())
 }
 
-/// Returns a server whose work, or a message to which, waits throughout a livelock.
+/// Returns a server that a livelock starves: a message to that server is never delivered, or its pending work never
+/// advances.
 fn starved_work(looped: &[Record]) -> Option<NodeId> {
     let first = &looped.first()?.before;
     let is_taken = |action: &Action| looped.iter().any(|it| it.action == *action);

@@ -1,4 +1,4 @@
-//! The cells that are waiting or may still grow, by key.
+//! A sharded hash table of the cells that are queued for expansion or may still grow, indexed by key.
 
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::{Mutex, PoisonError};
@@ -13,7 +13,7 @@ use crate::system::MAX_SERVERS;
 
 const SHARDS: usize = 256;
 
-/// The caller's key, with the numbers of the budgets and of the history.
+/// The complete key of a cell: the partition's key, and the ids of the used budgets and of the history.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct FullKey<K> {
     pub(super) key: K,
@@ -28,7 +28,7 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// Adds other states and messages, and returns whether any is new.
+    /// Adds the states and messages of `other`, and returns whether any of them is new.
     pub(super) fn extend(&mut self, other: &Content, sets: &StateSets) -> bool {
         let before = self.states;
         self.states = std::array::from_fn(|place| sets.union(before[place], other.states[place]));
@@ -41,11 +41,11 @@ struct Stored<K> {
     content: Content,
     stage: u64,
     is_waiting: bool,
-    /// The number of its exits, and of its renamings, at its last expansion.
+    /// The cell's contribution to the statistics, as of its last expansion.
     size: Size,
 }
 
-/// What the counts of a search add up.
+/// The statistics of one cell, or their sum over many cells.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Size {
     pub(super) cells: u64,
@@ -64,7 +64,7 @@ impl Size {
     }
 }
 
-/// Where a cell is stored. It is valid until the cell's stage is freed.
+/// The location of a cell in the table. It is valid until the cell's stage is freed.
 #[derive(Clone, Copy)]
 pub(super) struct CellId {
     shard: u32,
@@ -99,7 +99,8 @@ impl<K: Clone + Eq + Hash> Cells<K> {
         }
     }
 
-    /// Merges content into the cell of a key. If that cell has to be queued, returns it, and whether it is new.
+    /// Merges `content` into the cell with this key, and creates the cell if necessary. If the caller must queue the
+    /// cell, because it is new or has grown and is not queued yet, returns its id and whether it is new.
     pub(super) fn merge(
         &self,
         key: &FullKey<K>,
@@ -135,7 +136,8 @@ impl<K: Clone + Eq + Hash> Cells<K> {
         Some((CellId { shard: number, slot }, true))
     }
 
-    /// Returns a waiting cell for its expansion. If it grows from now on, it is queued again.
+    /// Marks a cell as no longer queued, and returns a copy of it for expansion. If the cell grows after this call, it
+    /// is queued again.
     pub(super) fn take(&self, id: CellId, stage: u64) -> (FullKey<K>, Content) {
         let shard = &mut *lock(&self.shards[id.shard as usize % SHARDS]);
         let cell = shard.get(id.slot);
@@ -143,7 +145,8 @@ impl<K: Clone + Eq + Hash> Cells<K> {
         (cell.key.clone(), cell.content.clone())
     }
 
-    /// Stores the closure of a cell, so that an arrival within it does not queue the cell again.
+    /// Adds the result of closing a cell to the stored cell. A later merge of states and messages that the closure
+    /// already contains then does not queue the cell again.
     pub(super) fn store(&self, id: CellId, closed: &Content, size: Size, sets: &StateSets) {
         let shard = &mut *lock(&self.shards[id.shard as usize % SHARDS]);
         let cell = shard.get(id.slot);
@@ -173,7 +176,8 @@ impl<K: Clone + Eq + Hash> Cells<K> {
         })
     }
 
-    /// Returns every reference to a set of states.
+    /// Returns a mutable reference to every set id in the stored cells, so that garbage collection can renumber the
+    /// sets.
     pub(super) fn sets_mut(&mut self) -> impl Iterator<Item = &mut SetId> {
         self.stored().flat_map(|it| &mut it.content.states)
     }

@@ -1,5 +1,6 @@
-//! Checks the properties that span servers. A cell stands for millions of combinations, but the properties read only a
-//! few [features](super::Features), so a few combinations are enough.
+//! Checks the properties that span servers. A cell can represent millions of combinations of server states. But the
+//! properties read only a few [features](super::Features) of each state, so it is enough to check a few combinations
+//! that cover those features.
 
 use std::sync::OnceLock;
 
@@ -14,10 +15,10 @@ use crate::control::Control;
 use crate::intern::{Interner, number};
 use crate::system::{Findings, System};
 
-/// A state with the numbers of its features.
+/// The interned features of one state.
 struct Described<S: System> {
     features: Features<u32>,
-    /// It is built when a check needs it. Most states are in no cover.
+    /// The full server state, built on demand. Most states belong to no [`Cover`], and are never checked.
     server: OnceLock<Box<S::Server>>,
 }
 
@@ -27,11 +28,11 @@ pub(super) struct Checks<S: System, P: Partition<S>> {
     described: boxcar::Vec<Described<S>>,
 }
 
-/// A closed cell.
+/// A cell that has been closed under the steps that leave its key unchanged.
 pub(super) struct Closed<'c> {
     pub(super) states: &'c [SetId],
     pub(super) history: u32,
-    /// For each server, its steps as the states before and after them, and the history after them.
+    /// The transitions of each server, as (state before, state after, history after).
     pub(super) moves: &'c [&'c [(State, State, u32)]],
 }
 
@@ -70,7 +71,7 @@ impl<S: System, P: Partition<S>> Checks<S, P> {
     fn cover(&self, steps: &LocalSteps<'_, S, P>, states: &[State]) -> Cover {
         let (mut shown, mut views) = (FxHashSet::default(), FxHashSet::default());
         let mut cover = Cover { single: Vec::new(), pairwise: Vec::new(), views: Vec::new() };
-        // Later states tend to have more new features at once.
+        // Iterate in reverse: later states tend to cover more new features each, which makes the cover smaller.
         for state in states.iter().rev().copied() {
             let (features, before) = (&self.described(steps, state).features, shown.len());
             cover.pairwise.extend(shown.insert(features.pairwise).then_some(state));
@@ -81,7 +82,7 @@ impl<S: System, P: Partition<S>> Checks<S, P> {
         cover
     }
 
-    /// Returns the findings in a cell. They are partial if the search was stopped.
+    /// Returns the violations and witnesses in a cell. The result is incomplete if the search was stopped.
     pub(super) fn findings(
         &self,
         steps: &LocalSteps<'_, S, P>,
@@ -104,7 +105,8 @@ impl<S: System, P: Partition<S>> Checks<S, P> {
             chosen.extend(singles.iter().map(|it| it[round % it.len()]));
             findings.extend(system.check(&chosen, history));
         }
-        // A server with only one pairwise feature has met all others in the rounds above.
+        // Check all pairs of pairwise features. A server with only one such feature can be skipped, because the loop
+        // above has already combined that feature with every feature of the other servers.
         let varying = covers.iter().positions(|it| it.pairwise.len() > 1).collect_vec();
         for [one, other] in varying.into_iter().array_combinations() {
             for pair in servers(&covers[one].pairwise)

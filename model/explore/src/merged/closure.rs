@@ -1,5 +1,6 @@
-//! Everything that one server can do in a cell: gives every message and action to every state of its set, and follows
-//! the steps that keep the key.
+//! Computes the *closure* of one server in a cell: applies every message and action to every state in the server's set,
+//! and adds the successors until nothing is new. Steps that change the cell's key are not followed, but are collected
+//! as *exits*.
 
 use std::hash::BuildHasher as _;
 use std::sync::{Arc, Mutex};
@@ -17,20 +18,20 @@ use crate::intern::number;
 use crate::lock::lock;
 use crate::system::System;
 
-/// A smaller set is closed again each time, which takes no longer than looking its closure up.
+/// The closures of sets with fewer states are not cached, because recomputing them is as fast as a lookup.
 const MIN_CACHED_STATES: usize = 12;
 
 const SHARDS: usize = 64;
 
-/// The number of states between two checks whether the search was stopped.
+/// The number of states to process before checking again whether the search was stopped.
 const STOP_INTERVAL: usize = 1024;
 
-/// All that a closure depends on.
+/// The inputs that determine a closure. They are the key of the closure cache.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Situation {
     pub(super) place: usize,
     pub(super) states: SetId,
-    /// The messages to the server, as bits.
+    /// The messages addressed to the server, as a bit set.
     pub(super) inbox: Box<[u64]>,
     pub(super) used: u32,
     pub(super) history: u32,
@@ -38,15 +39,16 @@ pub(super) struct Situation {
 
 pub(super) struct Closure {
     pub(super) states: SetId,
-    /// The messages that the steps within the cell send.
+    /// The messages sent by the steps that stay within the cell.
     pub(super) sent: Vec<MessageId>,
     pub(super) exits: Vec<Exit>,
-    /// If the system checks steps: each step as the states before and after it, and the history after it.
+    /// The transitions to pass to `System::check_step`, as (state before, state after, history after). Empty if the
+    /// system does not check steps.
     pub(super) moves: Vec<(State, State, u32)>,
     pub(super) broken: u64,
 }
 
-/// All steps that change the key in the same way.
+/// A group of steps that leave the cell, and that all change the key in the same way.
 pub(super) struct Exit {
     pub(super) change: u32,
     pub(super) used: u32,
@@ -56,7 +58,7 @@ pub(super) struct Exit {
     pub(super) sent: Vec<MessageId>,
 }
 
-/// A set of numbers that is quick to clear.
+/// A bit set that also lists its members, so that clearing it takes time proportional to their number.
 #[derive(Default)]
 struct Marks {
     words: Vec<u64>,
@@ -64,7 +66,7 @@ struct Marks {
 }
 
 impl Marks {
-    /// Returns whether the number is new.
+    /// Inserts a number, and returns whether it was absent before.
     #[inline]
     fn insert(&mut self, number: Renamed) -> bool {
         let (word, bit) = (number.0 as usize / 64, 1 << (number.0 % 64));
@@ -90,9 +92,10 @@ pub(super) struct Scratch {
     pub(super) renamed: RenamedMessages,
     seen: Marks,
     sent: Marks,
-    /// For each renaming of a class's member, the inbox as that member sees it. Empty until it is needed.
+    /// The inbox translated for a class's representative: element `r` is the inbox under the inverse of renaming `r`.
+    /// The elements are filled on demand.
     inboxes: Vec<Vec<u32>>,
-    /// The steps that leave the cell, each with its renaming and the budgets and history after it.
+    /// The steps that leave the cell, as (step, renaming, budgets after, history after).
     exits: FxHashSet<(Step, Renaming, u32, u32)>,
 }
 
@@ -118,12 +121,13 @@ pub(super) struct Closer<'s, 'a, S: System, P: Partition<S>> {
     pub(super) sets: &'s StateSets,
     pub(super) closures: &'s Closures,
     pub(super) control: &'s Control,
-    /// Returns a number that is the same for states which the checks of steps cannot tell apart.
+    /// Returns the id of a state's view. `System::check_step` cannot distinguish states with the same view.
     pub(super) view: &'s dyn Fn(State) -> u32,
 }
 
 impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
-    /// Returns the closure, or `None` if the search was stopped. A closure with a broken property may be partial.
+    /// Returns the closure, or `None` if the search was stopped. If a step violates a property, the closure may be
+    /// incomplete.
     pub(super) fn close(
         &self,
         situation: &Situation,
@@ -136,7 +140,7 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
             return Some(known);
         }
         let closure = Arc::new(self.compute(situation, scratch)?);
-        // A closed set is its own closure.
+        // A closed set is its own closure, so cache the result under the closed set as well as the original set.
         for states in
             [situation.states, closure.states].into_iter().dedup().filter(|it| is_large(*it))
         {
@@ -156,7 +160,8 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
             seen.insert(*state);
         }
         let (given, mut next, mut broken, mut moves) = (reached.len(), 0, 0, FxHashMap::default());
-        // A bug may let a set grow for ever, so the first alarm ends the closure.
+        // A bug in the system can make the set infinite. So after the first violation, only the states that were given
+        // at the start are still expanded.
         while let Some(&from) = reached.get(next).filter(|_| broken == 0 || next < given) {
             next += 1;
             if next % STOP_INTERVAL == 0
@@ -186,7 +191,7 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
                     exits.insert((*step, renaming, used_after, history_after));
                     return;
                 }
-                // Every name of a state is marked, so that its least name is looked up only once.
+                // Non-canonical encodings are marked as seen too, so that each is canonicalized only once.
                 if seen.insert(to) {
                     let least = steps.least(to);
                     reached.extend((least == to || seen.insert(least)).then_some(least));
@@ -204,7 +209,7 @@ impl<S: System, P: Partition<S>> Closer<'_, '_, S, P> {
         })
     }
 
-    /// Returns the messages of some renamed lists.
+    /// Applies each list's renaming to its messages, and returns the union of all lists, sorted.
     fn messages(
         &self,
         lists: impl Iterator<Item = Renamed>,
@@ -259,7 +264,8 @@ impl Scratch {
         }
         self.seen.clear();
         self.sent.clear();
-        // Clearing takes as long as the table is large, and most closures have few exits.
+        // Clearing a hash set takes time proportional to its capacity, and most closures have few exits. So drop a set
+        // that has grown large.
         if self.exits.capacity() > 64 {
             self.exits = FxHashSet::default();
         }

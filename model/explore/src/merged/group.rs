@@ -1,4 +1,4 @@
-//! The symmetry group of a system, as tables.
+//! The symmetry group of a system, with lookup tables for composition and inversion.
 
 use std::sync::OnceLock;
 
@@ -6,30 +6,31 @@ use itertools::Itertools as _;
 
 use crate::system::MAX_SERVERS;
 
-/// A renaming, as its position in [`System::renamings`](crate::System::renamings). 0 moves nothing.
+/// A permutation of the servers, identified by its index in [`System::renamings`](crate::System::renamings). Index 0 is
+/// the identity.
 pub(super) type Renaming = u8;
 
-/// The number of bits of a renaming.
+/// The number of bits needed to store a [`Renaming`].
 pub(super) const RENAMING_BITS: u32 = 7;
 
 const _: () = assert!(MAX_SERVERS <= 5, "5! renamings fit into 7 bits");
 
-/// The number of ways to rank the servers, with ties.
+/// An upper bound on the number of ways to order the servers by signature, with ties allowed.
 const PATTERNS: usize = MAX_SERVERS.pow(5);
 
 pub(super) struct Group {
     places: Vec<Vec<usize>>,
-    /// For each second renaming, its composition with each first one.
+    /// The composition table: `after[second][first]` is the renaming that applies `first` and then `second`.
     after: Vec<[Renaming; 1 << RENAMING_BITS]>,
     inverses: Vec<Renaming>,
-    /// For each ranking of the servers, the renamings that sort them best.
+    /// The cached results of [`Group::sorting`], indexed by the relative order of the servers' signatures.
     sorting: Vec<OnceLock<Vec<Renaming>>>,
 }
 
 impl Group {
     /// # Panics
     ///
-    /// If the renamings are no group.
+    /// If the renamings do not form a group.
     pub(super) fn new(places: Vec<Vec<usize>>) -> Group {
         let numbers: std::collections::HashMap<_, _> = places.iter().cloned().zip(0..).collect();
         let compositions = |second: &Vec<usize>| {
@@ -56,13 +57,14 @@ impl Group {
         self.places[0].len()
     }
 
-    /// Returns the new place of each server.
+    /// Returns a renaming as a permutation: element `i` is the new index of server `i`.
     #[inline]
     pub(super) fn places(&self, renaming: Renaming) -> &[usize] {
         &self.places[usize::from(renaming)]
     }
 
-    /// Returns, for each renaming, the renaming that applies it first and then `second`.
+    /// Returns one row of the composition table: element `first` is the renaming that applies `first` and then
+    /// `second`.
     #[inline]
     pub(super) fn followed_by(&self, second: Renaming) -> &[Renaming; 1 << RENAMING_BITS] {
         &self.after[usize::from(second)]
@@ -73,7 +75,8 @@ impl Group {
         self.inverses[usize::from(renaming)]
     }
 
-    /// Returns the renamings that put the servers' signatures into the least order. Only these can give the least key.
+    /// Returns the renamings that put the servers' signatures into the lexicographically smallest order. Only these
+    /// renamings are candidates for producing the canonical key.
     pub(super) fn sorting(&self, signatures: &[u64]) -> &[Renaming] {
         let rank = |own: &u64| signatures.iter().filter(|other| *other < own).count();
         let pattern = signatures.iter().fold(0, |all, own| all * MAX_SERVERS + rank(own));

@@ -1,7 +1,8 @@
-//! Server states up to renaming, and the cache of their steps.
+//! Stores server states up to symmetry, and caches their steps.
 //!
-//! The states that differ only by a renaming form a *class*, of which one member is stored. A [`State`] is a class and
-//! a renaming of that member. So the system's `step` runs once for each class and input, and renaming a state is a lookup.
+//! States that differ only by a renaming form an equivalence *class*, and only one representative of each class is
+//! stored. A [`State`] is a class together with the renaming to apply to its representative. So the system's `step`
+//! runs only once per class and input, and renaming a state is a table lookup.
 
 use std::hash::{BuildHasher as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -18,7 +19,7 @@ use crate::intern::{Interner, number, pair};
 use crate::lock::lock;
 use crate::system::{Input, ServerStep, System};
 
-/// A number together with a renaming of what it stands for.
+/// The id of an interned value and a renaming to apply to that value, packed into 32 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Renamed(pub(super) u32);
 
@@ -38,17 +39,19 @@ impl Renamed {
         self.0.to_le_bytes()[0] & ((1 << RENAMING_BITS) - 1)
     }
 
-    /// Renames it further. `table` is [`Group::followed_by`] that renaming.
+    /// Applies a further renaming. `table` is the result of [`Group::followed_by`] for that renaming.
     #[inline]
     pub(super) fn then(self, table: &[Renaming; 1 << RENAMING_BITS]) -> Renamed {
         Renamed::new(self.number(), table[usize::from(self.renaming())])
     }
 }
 
-/// The state of a server: a class and a renaming. Sets contain only the [least](LocalSteps::least) name of a state.
+/// The state of a server, encoded as a class and a renaming. A symmetric state has several encodings, so sets contain
+/// only the [canonical](LocalSteps::least) encoding.
 pub(super) type State = Renamed;
 
-/// A step of a class's stored member. Its numbers are 0 for nothing.
+/// A cached step of a class's representative. `sent`, `facts` and `change` are ids of interned values, where 0 means
+/// none. `broken` is a bit mask of the violated properties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Step {
     pub(super) next: State,
@@ -58,17 +61,18 @@ pub(super) struct Step {
     pub(super) broken: u64,
 }
 
-/// In [`Row::by_message`]: the message was not tried, or it has no effect. Other values are positions of steps plus 2.
+/// Special values in [`Row::by_message`]: the message has not been delivered yet (`UNTRIED`), or has no effect
+/// (`INERT`). Any other value is an index into `Row::steps`, plus 2.
 const UNTRIED: u32 = 0;
 const INERT: u32 = 1;
 
-/// The known steps of a class.
+/// The cached steps of one class.
 struct Row<A> {
     steps: Vec<Step>,
-    /// By the number of the message.
+    /// The result of delivering each message, indexed by message number.
     by_message: Vec<u32>,
     by_action: Vec<(A, u32)>,
-    /// For budgets that have been used, the possible steps with the budgets after them.
+    /// For each id of used budgets: the steps of the enabled actions, each with the id of the budgets after that step.
     by_used: Vec<(u32, Vec<(Step, u32)>)>,
 }
 
@@ -86,7 +90,7 @@ impl<A> Row<A> {
 struct Class<S: System> {
     server: S::Server,
     place: usize,
-    /// For each renaming, the least one that gives the same state.
+    /// For each renaming, the smallest renaming that maps the representative to the same state.
     least: Box<[Renaming]>,
     row: RwLock<Row<S::Action>>,
 }
@@ -103,7 +107,7 @@ pub(super) struct LocalSteps<'a, S: System, P: Partition<S>> {
     pub(super) group: Group,
     pub(super) messages: Messages<S>,
     classes: boxcar::Vec<Class<S>>,
-    /// The state for the hash of a server. After a collision, the next free key is used.
+    /// Maps the hash of a server to its [`State`]. Collisions are resolved by linear probing.
     states: ConcurrentMap,
     new_class: Mutex<()>,
     sent: Interner<Box<[MessageId]>>,
@@ -115,7 +119,7 @@ pub(super) struct LocalSteps<'a, S: System, P: Partition<S>> {
     histories: Interner<S::History>,
     record_ids: ConcurrentMap,
     records: boxcar::Vec<(u32, u64)>,
-    /// The witnesses of all steps and checks so far.
+    /// A bit mask of the witnesses that any step or check has reached so far.
     pub(super) witnessed: AtomicU64,
 }
 
@@ -154,7 +158,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         &self.classes[state.number() as usize]
     }
 
-    /// Returns the one name of a state that sets use.
+    /// Returns the canonical encoding of a state, which is the only encoding that sets contain.
     #[inline]
     pub(super) fn least(&self, state: State) -> State {
         Renamed::new(state.number(), self.class(state).least[usize::from(state.renaming())])
@@ -164,7 +168,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         self.system.rename_server(state.renaming().into(), &self.class(state).server)
     }
 
-    /// Returns the state of the server at a place.
+    /// Interns the server at index `place`, and returns its [`State`]. Creates a new class if necessary.
     pub(super) fn state(&self, server: &S::Server, place: usize) -> State {
         let is_it = |state: &State| match state.renaming() {
             0 => self.class(*state).server == *server,
@@ -217,8 +221,9 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         })
     }
 
-    /// Calls `visit` with every step of a state's class that has an effect, and with the budgets after it. `inbox` has the
-    /// numbers of the messages to the class's stored member.
+    /// Calls `visit` with each step that the representative of the state's class can take, and the budgets after that
+    /// step. Deliveries without an effect are skipped. `inbox` lists the numbers of the messages that the
+    /// representative can receive.
     #[inline]
     pub(super) fn for_each_step(
         &self,
@@ -250,7 +255,8 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         }
     }
 
-    /// Computes the steps at these messages, and at the actions that these budgets permit.
+    /// Executes and caches the steps that deliver `messages`, and the steps of the actions that the budgets `used`
+    /// permit.
     #[inline(never)]
     fn learn(&self, state: State, messages: &[u32], used: u32) {
         let class = self.class(state);
@@ -322,7 +328,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         self.sent.get(id)
     }
 
-    /// Facts cannot be hashed, but a search has few distinct lists of them.
+    /// Interns a list of facts by linear search. Facts cannot be hashed, but a search produces few distinct lists.
     fn facts_id(&self, facts: Vec<S::Fact>) -> u32 {
         let _alone = lock(&self.new_facts);
         let known = self.facts.iter().find(|(_, it)| **it == facts).map(|(position, _)| position);
@@ -358,7 +364,8 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         self.histories.get(id)
     }
 
-    /// Returns the history after it has recorded some facts, and the properties that they break.
+    /// Records a list of facts in a history. Returns the id of the new history, and a bit mask of the properties that
+    /// the facts violate.
     pub(super) fn record(&self, history: u32, facts: u32) -> (u32, u64) {
         let id = self.record_ids.get_or_compute(pair(history, facts), || {
             let (mut after, mut broken) = (self.history(history).clone(), 0);
@@ -372,7 +379,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         self.records[id as usize]
     }
 
-    /// Returns the number of pairs of a server and an input that were tried, up to a renaming.
+    /// Returns the number of distinct (server state, input) pairs that were executed, up to symmetry.
     pub(super) fn count(&self) -> u64 {
         let mut renamed = RenamedMessages::default();
         renamed.update(&self.messages);
@@ -387,7 +394,7 @@ impl<'a, S: System, P: Partition<S>> LocalSteps<'a, S, P> {
         self.classes.iter().map(|(_, class)| of_class(class) as u64).sum()
     }
 
-    /// Calls `look` with one server of each class, and each input that it was given.
+    /// Calls `look` with the representative of each class, once for each input that was executed on it.
     pub(super) fn for_each_input<'s>(
         &'s self,
         gets_messages: impl Fn(&S::Server) -> bool,

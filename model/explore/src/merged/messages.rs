@@ -1,4 +1,5 @@
-//! Numbers for messages, and sets of messages as bits. A search has only a few thousand distinct messages.
+//! Interned messages, and bit sets of messages. Bit sets are compact because a search has only a few thousand distinct
+//! messages.
 
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
@@ -7,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::group::{Group, Renaming};
 use crate::system::{MAX_SERVERS, System};
 
-/// A message: its number among those to the same receiver, and in the lowest bits the receiver's place.
+/// The id of a message. The low bits hold the receiver's index, and the high bits number the messages to that receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct MessageId(u32);
 
@@ -30,12 +31,13 @@ impl MessageId {
     }
 }
 
-/// A set of messages. Each block has a word for each receiver, and the last block is not empty.
+/// A bit set of messages. Block `b` has one word per receiver, for the 64 message numbers from `64 * b`. The last block
+/// is never all zeros.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Network(Vec<[u64; MAX_SERVERS]>);
 
 impl Network {
-    /// Replaces the messages by those of another set, without a new allocation.
+    /// Overwrites this set with `other`, reusing the allocation.
     pub(super) fn copy_from(&mut self, other: &Network) {
         self.0.clone_from(&other.0);
     }
@@ -67,14 +69,15 @@ impl Network {
         new != 0
     }
 
-    /// Returns the messages to one receiver as bits, without trailing zeros.
+    /// Returns the bit set of the messages addressed to one receiver, without trailing zero words.
     pub(super) fn inbox(&self, receiver: usize) -> Box<[u64]> {
         let length =
             self.0.iter().rposition(|block| block[receiver] != 0).map_or(0, |last| last + 1);
         self.0[..length].iter().map(|block| block[receiver]).collect()
     }
 
-    /// Returns the set after a renaming, which is given by its [table](RenamedMessages::table).
+    /// Applies a renaming to every message of the set. `table` is the [lookup table](RenamedMessages::table) of that
+    /// renaming.
     pub(super) fn renamed(&self, table: &[MessageId]) -> Network {
         let mut renamed = Network(Vec::with_capacity(self.0.len()));
         for (block, words) in self.0.iter().enumerate() {
@@ -101,14 +104,14 @@ pub(super) fn look_up(table: &[MessageId], message: MessageId) -> MessageId {
     table[message.0 as usize]
 }
 
-/// All messages so far. With a message, all its renamings are known.
+/// The table of all messages seen so far. Interning a message also interns all of its renamed variants.
 pub(super) struct Messages<S: System>(RwLock<Known<S>>);
 
 struct Known<S: System> {
     ids: FxHashMap<S::Message, MessageId>,
-    /// In the order of their appearance, each with its id under every renaming.
+    /// The messages in order of first appearance. Each comes with the ids of its renamed variants, indexed by renaming.
     all: Vec<(S::Message, Box<[MessageId]>)>,
-    /// For each receiver and number, the position in `all`.
+    /// `positions[receiver][number]` is the index of that message in `all`.
     positions: [Vec<usize>; MAX_SERVERS],
 }
 
@@ -154,7 +157,7 @@ impl<S: System> Messages<S> {
     }
 }
 
-/// One thread's copy of the renamings of all messages, which it reads without a lock.
+/// A per-thread copy of the tables that rename messages, so that lookups need no lock.
 #[derive(Default)]
 pub(super) struct RenamedMessages {
     copied: usize,
@@ -176,7 +179,7 @@ impl RenamedMessages {
         self.copied = known.all.len();
     }
 
-    /// Returns the table for [`look_up`].
+    /// Returns the table that maps each message id to its id under `renaming`. Pass it to [`look_up`].
     #[inline]
     pub(super) fn table(&self, renaming: Renaming) -> &[MessageId] {
         self.tables.get(usize::from(renaming)).map_or(&[], Vec::as_slice)

@@ -1,30 +1,35 @@
-//! The merged search: an over-approximation of everything that a system can reach over any network. It pays for the
-//! *sum* of the servers' states, where an exact search pays for their *product*. In the field's terms it is a Cartesian,
-//! or thread-modular, abstraction with trace partitioning.
+//! The merged search: an over-approximation of the states that a system can reach over any network. Its cost grows with
+//! the *sum* of the servers' state counts, whereas the cost of an exact search grows with their *product*. It is a
+//! Cartesian, or thread-modular, abstraction with trace partitioning.
 //!
-//! A *cell* has a key, a set of states for each server, and a set of messages. It stands for every combination of those
-//! states, with all of those messages in flight. Runs that arrive at the same key are merged by union. The key consists of
-//! the budgets, the history, and whatever the caller's [`Partition`] adds.
+//! An abstract state is called a *cell*. It has a key, a set of states for each server, and a set of messages. It
+//! represents every combination of one state per server, with all of those messages in flight. Runs that reach the same
+//! key are merged by set union. The key consists of the used budgets (the counts of bounded actions, such as crashes),
+//! the history variables, and whatever the caller's [`Partition`] adds.
+//!
+//! An *alarm* is a property violation in some combination of a cell. A server's *place* is its index in the cluster,
+//! and a *renaming* is a permutation of the servers, used for symmetry reduction.
 //!
 //! # Invariants
 //!
-//! - *Every reachable state lies in a cell*, up to a renaming. A step reads one server and one message, and more messages
-//!   disable nothing. So the successor of a state in a cell is in that cell, or in the cell that the step was merged into.
-//!   This holds for any key. No state or message is ever removed from a cell.
-//! - So a search that ends without an alarm proves the properties. An alarm proves nothing: no run may reach that
-//!   combination. Neither does a witness.
+//! - *Every reachable state lies in a cell*, up to a renaming. A step reads one server and one message, and additional
+//!   messages never disable a step. So the successor of a state in a cell is in that cell, or in the cell that the step
+//!   was merged into. This holds for any key. No state or message is ever removed from a cell.
+//! - So a search that ends without an alarm proves the properties. An alarm may be spurious, because the combination
+//!   may be unreachable. For the same reason, a witness found in a cell does not show that a real run reaches it.
 //! - The cells are the least fixed point of the steps, so they do not depend on the order of expansion, or on threads.
-//!   A cell is closed under the renamings that keep its key, so symmetry reduction changes only their number.
+//!   A cell is closed under the renamings that leave its key unchanged, so symmetry reduction changes only their
+//!   number.
 //!
 //! `specs/merged-search.md` has the argument in full.
 //!
 //! | file | content |
 //! | --- | --- |
 //! | `search` | the main loop, and the expansion of a cell |
-//! | `closure` | all that one server can do with a set of messages |
-//! | `checks` | the properties that span servers, on a few combinations of a cell |
-//! | `cells` | the cells by key |
-//! | `partition` | what the caller supplies |
+//! | `closure` | the states that one server can reach with a given set of messages |
+//! | `checks` | checks the properties that span servers, on a few representative combinations of a cell |
+//! | `cells` | the table of cells, indexed by key |
+//! | `partition` | the trait that the caller implements |
 //! | `local_steps` | server states up to renaming, and the cache of their steps |
 //! | `state_sets`, `messages`, `group` | sets of states, sets of messages, and renamings |
 

@@ -1,52 +1,56 @@
-//! What a merged search needs to know about a system, beside [`System`] itself.
+//! The [`Partition`] trait, which a system implements in addition to [`System`] to support the merged search.
 
 use std::hash::Hash;
 
 use crate::system::{Initial, ServerStep, System};
 
-/// Decides which runs are merged, and says what the properties read.
+/// Decides which runs are merged into one cell, and declares which parts of a server's state the properties read.
 ///
-/// The *key* decides only the precision and the size of a search: every key is sound. It must treat all servers alike
-/// that a renaming of the system exchanges. The *features* are trusted.
+/// The *key* affects only the precision and the size of a search: the search is sound with any key. The key must be
+/// symmetric under the system's renamings. The *features* are trusted: if they omit something that a property reads,
+/// the search can miss a violation.
 pub trait Partition<S: System>: Sync {
-    /// What two runs must agree on to be merged, beside budgets and history. It may depend on earlier steps.
+    /// The value that two runs must share to be merged, in addition to their budgets and history. It may include ghost
+    /// variables that depend on earlier steps.
     type Key: Clone + Ord + Hash + Send + Sync;
-    /// What a step does to a key.
+    /// The effect of one step on a key.
     type Change: Clone + Eq + Hash + Send + Sync;
-    /// A part of a server's state.
+    /// A part of a server's state that a property reads.
     type Feature: Clone + Eq + Hash + Send + Sync;
 
     /// Returns the key of the initial state.
     fn initial_key(&self, initial: &Initial<S>) -> Self::Key;
 
-    /// Returns what a step does to the key, or `None` if it keeps every key.
+    /// Returns the effect of a step on the key, or `None` if the step leaves every key unchanged.
     fn change(&self, before: &S::Server, step: &ServerStep<S>) -> Option<Self::Change>;
 
-    /// Applies the change that a step of the server at `place` makes.
+    /// Updates `key` with the change caused by a step of the server at index `place`.
     fn apply(&self, key: &mut Self::Key, place: usize, change: &Self::Change);
 
-    /// Renames a change. `places` has the new place of each server.
+    /// Permutes the servers in a change. `places[i]` is the new index of server `i`.
     fn rename_change(&self, change: &Self::Change, places: &[usize]) -> Self::Change;
 
-    /// Renames a key.
+    /// Permutes the servers in a key. `places[i]` is the new index of server `i`.
     fn rename_key(&self, key: &Self::Key, places: &[usize]) -> Self::Key;
 
-    /// Returns a number for the part of a key that concerns one server. It must not depend on names. The more servers it
-    /// tells apart, the fewer renamings are tried.
+    /// Returns a hash of the part of a key that concerns one server. It must not depend on server ids. Symmetry
+    /// reduction sorts the servers by this signature, so the fewer servers share a signature, the fewer renamings it
+    /// has to try.
     fn signature(&self, key: &Self::Key, place: usize) -> u64;
 
-    /// Returns a cell's place in the order of expansion.
+    /// Returns the priority of a cell in the work queue. Lower ranks are expanded first.
     fn rank(&self, key: &Self::Key, used: S::Used, history: &S::History) -> Rank;
 
     /// Returns the parts of a server that the properties read.
     fn features(&self, server: &S::Server) -> Features<Self::Feature>;
 }
 
-/// A cell's place in the order of expansion. If steps raise it, every cell is expanded only once.
+/// The priority of a cell in the work queue. Lower ranks are expanded first. If every step between cells increases the
+/// rank, each cell is expanded only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The cells of a stage are freed when the search has left it, as in the sweep-line method. A step that returns to
-    /// an earlier stage is sound, but may keep the search from ending.
+    /// The progress measure of the sweep-line method: the cells of a stage are freed once the search moves to a higher
+    /// stage. A step back to an earlier stage does not affect soundness, but may prevent termination.
     pub stage: u64,
     /// The order within the stage.
     pub order: u64,
@@ -54,13 +58,15 @@ pub struct Rank {
 
 /// The parts of a server that the properties read.
 ///
-/// Every clause of [`System::check`] may read the history, whatever is the same in all states with the same key, and in
-/// addition either the `pairwise` features of two servers, or that and one `single` feature of one server.
+/// Every clause of [`System::check`] may read the history, and any data that is equal in all states with the same key.
+/// In addition, it may read either the `pairwise` features of two servers, or the `pairwise` feature and one `single`
+/// feature of one server.
 pub struct Features<F> {
-    /// What is compared between two servers.
+    /// The part of the state that properties compare between two servers.
     pub pairwise: F,
-    /// Each includes the pairwise feature.
+    /// The parts that properties read from one server at a time. Each of them includes the pairwise feature.
     pub single: Vec<F>,
-    /// All that [`System::examine`] and [`System::check_step`] read. They are called for every combination of views.
+    /// The part of the state that [`System::examine`] and [`System::check_step`] read. Both are called for every
+    /// combination of the servers' views.
     pub view: F,
 }

@@ -1,5 +1,5 @@
-//! The main loop of the merged search. It expands all cells of the lowest rank, on any number of threads, until no cell
-//! grows any more.
+//! The main loop of the merged search. It repeatedly expands all queued cells of the lowest rank, in parallel, until it
+//! reaches a fixed point in which no cell grows.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,10 +21,11 @@ use crate::lock::lock;
 use crate::parallel::{self, in_pool};
 use crate::system::{Findings, Input, MAX_SERVERS, System};
 
-/// The most cells that are expanded between two chances to free memory.
+/// The maximum number of cells that are expanded between two calls of `free_memory`.
 const BATCH: usize = 1 << 12;
 
-/// The sets of states are collected when they take this many bytes, and twice as many as after the last collection.
+/// The sets of states are garbage-collected once they take at least this many bytes, and at least twice as many as
+/// after the previous collection.
 const MIN_COLLECTED_BYTES: usize = 128 << 20;
 
 /// The capacity of the cache of closures.
@@ -39,7 +40,7 @@ pub struct Options {
     pub symmetry: bool,
 }
 
-/// The result of a search. If it is complete, nothing in it depends on the threads.
+/// The result of a search. The result of a complete search does not depend on the number of threads.
 #[derive(Clone, Debug)]
 pub struct Outcome<K> {
     /// The number of cells.
@@ -48,11 +49,12 @@ pub struct Outcome<K> {
     pub unfolded: u64,
     /// The number of steps from one cell to another.
     pub transitions: u64,
-    /// The number of distinct pairs of a server and an input, up to a renaming.
+    /// The number of distinct (server state, input) pairs that were executed, up to symmetry.
     pub local_transitions: u64,
-    /// What is broken or witnessed in some combination of some cell. No run need reach it.
+    /// The violations and witnesses found in any combination of any cell. They may be spurious, because the cells
+    /// over-approximate the reachable states.
     pub findings: Findings,
-    /// The keys of the first cells in which something is broken. An alarm ends the search.
+    /// The keys of the first cells in which a property is violated. Such an alarm ends the search.
     pub alarms: Vec<K>,
     /// Whether every cell was expanded without an alarm.
     pub complete: bool,
@@ -68,7 +70,7 @@ pub struct Cell<'c, S: System> {
     pub history: &'c S::History,
 }
 
-/// A callback for each cell, each time that it is expanded. It is slow, and meant for tests.
+/// A callback that is invoked each time a cell is expanded. It slows the search down, and is meant for tests.
 pub type Look<'l, S> = dyn Fn(Cell<'_, S>) + Sync + 'l;
 
 /// A search that has ended.
@@ -79,8 +81,9 @@ pub struct Merged<'a, S: System, P: Partition<S>> {
 }
 
 impl<S: System, P: Partition<S>> Merged<'_, S, P> {
-    /// Calls `look` with every pair of a server and an input that was tried, up to a renaming. After a complete search,
-    /// these include the local transitions of all runs. Messages are left out for a server that fails `gets_messages`.
+    /// Calls `look` with every (server state, input) pair that the search executed, up to symmetry. After a complete
+    /// search, these pairs include the local transitions of all real runs. Message deliveries are skipped for server
+    /// states for which `gets_messages` returns false.
     pub fn for_each_input<'s>(
         &'s self,
         gets_messages: impl Fn(&S::Server) -> bool,
@@ -137,9 +140,9 @@ struct Search<'a, 'c, S: System, P: Partition<S>> {
     closures: Closures,
     checks: Checks<S, P>,
     cells: Cells<P::Key>,
-    /// One for each thread.
+    /// Reusable buffers, one set per thread.
     scratch: Vec<Mutex<Scratch>>,
-    /// The broken properties, and the keys of their cells.
+    /// The violated properties as a bit mask, and the keys of the cells that violate them.
     alarms: Mutex<(u64, Vec<P::Key>)>,
     collect_at: usize,
     control: &'c Control,
@@ -158,7 +161,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
             waiting += new.len();
             new.drain(..).for_each(|(rank, cell)| queue.entry(rank).or_default().push(cell));
             self.control.progress.queue.store(waiting as u64, Relaxed);
-            // An alarm does not end its rank, so that the same alarms are found with any number of threads.
+            // Alarms are checked only after a whole rank has been expanded, so that the same alarms are found with any
+            // number of threads.
             if self.is_stopped() || lock(&self.alarms).0 != 0 {
                 return false;
             }
@@ -201,8 +205,9 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         queued
     }
 
-    /// Closes a cell under the steps that keep its key, checks it, and merges the other steps into their cells. Returns
-    /// `None` if the search was stopped.
+    /// Expands a cell: closes it under the steps that leave its key unchanged, checks the properties, and merges the
+    /// results of the key-changing steps into their target cells. Returns the cells to queue, or `None` if the search
+    /// was stopped or a step violated a property.
     fn expand(&self, id: CellId, stage: u64) -> Option<Queued> {
         (!self.is_stopped()).then_some(())?;
         let scratch = &mut *lock(
@@ -226,7 +231,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         let exits = closures.iter().map(|it| it.exits.len() as u64).sum();
         self.cells.store(id, &content, Size { cells: 1, unfolded, exits }, &self.sets);
         self.control.progress.add(0, exits);
-        // The cell is symmetric, so a server that a symmetry moves to a lower place has that server's exits.
+        // If a symmetry of the cell maps a server to a lower index, both servers have the same exits up to renaming. So
+        // only the lowest server of each orbit needs to be processed.
         let is_least = |place: &usize| {
             symmetries.iter().all(|it| self.steps.group.places(*it)[*place] >= *place)
         };
@@ -244,7 +250,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         Some(queued)
     }
 
-    /// Adds all states and messages that steps within the cell lead to. Returns the last closure of each server.
+    /// Adds to `content` all states and messages that are reachable by steps that leave the key unchanged. Returns the
+    /// final closure of each server.
     fn close(
         &self,
         key: &FullKey<P::Key>,
@@ -260,7 +267,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
             view,
         };
         let mut closures = vec![None; self.steps.group.server_count()];
-        // The largest sets come last, so that their inboxes are as full as possible before they are closed.
+        // Close the largest sets last. By then their inboxes are as full as possible, so they are closed again less
+        // often.
         let order = (0..closures.len())
             .sorted_by_key(|place| self.sets.get(content.states[*place]).len())
             .collect_vec();
@@ -303,7 +311,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         }
     }
 
-    /// Merges the exits of one server into their cells. `variants` caches the renamings of the content.
+    /// Merges the key-changing steps (exits) of one server into their target cells. `variants` caches the renamed
+    /// copies of `content`.
     fn leave(
         &self,
         (key, content): (&FullKey<P::Key>, &Content),
@@ -343,7 +352,8 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         }
     }
 
-    /// Returns a key under each renaming that sorts its servers best.
+    /// Returns the candidates for the canonical form of a key: the renamed key and the renaming, for each renaming that
+    /// puts the servers' signatures into the lexicographically smallest order.
     fn sorted_keys<'s>(&'s self, key: &'s P::Key) -> impl Iterator<Item = (P::Key, Renaming)> + 's {
         let LocalSteps { partition, group, .. } = &self.steps;
         let mut signatures = [0; MAX_SERVERS];
@@ -358,13 +368,13 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         group.sorting(signatures).iter().map(move |it| (rename(*it), *it))
     }
 
-    /// Returns the key that stands for all renamings of a key, and a renaming that leads to it.
+    /// Returns a renaming that maps a key to its canonical form under symmetry, and that canonical key.
     fn least(&self, key: &FullKey<P::Key>) -> (Renaming, FullKey<P::Key>) {
         let (least, renaming) = self.sorted_keys(&key.key).min().expect("some renaming sorts best");
         (renaming, FullKey { key: least, used: key.used, history: key.history })
     }
 
-    /// Returns the renamings that keep a least key, in ascending order.
+    /// Returns the renamings that map a canonical key to itself (its stabilizer), in ascending order.
     fn symmetries(&self, key: &P::Key) -> Vec<Renaming> {
         let all = self.sorted_keys(key).filter(|it| it.0 == *key).map(|it| it.1).collect_vec();
         assert_eq!(all.first(), Some(&0), "the key of a cell is the least of its renamings");
@@ -392,7 +402,7 @@ impl<S: System, P: Partition<S>> Search<'_, '_, S, P> {
         Content { states, network: content.network.renamed(messages.table(renaming)) }
     }
 
-    /// Clears a full cache of closures, and drops the sets of states that no cell refers to any more.
+    /// Clears the cache of closures if it is full, and garbage-collects the sets of states that no cell refers to.
     fn free_memory(&mut self) {
         self.sets.free_old_maps();
         let collects = self.sets.bytes() >= self.collect_at;

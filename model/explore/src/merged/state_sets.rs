@@ -1,4 +1,4 @@
-//! Numbers for sets of server states. Cells share few distinct sets, so unions and renamings are computed once.
+//! Interned sets of server states. Many cells share the same few sets, so unions and renamings of sets are memoized.
 
 use std::hash::BuildHasher as _;
 use std::sync::OnceLock;
@@ -12,16 +12,16 @@ use super::local_steps::State;
 use crate::concurrent_map::ConcurrentMap;
 use crate::intern::{Interner, pair};
 
-/// The number of a set. 0 is the empty set.
+/// The id of an interned set. Id 0 is the empty set.
 pub(super) type SetId = u32;
 
-/// A few states that stand for a set in the checks.
+/// Small subsets of a set of states. The property checks use these representatives instead of the whole set.
 pub(super) struct Cover {
-    /// Together they have every pairwise and every single feature.
+    /// States that together cover every pairwise and every single feature that occurs in the set.
     pub(super) single: Vec<State>,
-    /// One for each pairwise feature.
+    /// One representative state for each distinct pairwise feature.
     pub(super) pairwise: Vec<State>,
-    /// One for each view.
+    /// One representative state for each distinct view.
     pub(super) views: Vec<State>,
 }
 
@@ -47,7 +47,7 @@ impl StateSets {
         sets
     }
 
-    /// Returns the set of some states, and sorts them.
+    /// Sorts and deduplicates `states` in place, and returns the id of that set.
     pub(super) fn of(&self, states: &mut Vec<State>) -> SetId {
         states.sort_unstable();
         states.dedup();
@@ -84,7 +84,7 @@ impl StateSets {
         })
     }
 
-    /// Returns a set after a renaming, which `rename` applies to one state.
+    /// Applies a renaming to every state of a set. `rename` must apply that renaming to a single state.
     #[inline]
     pub(super) fn renamed(
         &self,

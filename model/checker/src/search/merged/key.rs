@@ -1,71 +1,76 @@
-//! The key of a cell: every disk, and a few ghost variables.
+//! The key of a cell in the merged search: the disk of every server, and a few ghost variables.
 //!
-//! Messages are never removed from a cell. So if two runs with the same disks had different old messages, the cell mixes
-//! them, and a leader may count the replies of both runs. The ghost variables keep such runs apart: they record what
-//! the old messages say, for as long as some server can still act on it. Without them, the search is still sound, but
-//! raises false alarms.
+//! Messages are never removed from a cell. So if two runs with the same disks sent different messages earlier, their
+//! cell contains the messages of both, and a leader may count replies from both runs. The ghost variables keep such
+//! runs apart: they summarize the old messages for as long as some server can still act on them. Without the ghost
+//! variables, the search is still sound, but raises false alarms.
 
 use raft_explore::MAX_SERVERS;
 
-/// Leaders are recorded for this many terms. A later term takes the place of an earlier one, which only costs precision.
+/// The number of terms whose leaders are recorded, in a ring buffer. Overwriting an earlier term loses precision, but
+/// not soundness.
 const TERMS: usize = 6;
 
-/// A server's place plus 1, or 0 for nobody.
+/// A server's index plus 1, or 0 for no server.
 pub(super) type Name = u8;
 
-/// A server's disk, with its snapshot unfolded.
+/// A summary of a server's disk. Its log includes the entries that the snapshot covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Disk {
-    /// The number of its term together with its log.
+    /// The interned id of the pair (current term, log).
     pub(super) content: u32,
     pub(super) vote: Name,
-    // The rest follows from `content`, up to the range of its type.
+    // The remaining fields are derived from `content`, and saturate at 255.
     pub(super) term: u8,
     pub(super) last_term: u8,
     pub(super) length: u8,
 }
 
-/// What a leader's messages depend on.
+/// The part of a leader's state that determines the messages it sends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Lead {
-    /// A hash of its log in memory.
+    /// A hash of the leader's in-memory log.
     pub(super) log: u16,
     pub(super) term: u8,
     pub(super) read_round: u8,
 }
 
-/// The leader of a term, for as long as some server can still listen to it.
+/// The record of a term's leader. It is kept until every server has a higher term, and so rejects that leader's
+/// messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Led {
     lead: Lead,
     leader: Name,
-    /// For each follower, the last entry of this term that it has stored, and the last read round that it has answered.
+    /// Two values per follower: the index of the last entry of this term on its disk, and the last read round that it
+    /// has acknowledged.
     acks: [[u8; 2]; MAX_SERVERS],
 }
 
+/// The part of the key that belongs to one server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Slot {
     pub(super) disk: Disk,
-    /// The servers that have voted for it in its disk's term, as bits, until it has won.
+    /// A bit set of the servers that have voted for this server in the term on its disk. It is cleared when this server
+    /// wins the election.
     voters: u8,
-    /// With [`Detail::Volatile`](super::Detail::Volatile), a hash of parts of its volatile state.
+    /// With [`Detail::Volatile`](super::Detail::Volatile), a hash of parts of the server's volatile state.
     pub(super) detail: u16,
 }
 
-/// What a step of one server does to a key.
+/// The effect of one server's step on a [`Key`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Change {
     pub(super) disk: Disk,
     pub(super) detail: u16,
-    /// Set if the server leads, and this has changed.
+    /// The server's new [`Lead`], if it is a leader and the step changed that value.
     pub(super) lead: Option<Lead>,
-    /// For each candidate, the term of a vote for it that leaves in this step, or 0.
+    /// For each candidate, the term of the vote that this step sends to it, or 0 if the step sends none.
     pub(super) grants: [u8; MAX_SERVERS],
-    /// The term and the read round of a reply to a leader that leaves in this step.
+    /// The term and the read round that this step acknowledges in a reply to a leader, if any.
     pub(super) round: Option<(u8, u8)>,
 }
 
-/// What two runs must agree on to be merged, beside budgets and history.
+/// The value that two runs must share to be merged, in addition to their budgets and history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     pub(super) slots: [Slot; MAX_SERVERS],
@@ -106,7 +111,7 @@ impl Key {
             .filter(|it| it.leader != 0 && it.lead.term == term)
     }
 
-    /// Applies the step of the server at `place`, in a cluster of `size` servers.
+    /// Updates the key for a step of the server at index `place`, in a cluster of `size` servers.
     pub(super) fn apply(&mut self, size: usize, place: usize, change: &Change) {
         let Change { disk, detail, lead, grants, round } = *change;
         let own = &mut self.slots[place];
@@ -157,8 +162,8 @@ impl Key {
         key
     }
 
-    /// Returns a number for one server that does not depend on names. Leaders sort first, so that the large sets of
-    /// their states need few renamings.
+    /// Returns a hash of one server's part of the key that does not depend on server ids. Leaders get the lowest values
+    /// and sort first, so that their large sets of states rarely have to be renamed.
     pub(super) fn signature(&self, place: usize) -> u64 {
         let Slot { disk, voters, detail } = self.slots[place];
         let led = self

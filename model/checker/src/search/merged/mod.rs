@@ -1,9 +1,10 @@
-//! The [merged search](raft_explore::merged) for Raft: which runs it merges, and what the properties read.
+//! The [merged search](raft_explore::merged) for Raft. This module defines which runs are merged, and which parts of a
+//! server's state the properties read.
 //!
 //! | file | content |
 //! | --- | --- |
-//! | `key` | the disks and ghost variables that two runs must agree on. It decides only precision and size |
-//! | `partition` | what a step does to the key, and the **trusted** list of what the properties read |
+//! | `key` | the disks and ghost variables that two runs must share to be merged. It affects only precision and size |
+//! | `partition` | how a step changes the key, and the **trusted** list of the features that the properties read |
 
 mod key;
 mod partition;
@@ -16,8 +17,8 @@ pub use partition::{Detail, RaftPartition};
 
 use crate::search::bounded_cluster::BoundedCluster;
 
-/// Runs the merged search. The cluster must be over any network. What it examines by running forward from a state, such
-/// as recovery, is not covered: see [`BoundedCluster::without_futures`].
+/// Runs the merged search. The cluster must use the unbounded network model. Properties that run the cluster forward
+/// from a state, such as recovery, are not checked: see [`BoundedCluster::without_futures`].
 ///
 /// # Panics
 ///

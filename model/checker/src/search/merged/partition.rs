@@ -1,4 +1,5 @@
-//! Tells the merged search what a step of Raft does to a [`Key`], and what the properties read.
+//! Implements [`Partition`] for Raft: how a step changes the [`Key`], and which features of a server the properties
+//! read.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -19,12 +20,13 @@ use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::query::projection::{Parts, Projection};
 use crate::search::bounded_cluster::{BoundedCluster, ViewedServer};
 
-/// How much of the servers the key contains.
+/// How much of each server's state the key contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// The disks. That is enough for the built-in properties of raft-core.
+    /// Only the disks. That is precise enough to prove the built-in properties for raft-core.
     Disks,
-    /// Also the roles, commit indexes, and whatever else the queries read of the volatile state. It makes many more cells.
+    /// The disks, the roles, the commit indexes, and any other volatile state that the queries read. This produces many
+    /// more cells.
     Volatile,
 }
 
@@ -32,11 +34,11 @@ pub enum Detail {
 pub struct RaftPartition {
     size: usize,
     detail: Detail,
-    /// What the cluster's queries read.
+    /// The parts of a server's state that the cluster's queries read.
     parts: Parts,
     /// The longest log that the bounds allow.
     max_length: u64,
-    /// The number of each term and log on a disk.
+    /// Assigns an id to each distinct pair (current term, log) found on a disk.
     contents: Mutex<FxHashMap<(Term, Vec<Entry>), u32>>,
 }
 
@@ -53,7 +55,7 @@ enum Kind {
     View(Box<Projection>),
 }
 
-/// A server's log in memory, the term that it leads, and the membership in which it was elected.
+/// A server's in-memory log and, if it is a leader, its term and the membership under which it was elected.
 type Log = (Vec<Entry>, Option<Term>, Option<Arc<Membership>>);
 
 fn small(number: u64) -> u8 {
@@ -66,7 +68,7 @@ fn short_hash(value: impl std::hash::Hash) -> u16 {
 }
 
 impl RaftPartition {
-    /// Creates the partition of a cluster, including its queries.
+    /// Creates the partition for a cluster and its queries.
     pub fn new(cluster: &BoundedCluster, detail: Detail) -> RaftPartition {
         let bounds = &cluster.config().bounds;
         RaftPartition {
@@ -107,7 +109,7 @@ impl RaftPartition {
         }
     }
 
-    /// Describes the disks of a key, without the names of the servers.
+    /// Formats the term and log of each disk in a key, sorted and without server ids.
     pub(crate) fn describe(&self, key: &Key) -> String {
         let contents = self.contents();
         let describe = |disk: Disk| {
@@ -129,7 +131,8 @@ impl Partition<BoundedCluster> for RaftPartition {
     type Feature = Feature;
 
     fn initial_key(&self, initial: &Initial<BoundedCluster>) -> Key {
-        // After a script, terms may have had leaders that no longer lead.
+        // If the initial state results from a script, some terms may have had a leader that has since stepped down.
+        // Recover those leaders from their followers and from the messages in flight.
         let nodes = initial.servers.iter().filter_map(|it| it.server.node());
         let followed = nodes.filter_map(|it| Some((it.known_leader()?, it.current_term)));
         let requests =
@@ -197,15 +200,18 @@ impl Partition<BoundedCluster> for RaftPartition {
         key.signature(place)
     }
 
-    /// The terms on the disks never fall, so their sum is the stage. Nearly every other step raises the order.
+    /// The stage is the sum of the terms on the disks, because those terms never decrease. The order within a stage is
+    /// chosen so that nearly every other change of the key increases it.
     fn rank(&self, key: &Key, used: Used, history: &History) -> Rank {
         let sum = |of: &dyn Fn(Disk) -> u64| key.slots.iter().map(|it| of(it.disk)).sum::<u64>();
         let Used { proposals, reads, crashes, snapshots, transfers, changes, .. } = used;
-        // An entry may be committed again in a lower term, by a leader that is late.
+        // A delayed leader may commit an entry again, in a lower term than the recorded term. So a lower term must rank
+        // higher.
         let commits =
             history.decided.iter().map(|it| 9 - it.committed_in.map_or(8, |term| term.0.min(8)));
         let parts = [
-            // A bug can let a log grow for ever. Such cells come last, so that they do not starve the others.
+            // A bug can make a log grow without bound. Cells with overlong logs come last, so that they do not starve
+            // the other cells.
             sum(&|it| u64::from(it.length).saturating_sub(self.max_length)),
             sum(&|it| (it.vote != 0).into()) + history.terms_won.len() as u64,
             [proposals, reads, crashes, snapshots, transfers, changes].map(u64::from).iter().sum(),
@@ -220,8 +226,8 @@ impl Partition<BoundedCluster> for RaftPartition {
         }
     }
 
-    /// Lists what `check_cluster` reads beside the disks, which are in the key. The fields are destructured, so that a
-    /// new field of the view cannot be forgotten.
+    /// Lists the fields that `check_cluster` reads, except the disks, which are part of the key. The view is
+    /// destructured exhaustively, so that a new field does not compile until it is classified here.
     fn features(&self, server: &ViewedServer) -> Features<Feature> {
         let UnfoldedServer {
             log,
@@ -235,10 +241,11 @@ impl Partition<BoundedCluster> for RaftPartition {
             durable: _,
             disk_term: _,
             disk_vote: _,
-            // Only a witness reads this.
+            // Only a witness reads this field, so it cannot hide a violation.
             commands_applied: _,
         } = &server.view;
-        // Election Safety and Log Matching compare this part of two servers. Leader Completeness reads it of one.
+        // Election Safety and Log Matching compare this feature between two servers. Leader Completeness reads it from
+        // a single server.
         let log = || (log.clone(), *leads, elected_in.clone());
         let single = [Kind::Commit(log(), *commit), Kind::Votes(log(), *term, votes.clone())];
         let matches = matches.iter().map(|(follower, index)| Kind::Match(log(), *follower, *index));
