@@ -153,10 +153,7 @@ fn sources_of_this_program(root: &Path) -> Result<Sources, Failure> {
     let is_own = |program: PathBuf| is_current(&program) && is_built_in(root);
     if !std::env::current_exe().is_ok_and(is_own) {
         let what = "this raftgate was not built from the current sources of this clone".to_owned();
-        return Err(Failure::input(
-            what,
-            "run .ci/prepare, then target/debug/raftgate; nothing was compared",
-        ));
+        return Err(Failure::input(what, "start it with `cargo gate`; nothing was compared"));
     }
     Sources::read(root).map_err(|source| Failure::Read { path: root.join(PROOF), source })
 }

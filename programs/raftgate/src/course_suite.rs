@@ -1,4 +1,4 @@
-//! `raftgate lab`: runs the test suite of the course MIT 6.5840 on our server, in virtual time and over many seeds.
+//! `raftgate course-suite`: runs the test suite of the course MIT 6.5840 on our server, in virtual time and over many seeds.
 
 mod failure_logs;
 mod report;
@@ -99,7 +99,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 
 fn unknown(unknown: &UnknownTest) -> Failure {
     let nearest = unknown.nearest.join(", ");
-    let advice = format!("did you mean {nearest}? `raftgate lab --list` shows all tests");
+    let advice = format!("did you mean {nearest}? `raftgate course-suite --list` shows all tests");
     Failure::input(unknown.to_string(), &advice)
 }
 

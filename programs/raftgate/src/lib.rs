@@ -6,9 +6,9 @@
 mod chaos;
 mod compare;
 mod conform;
+mod course_suite;
 mod failure;
 mod files;
-mod lab;
 mod log;
 mod model;
 mod mutate;
@@ -48,7 +48,7 @@ enum Command {
     Simulate(simulate::Args),
     Validate(validate::Args),
     Log(log::Args),
-    Lab(lab::Args),
+    CourseSuite(course_suite::Args),
     Compare(compare::Args),
     Chaos(chaos::Args),
 }
@@ -84,7 +84,7 @@ fn run(args: &Args) -> Result<Exit, Failure> {
         Command::Simulate(args) => simulate::run(args),
         Command::Validate(args) => validate::run(args),
         Command::Log(args) => log::run(args),
-        Command::Lab(args) => lab::run(args),
+        Command::CourseSuite(args) => course_suite::run(args),
         Command::Compare(args) => compare::run(args),
         Command::Chaos(args) => chaos::run(args),
     }

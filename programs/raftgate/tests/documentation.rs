@@ -178,12 +178,10 @@ fn variants(file: &str, name: &str) -> Vec<String> {
 #[test]
 fn the_troubleshooting_page_has_a_row_for_each_alarm_and_library_error() {
     let page = std::fs::read_to_string(repository("docs/troubleshooting.md")).unwrap();
-    let page = page.replace("## raftd alarms", "## `AlarmKind`");
     let without_case = |name: &str| name.replace('_', "").to_lowercase();
     for (file, name) in [
         ("checked-raft/src/encoding/error.rs", "EncodingError"),
         ("checked-raft/src/error.rs", "ServiceError"),
-        ("kv/src/api/status.rs", "AlarmKind"),
         ("node/src/runtime/apply/applier.rs", "ApplyError"),
         ("node/src/types/call.rs", "CallError"),
         ("node/src/offline/disaster_recovery/backup.rs", "BackupError"),

@@ -84,7 +84,10 @@ mod tests {
         let story = std::fs::read_to_string(place.join("story.txt")).expect("a story");
         assert!(story.starts_with("FailAgree FAILED with seed 5\n"), "{story}");
         assert!(story.contains("expected: command without n2 is committed on 3"), "{story}");
-        assert!(story.contains("rerun:    raftgate lab FailAgree --seeds 5..6"), "{story}");
+        assert!(
+            story.contains("rerun:    raftgate course-suite FailAgree --seeds 5..6"),
+            "{story}"
+        );
         assert!(story.contains("s  crash n2"), "{story}");
         assert!(!story.contains("behaved differently"), "{story}");
 

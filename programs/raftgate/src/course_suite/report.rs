@@ -73,7 +73,7 @@ pub(super) fn failure(failed: &Outcome) -> String {
         let _ = writeln!(out, "  {line}");
     }
     let (test, seed) = (failed.test, failed.seed);
-    let _ = writeln!(out, "  rerun:    raftgate lab {test} --seeds {seed}..{}", seed + 1);
+    let _ = writeln!(out, "  rerun:    raftgate course-suite {test} --seeds {seed}..{}", seed + 1);
     out
 }
 

@@ -1,4 +1,4 @@
-//! `raftgate lab` as people and scripts use it.
+//! `raftgate course-suite` as people and scripts use it.
 
 use std::path::Path;
 use std::process::Output;
@@ -10,7 +10,7 @@ use super::column_log_files::lines;
 use super::run as raftgate;
 
 fn lab(arguments: &[&str]) -> Output {
-    raftgate(&[&["lab"], arguments].concat())
+    raftgate(&[&["course-suite"], arguments].concat())
 }
 
 #[test]

@@ -5,7 +5,7 @@
 mod chaos;
 mod compare;
 mod conform;
-mod lab;
+mod course_suite;
 mod log;
 mod model;
 mod mutate;
@@ -66,7 +66,7 @@ mod signals {
             ("TERM", &["simulate", "--seeds", "0..1000000"][..]),
             // A single run of this command takes longer than the test waits.
             ("INT", &["simulate", "--seeds", "1", "--chaos", "10000h"]),
-            ("INT", &["lab", "--seeds", "100000"]),
+            ("INT", &["course-suite", "--seeds", "100000"]),
             // Its first step cannot be interrupted, and takes seconds without optimisation.
             ("INT", &["conform"]),
         ]
@@ -98,8 +98,8 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
     for arguments in [
         &["conform", "--trace", TRACE, "--json", &path][..],
         &["simulate", "--seeds", "1", "--list"],
-        &["lab", "--list"],
-        &["lab", "BasicAgree", "--seeds", "1"],
+        &["course-suite", "--list"],
+        &["course-suite", "BasicAgree", "--seeds", "1"],
     ] {
         let mut child = start(arguments);
         drop(child.stdout.take());
@@ -117,8 +117,8 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
 fn a_full_device_is_said_in_one_message() {
     for arguments in [
         &["simulate", "--seeds", "1"][..],
-        &["lab", "--list"],
-        &["lab", "BasicAgree", "--seeds", "1"],
+        &["course-suite", "--list"],
+        &["course-suite", "BasicAgree", "--seeds", "1"],
         &["conform", "--trace", TRACE],
         &["log", TRACE],
     ] {
@@ -143,8 +143,8 @@ fn what_cannot_be_written_is_known_before_the_work_begins() {
         &["simulate", "--seeds", "1000000", "--json", &below],
         &["simulate", "--seeds", "1000000", "--save", &below],
         &["simulate", "--seeds", "1000000", "--save", &exists],
-        &["lab", "--seeds", "1000000", "--json", &exists],
-        &["lab", "--seeds", "1000000", "--keep-failures", &below],
+        &["course-suite", "--seeds", "1000000", "--json", &exists],
+        &["course-suite", "--seeds", "1000000", "--keep-failures", &below],
     ] {
         let output = run(arguments);
         assert_exit(&output, 2);
@@ -159,7 +159,7 @@ fn results_on_standard_output_are_nothing_but_json() {
     for arguments in [
         &["conform", "--trace", TRACE][..],
         &["simulate", "--seeds", "1"],
-        &["lab", "BasicAgree", "--seeds", "1"],
+        &["course-suite", "BasicAgree", "--seeds", "1"],
     ] {
         let output = run(&[arguments, &["--json", "-"]].concat());
         assert_exit(&output, 0);
@@ -180,8 +180,8 @@ fn an_option_without_effect_is_refused() {
     for arguments in [
         &["conform", "--trace", "x", "--threads", "2"][..],
         &["conform", "--force"],
-        &["lab", "--list", "--seeds", "3"],
-        &["lab", "--list", "--threads", "3"],
+        &["course-suite", "--list", "--seeds", "3"],
+        &["course-suite", "--list", "--threads", "3"],
         &["log", "x", "--json", "-", "--width", "80"],
         &["log", "x", "--stats", "--wrap"],
         &["simulate", "--json", "-", "--force"],
