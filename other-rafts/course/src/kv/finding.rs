@@ -12,14 +12,14 @@ use super::runner::{Detail, Property, Run, Runner, exit_of};
 use super::script::{Action, NO_SNAPSHOTS, Script};
 use super::service::{IN_TESTS, RENAMED};
 use super::time_line;
-use crate::build_folder::BuildFolder;
-use crate::deadline::Deadline;
-use crate::error::Error;
-use crate::exit_cause::cause_of_exit;
-use crate::part::{Block, GoTest, Violation};
-use crate::shrink_script::NOT_MINIMAL;
-use crate::test_file::Frame;
-use crate::verdict::Verdict;
+use crate::build::build_folder::BuildFolder;
+use crate::explain::test_file::Frame;
+use crate::search::shrink_script::NOT_MINIMAL;
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
+use crate::shared::exit_cause::cause_of_exit;
+use crate::shared::part::{Block, GoTest, Violation};
+use crate::shared::verdict::Verdict;
 
 /// Shortening gets a tenth of the time limit, and at least this.
 const TIME_TO_SHRINK: Duration = Duration::from_secs(4);

@@ -26,15 +26,15 @@ use std::time::Duration;
 use self::finding::Examiner;
 use self::search::{Outcome, search};
 use self::service::{IN_TESTS, REST_OF_HARNESS};
-use crate::build_folder::{BuildFolder, Built, LONGEST_BUILD};
-use crate::deadline::Deadline;
-use crate::error::Error;
-use crate::go::Go;
-use crate::options::Options;
-use crate::part::Part;
-use crate::solution::{Lab, Solution};
-use crate::sources::Sources;
-use crate::verdict::Verdict;
+use crate::build::build_folder::{BuildFolder, Built, LONGEST_BUILD};
+use crate::build::go::Go;
+use crate::build::solution::{Lab, Solution};
+use crate::build::sources::Sources;
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
+use crate::shared::options::Options;
+use crate::shared::part::Part;
+use crate::shared::verdict::Verdict;
 
 const NAME: &str = "key/value";
 

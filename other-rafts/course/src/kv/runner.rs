@@ -4,10 +4,10 @@ use serde_json::json;
 
 use super::history::{Call, Event, Judgement, Kind, calls, judge};
 use super::script::Script;
-use crate::damage::{Damage, Failure};
-use crate::deadline::Deadline;
-use crate::error::Error;
-use crate::process::{Limits, Process};
+use crate::run::process::{Limits, Process};
+use crate::shared::damage::{Damage, Failure};
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
 
 const LIMITS: Limits = Limits { jobs: 60, bytes_of_a_line: 1 << 20, waiting: 64 };
 

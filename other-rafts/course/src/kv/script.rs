@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use crate::damage::name;
+use crate::shared::damage::name;
 
 /// The value of `maxraftstate` in the course's tests of snapshots.
 pub(super) const MAX_RAFT_STATE: i32 = 1000;

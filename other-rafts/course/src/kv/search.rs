@@ -11,12 +11,12 @@ use super::plans::{Features, MANY_CALLS, first_run, long_run};
 use super::runner::{Detail, Property, Run, Runner};
 use super::script::{MAX_RAFT_STATE, Script};
 use super::service::has_tapped_start;
-use crate::deadline::Deadline;
-use crate::error::Error;
-use crate::options::Options;
-use crate::part::Violation;
-use crate::process::side_by_side;
-use crate::verdict::Verdict;
+use crate::run::process::side_by_side;
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
+use crate::shared::options::Options;
+use crate::shared::part::Violation;
+use crate::shared::verdict::Verdict;
 
 const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
 

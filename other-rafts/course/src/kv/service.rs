@@ -2,10 +2,10 @@
 
 use itertools::Itertools as _;
 
-use crate::embedded::embedded;
-use crate::go_imports::GoHeader;
-use crate::solution::{MAKE, Solution, go_files};
-use crate::sources::Files;
+use crate::build::embedded::embedded;
+use crate::build::go_imports::GoHeader;
+use crate::build::solution::{MAKE, Solution, go_files};
+use crate::build::sources::Files;
 
 /// The files of the harness that a generated test contains: its own, and those of the Raft lab's.
 pub(super) const IN_TESTS: [&[(&str, &str)]; 2] = [

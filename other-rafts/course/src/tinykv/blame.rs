@@ -6,7 +6,7 @@ use raft_view::obligations::Obligation as O;
 use raft_view::properties::Property as P;
 
 use super::record::{Story, Write};
-use crate::change::{Change, one_of, unsure};
+use crate::run::change::{Change, one_of, unsure};
 
 /// The first wrong step.
 pub(super) struct Blame {

@@ -8,8 +8,8 @@ use raft_view::table::Row;
 use super::blame::blame;
 use super::explore::has_two_changes;
 use super::record::{MAX_HEALING, Record, Story};
-use crate::change::sentences;
-use crate::part::Block;
+use crate::run::change::sentences;
+use crate::shared::part::Block;
 
 /// The most steps of an exchange that are shown.
 const MAX_REPEATED: usize = 6;

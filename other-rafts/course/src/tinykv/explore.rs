@@ -8,8 +8,8 @@ use raft_driver::{Input, Obstacle, Pipe, Property, PropertySet, Role, Run, RunSt
 use raft_hunt::{Check, Finding, Harm, Script};
 
 use super::plan::Plan;
-use crate::deadline::Deadline;
-use crate::engines::{self, Hunted};
+use crate::search::engines::{self, Hunted};
+use crate::shared::deadline::Deadline;
 
 /// The most time in which a run is shortened. Only a long run to a stall needs it.
 const TIME_TO_SHORTEN: Duration = Duration::from_secs(12);

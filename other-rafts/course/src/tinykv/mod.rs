@@ -24,12 +24,12 @@ use raft_cli::quantity::count;
 use raft_driver::{Input, RunStep};
 use raft_hunt::{Finding, Harm, Script};
 
-use crate::deadline::Deadline;
-use crate::error::Error;
-use crate::go::Go;
-use crate::options::Options;
-use crate::part::{Part, Violation};
-use crate::verdict::Verdict;
+use crate::build::go::Go;
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
+use crate::shared::options::Options;
+use crate::shared::part::{Part, Violation};
+use crate::shared::verdict::Verdict;
 use explore::{End, Weight};
 use plan::{Plan, Project, TASKS, Task, Theme};
 use program::{Program, Setup, Written};

@@ -17,13 +17,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::deadline::Deadline;
-use crate::embedded::{RAFTDRIVER, embedded};
-use crate::error::Error;
-use crate::go::{Go, build, confined, finish, output};
-use crate::go_imports::GoHeader;
-use crate::notes::with_notes;
-use crate::solution::go_files;
+use crate::build::embedded::{RAFTDRIVER, embedded};
+use crate::build::go::{Go, build, confined, finish, output};
+use crate::build::go_imports::GoHeader;
+use crate::build::notes::with_notes;
+use crate::build::solution::go_files;
+use crate::shared::deadline::Deadline;
+use crate::shared::error::Error;
 
 /// The files that stand in for raftstore. A generated test has them too.
 pub(super) const HOST: &[(&str, &str)] = embedded!("../../go/tinykv/"; "peer.go" "storage.go");

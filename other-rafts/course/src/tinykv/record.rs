@@ -6,7 +6,7 @@ use itertools::Itertools as _;
 use raft_driver::{Answer, Driver as _, Input, Pipe, Request, Run, RunStep, Start};
 use serde::Deserialize;
 
-use crate::change::Change;
+use crate::run::change::Change;
 
 /// The most frames of a stack that are shown.
 const MAX_FRAMES: usize = 3;

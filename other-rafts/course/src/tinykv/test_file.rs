@@ -8,8 +8,8 @@ use raft_driver::Input;
 
 use super::program::{HOST, Program, Setup};
 use super::record::Story;
-use crate::go_imports::GoHeader;
-use crate::part::GoTest;
+use crate::build::go_imports::GoHeader;
+use crate::shared::part::GoTest;
 
 const REPLAY: &str = include_str!("../../go/tinykv/replay_test.go");
 
