@@ -22,7 +22,7 @@ fn depth_first(config: &BoundedConfig, symmetry: bool) -> Counts {
 }
 
 fn benches(criterion: &mut Criterion) {
-    let catalog = Catalog::embedded().expect("the configurations are sound");
+    let catalog = Catalog::embedded().expect("the configurations are valid");
     let config = catalog.find("snapshot-3").expect("it is a default configuration");
     let mut group = criterion.benchmark_group("snapshot-3, 2 threads");
     group.sample_size(10);

@@ -20,7 +20,7 @@ fn every_file_of_specs_configs_is_embedded() {
 
 #[test]
 fn each_embedded_configuration_says_what_it_is_for_and_the_default_ones_are_for_everything() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     let mut smoke = PropertySet::default();
     for config in catalog.all() {
         let properties = config.properties.unwrap_or_default();

@@ -11,7 +11,7 @@ fn claim_of(bounds: &str) -> String {
          batch = 1\nwindow = 1\ndisk = \"atomic\"\napply = \"at-once\"\n[bounds]\nheartbeats = 0\n\
          in_flight = 2\n{bounds}"
     );
-    claim(&BoundedConfig::parse(Path::new("test.toml"), &text).expect("it is sound"))
+    claim(&BoundedConfig::parse(Path::new("test.toml"), &text).expect("it is valid"))
 }
 
 #[test]

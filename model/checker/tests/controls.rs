@@ -36,7 +36,7 @@ in_flight = 8
 
 #[test]
 fn leader_completeness_needs_the_term_of_commitment() {
-    let config = BoundedConfig::parse("late.toml".as_ref(), LATE_WIN).expect("it is sound");
+    let config = BoundedConfig::parse("late.toml".as_ref(), LATE_WIN).expect("it is valid");
     let settings = config.settings.clone();
     let actions = script(&config);
     assert_eq!(actions.len(), 9);

@@ -6,7 +6,7 @@ use raft_testing::assert_golden;
 
 #[test]
 fn every_two_features_are_in_one_cluster_of_some_configuration() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     let missing: Vec<String> = pairs(catalog.all())
         .into_iter()
         .filter(|(_, have)| have.is_empty())
@@ -34,6 +34,6 @@ fn every_two_features_meet_in_a_default_cluster_with_the_settings_of_production(
 
 #[test]
 fn the_page_about_features_is_up_to_date() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     assert_golden("specs/features.md", &page(catalog.all()));
 }

@@ -155,7 +155,7 @@ impl Scenario {
         &self.process(server).node
     }
 
-    /// Returns a server's log as letters: commands as they are, blank entries as `-`, snapshots
+    /// Returns a server's log as letters: commands as they are, no-op entries as `-`, snapshots
     /// unfolded.
     fn log(&self, server: u64) -> String {
         let entries =
@@ -303,7 +303,7 @@ fn request_vote_waits_for_the_disk() {
     s.deliver(1, 2);
     s.lose(2, 3);
     s.heartbeat(2);
-    // n2 leads term 1. Its blank entry is on the disk of n2, and in the memory of n1.
+    // n2 leads term 1. Its no-op entry is on the disk of n2, and in the memory of n1.
     s.sync(2);
     s.deliver(2, 1);
     assert_eq!((s.log(1), s.log(3)), ("-".to_owned(), String::new()));

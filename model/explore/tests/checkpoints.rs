@@ -24,9 +24,9 @@ fn in_folder(folder: &Path, start: Start) -> Checkpoints {
     Checkpoints { folder: folder.to_owned(), every: Duration::MAX, limit: None, start }
 }
 
-fn run<S: System>(system: S, most_expanded: u64, checkpoints: Checkpoints) -> Result<S> {
+fn run<S: System>(system: S, max_expanded: u64, checkpoints: Checkpoints) -> Result<S> {
     let scale = Scale { identity: 1, processes: None, checkpoints: Some(checkpoints) };
-    let options = Options { most_expanded, ..Options::default() };
+    let options = Options { max_expanded, ..Options::default() };
     search_at_scale(&Arc::new(system), options, &scale, &Control::default())
 }
 
@@ -196,11 +196,11 @@ fn a_limit_of_the_disk_stops_the_search_and_the_checkpoint_before_stays() {
     );
 }
 
-fn together(most_expanded: u64, folder: &Path, start: Start) -> Vec<Result> {
+fn together(max_expanded: u64, folder: &Path, start: Start) -> Vec<Result> {
     crate::threads::job(2, |group| {
         let checkpoints = Some(in_folder(folder, start));
         let scale = Scale { identity: 1, processes: Some(group), checkpoints };
-        let options = Options { most_expanded, ..Options::default() };
+        let options = Options { max_expanded, ..Options::default() };
         search_at_scale(&Arc::new(CORRECT), options, &scale, &Control::default())
     })
 }

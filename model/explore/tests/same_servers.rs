@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use crate::doorbell::{Call, DOORBELL, Doorbell, MOST, Noted, Server};
+use crate::doorbell::{Call, DOORBELL, Doorbell, MAX_ARRIVALS, Noted, Server};
 use raft_explore::Relevance;
 use raft_explore::any_network::{Options, explore};
 use raft_explore::control::Control;
@@ -33,7 +33,7 @@ fn a_step_that_changes_only_the_history_is_taken() {
         assert_eq!(tuples, unreduced::search(correct(host)).tuples);
         // Before the call and after it, a host who sleeps or has noted nothing; then the ring or the
         // knock arrives up to 3 times.
-        assert_eq!(tuples.len(), 4 + 2 * usize::from(MOST));
+        assert_eq!(tuples.len(), 4 + 2 * usize::from(MAX_ARRIVALS));
     }
 }
 

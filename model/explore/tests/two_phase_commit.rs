@@ -25,7 +25,7 @@ const PLAIN: Options = Options {
     symmetry: false,
     prune: false,
     order: Order::Progress,
-    most_expanded: u64::MAX,
+    max_expanded: u64::MAX,
 };
 
 /// Others have counted 288 states for three participants and 8,832 for five: stateright's own
@@ -75,7 +75,7 @@ fn what_is_kept_does_not_depend_on_the_number_of_threads() {
 }
 
 #[test]
-fn a_mistake_is_found_and_no_step_of_the_run_can_be_left_out() {
+fn a_bug_is_found_and_no_step_of_the_run_can_be_left_out() {
     let hasty = TwoPhaseCommit { participants: 3, enough: 2 };
     let outcome = run(hasty, Options { symmetry: true, prune: true, ..PLAIN });
     let (steps, broken) = outcome.violation.expect("it is found");
@@ -111,7 +111,7 @@ fn stateright_counts_the_states_of_a_bounded_network_as_the_level_search_does() 
 }
 
 #[test]
-fn a_bounded_network_has_a_shortest_run_to_a_mistake() {
+fn a_bounded_network_has_a_shortest_run_to_a_bug() {
     let hasty = || TwoPhaseCommit { participants: 3, enough: 2 };
     let depth = in_level_order(hasty(), true, 2).found_at.expect("it is found");
     assert_eq!(depth, 7);

@@ -93,10 +93,10 @@ impl Coverage {
     pub(crate) fn decides(&self, demands: &[Demand]) -> bool {
         demands.iter().all(|Demand { label, percent }| {
             let found = self.labels.get(label).map_or(0, |it| it.runs);
-            let ((least, most), demanded) = (share(found, self.runs), f64::from(*percent) / 100.0);
-            let is_met = found > 0 && least >= TOLERANCE * demanded;
+            let ((lower, upper), demanded) = (share(found, self.runs), f64::from(*percent) / 100.0);
+            let is_met = found > 0 && lower >= TOLERANCE * demanded;
             is_met
-                || most < demanded
+                || upper < demanded
                 || self.runs >= if found == 0 { MAX_RUNS_FOR_ONCE } else { MAX_RUNS }
         })
     }
@@ -107,8 +107,9 @@ impl Coverage {
                 "VACUOUS: the label {label:?} never occurred.\nCheck its spelling, or raise the bounds.\n"
             ));
         };
-        let ((least, most), demanded) = (share(found.runs, self.runs), f64::from(*percent) / 100.0);
-        let is_short = most < demanded || least.midpoint(most) < TOLERANCE * demanded;
+        let ((lower, upper), demanded) =
+            (share(found.runs, self.runs), f64::from(*percent) / 100.0);
+        let is_short = upper < demanded || lower.midpoint(upper) < TOLERANCE * demanded;
         (self.runs > 0 && is_short).then(|| {
             format!(
                 "VACUOUS: the label {label:?} occurred in {} of {} runs, but {percent}% are demanded.\n\

@@ -1,8 +1,8 @@
 //! Tries all cases of a size, or random ones, on several threads.
 //!
-//! The work is a list of numbered tasks. Of the failures that say most, that of the lowest number is reported, so the
-//! result does not depend on the threads. A broken obligation says most, so only that ends the work. A step
-//! that only stalls is kept apart, and the search for an unsafe one goes on.
+//! The work is a list of numbered tasks. Among the most informative failures, the failure of the lowest task is
+//! reported, so the result does not depend on the threads. A broken obligation is the most informative failure, so only
+//! that ends the work. A step that only stalls is kept apart, and the search for an unsafe one goes on.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -283,7 +283,7 @@ impl Outcome {
     }
 }
 
-/// Returns the place of a fault among the kinds, from the one that says most.
+/// Returns the rank of a fault's kind. The most informative kind comes first.
 fn rank(fault: Fault) -> u8 {
     match fault {
         Fault::Broken(..) => 0,

@@ -1,10 +1,10 @@
-//! Holds raft-core to the [obligations](raft_view::obligations): one server alone, in every well-formed state up to
-//! a size, reachable or not, with every input that a lawful cluster could give it.
+//! Checks raft-core against the [obligations](raft_view::obligations): one server alone, in every well-formed state up
+//! to a size, reachable or not, with every input that a lawful cluster could give it.
 //!
-//! This is an induction over the steps of a server. A server starts in a well-formed state, and each step from such
-//! a state keeps the obligations and leads to another one. There is no product of servers, so logs and terms can be
-//! far larger than in a search of a cluster. The same steps are held to the [progress obligations](ProgressObligation),
-//! which no theorem uses.
+//! This is an induction over the steps of a server. A server starts in a well-formed state, and each step from such a
+//! state keeps the obligations and leads to another one. There is no product of servers, so logs and terms can be far
+//! larger than in a search of a cluster. The same steps are checked against the [progress
+//! obligations](ProgressObligation), which no theorem uses.
 //!
 //! | question | module |
 //! | --- | --- |

@@ -37,7 +37,7 @@ impl LoneServer {
 }
 
 /// Returns the least that a node believes a crash to leave: one state for its newest durable write, and one for each
-/// write under way.
+/// write in flight.
 ///
 /// A real disk has more, such as an earlier term, or entries that are being overwritten. No obligation is harder to
 /// keep for that, so the worst disk stands for all.

@@ -4,9 +4,9 @@
 //! subtracts them and counts them up. So a step that is right with small numbers says what is right with large ones.
 //!
 //! The exception is 0, which also stands for "none". A new leader begins with match index 0 and round 0 wherever its
-//! log ends, and code may treat an empty log in a way of its own. So a result that is not the moved one is held
-//! against a second step, which is moved just far enough to have no 0 and no 1. A 0 or 1 in the result of that step
-//! is a constant, and stays. Every other number has to move.
+//! log ends, and code may treat an empty log in a way of its own. So a result that is not the moved one is checked
+//! against a second step, which is moved just far enough to have no 0 and no 1. A 0 or 1 in the result of that step is
+//! a constant, and stays. Every other number has to move.
 
 use raft_core::{Effect, Node};
 use raft_view::protocol::Protocol;

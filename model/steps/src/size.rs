@@ -29,7 +29,7 @@ pub enum Varies {
     Joint,
     /// Configurations may have learners.
     Learners,
-    /// Each entry is blank or a command; otherwise the first of each term is blank.
+    /// Each entry is a no-op or a command; otherwise the first of each term is a no-op.
     Payloads,
     /// Pre-vote and check quorum, with their states and messages; otherwise both are off.
     Stability,
@@ -67,7 +67,7 @@ pub struct Size {
     pub first_term: u64,
     /// The highest term of the server and of entries. A message may have one more.
     pub terms: u64,
-    /// The writes under way.
+    /// The writes in flight.
     pub writes: u64,
     /// The configurations in a log.
     pub changes: u64,
@@ -81,19 +81,19 @@ pub struct Size {
 }
 
 impl Size {
-    /// Returns a size without writes under way, changes or reads.
+    /// Returns a size without writes in flight, changes or reads.
     pub fn new(servers: u64, entries: u64, terms: u64, varying: &[Varies]) -> Size {
         let varying = varying.iter().fold(0, |bits, part| bits | 1 << *part as u32);
         Size { paces: 0, limits: 0, varying, ..Size::everything(servers, entries, terms, 0) }
     }
 
-    /// Returns a size in which everything varies, with up to `most` writes, changes and reads. It is far too large
+    /// Returns a size in which everything varies, with up to `max` writes, changes and reads. It is far too large
     /// to be enumerated: cases are drawn from it.
     ///
     /// Only [contexts](Varies::Contexts) stay empty. The data of a snapshot does not hold them, so the server after
     /// a step could not be made from its node.
-    pub fn everything(servers: u64, entries: u64, terms: u64, most: u64) -> Size {
-        let (writes, changes, reads, paces, limits) = (most, most, most, servers, entries);
+    pub fn everything(servers: u64, entries: u64, terms: u64, max: u64) -> Size {
+        let (writes, changes, reads, paces, limits) = (max, max, max, servers, entries);
         Size {
             servers,
             entries,

@@ -311,9 +311,9 @@ fn leadership(c: &mut Choices<'_>, size: &Size, node: &Node) -> Option<Leadershi
             followers.insert(id, progress(c, size, node, number, read_round)?);
         }
     }
-    let most = if read_round.0 > 0 { size.reads } else { 0 };
+    let max = if read_round.0 > 0 { size.reads } else { 0 };
     let mut reads = VecDeque::new();
-    for number in 1..=c.number(0, most, |it| Some(leads(it)?.reads.len() as u64))? {
+    for number in 1..=c.number(0, max, |it| Some(leads(it)?.reads.len() as u64))? {
         let place = reads.len();
         let read = |it: &Example<'_>| leads(it)?.reads.get(place).copied();
         reads.push_back(PendingRead {

@@ -19,7 +19,7 @@ pub(crate) fn need(holds: bool, otherwise: &'static str) -> Formed {
 
 impl LoneServer {
     /// Decides whether the server is well-formed beside a disk: the durable state, then the state after each write
-    /// under way.
+    /// in flight.
     ///
     /// # Errors
     ///
@@ -80,9 +80,9 @@ fn members(node: &Node, log: &[Entry]) -> Formed {
 
 fn writes(node: &Node, last_index: Index) -> Formed {
     let disk = &node.disk;
-    let is_under_way = |mark| disk.durable < mark && mark <= disk.issued;
+    let is_in_flight = |mark| disk.durable < mark && mark <= disk.issued;
     let mut marks = disk.unsynced.iter().map(|part| part.mark).chain(disk.unsynced_vote);
-    need(marks.all(is_under_way), "the server waits for a write that is not in flight")?;
+    need(marks.all(is_in_flight), "the server waits for a write that is not in flight")?;
     need(
         disk.unsynced_vote.is_none() || node.current_term > Term(0),
         "the server waits for a write of term 0",
@@ -158,8 +158,8 @@ fn leader(node: &Node, leadership: &Leadership, last_index: Index) -> Formed {
 
 /// Checks that the disk has all that the node believes it to have.
 pub(crate) fn beliefs(node: &Node, log: &[Entry], disk: &[Stored<'_>]) -> Formed {
-    let under_way = node.disk.issued.0.checked_sub(node.disk.durable.0);
-    need(under_way.map(|it| it + 1) == Some(disk.len() as u64), "the server miscounts its writes")?;
+    let in_flight = node.disk.issued.0.checked_sub(node.disk.durable.0);
+    need(in_flight.map(|it| it + 1) == Some(disk.len() as u64), "the server miscounts its writes")?;
     for (believed, real) in least_disk(node, log).zip(disk) {
         need(
             believed.term == Term(0)

@@ -14,7 +14,7 @@ use crate::error::Error;
 /// # Errors
 ///
 /// [`Error::TooLarge`].
-pub fn write(config: &BoundedConfig, most_states: usize) -> Result<String, Error> {
+pub fn write(config: &BoundedConfig, max_states: usize) -> Result<String, Error> {
     let model = StaterightModel::new(config.clone()).with_witnesses([]);
     let mut waiting = VecDeque::from(model.init_states());
     let mut numbers: HashMap<_, usize> = waiting.iter().cloned().zip(0..).collect();
@@ -31,8 +31,8 @@ pub fn write(config: &BoundedConfig, most_states: usize) -> Result<String, Error
             });
             lines.push(format!("{from} -> {to} [label={:?}]", describe_action(&action)));
         }
-        if numbers.len() > most_states {
-            return Err(Error::TooLarge(most_states));
+        if numbers.len() > max_states {
+            return Err(Error::TooLarge(max_states));
         }
     }
     Ok(format!("digraph {:?} {{\n  {}\n}}\n", config.name, lines.join("\n  ")))

@@ -130,7 +130,7 @@ fn explore(
             if explored.outcome.kept.states <= FEW_STATES {
                 // A removed message was an input only where it was removed. Here it stays one.
                 let options =
-                    Options { prune: false, most_expanded: 10 * FEW_STATES, ..Options::default() };
+                    Options { prune: false, max_expanded: 10 * FEW_STATES, ..Options::default() };
                 let with_all_messages = over_any_network(&config, options, control)?;
                 as_actions(with_all_messages.all_local_transitions()).for_each(add);
             }

@@ -95,7 +95,7 @@ pub enum Action {
         /// The leader.
         server: NodeId,
     },
-    /// An operator asks a leader to hand over.
+    /// An operator asks a leader to transfer leadership.
     TransferLeadership {
         /// The leader.
         server: NodeId,

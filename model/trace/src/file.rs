@@ -48,7 +48,7 @@ pub enum TraceError {
         line: usize,
         /// The column, counted from 1.
         column: usize,
-        /// The mistake.
+        /// The error.
         reason: String,
     },
     /// The file ends too early.
@@ -198,7 +198,7 @@ impl ClusterTrace {
         Ok((trace, end))
     }
 
-    /// Reads the lines after the header, up to the closing line or the first mistake.
+    /// Reads the lines after the header, up to the closing line or the first error.
     fn read_steps(
         &mut self,
         lines: impl Iterator<Item = (usize, io::Result<String>)>,

@@ -115,7 +115,7 @@ impl NodeRecord {
     ///
     /// # Errors
     ///
-    /// A sentence that describes the mistake in the line.
+    /// A sentence that describes the error in the line.
     // Inline, so that it is compiled and optimised only for the programs that read logs.
     #[inline]
     pub fn parse(line: &str) -> Result<NodeRecord, String> {

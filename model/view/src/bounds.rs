@@ -20,7 +20,7 @@ pub enum Budget {
     Crashes,
     /// Servers take snapshots.
     Snapshots,
-    /// An operator asks a leader to hand over.
+    /// An operator asks a leader to transfer leadership.
     Transfers,
     /// An operator asks a leader to replace the members.
     Changes,

@@ -13,7 +13,7 @@ use raft_trace::{Action, Envelope};
 use crate::term_colours;
 use crate::view::{Role, View, Viewed};
 
-/// Describes an entry: its command, or `-` for a leader's blank entry, and its term.
+/// Describes an entry: its command, or `-` for a leader's no-op entry, and its term.
 ///
 /// `{1,2,3+4}2` is an entry of term 2 that makes n1, n2 and n3 voters and n4 a learner, and `{1,2,3>1,2,4}2`
 /// one that leads jointly from the voters n1, n2 and n3 to n1, n2 and n4.

@@ -37,7 +37,7 @@ pub struct Step {
     pub after: Vec<View<'static>>,
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub struct Message {
     /// The sender.
@@ -66,7 +66,7 @@ pub enum Fate {
 pub struct Departure {
     /// The step.
     pub step: usize,
-    /// Whether it is a copy that the network made of a message under way.
+    /// Whether it is a copy that the network made of a message in flight.
     pub is_copy: bool,
 }
 

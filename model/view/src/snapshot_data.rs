@@ -1,5 +1,5 @@
 //! The data of a snapshot of the model's state machine: the applied entries in order, as readable
-//! text. `1-` is a blank entry of term 1, `2+3:abc` the three-byte command `abc` of term 2, and
+//! text. `1-` is a no-op entry of term 1, `2+3:abc` the three-byte command `abc` of term 2, and
 //! `2=1,2,4/1,2,3/5;` the members of the cluster from then on: voters, old voters, learners. The context of the
 //! members is empty in the model.
 

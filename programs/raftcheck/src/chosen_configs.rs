@@ -52,10 +52,10 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedC
         ] {
             for text in texts {
                 let query = Query::parse(kind, text, it.settings.servers);
-                it.queries.push(query.map_err(|mistake| Failure::Query {
+                it.queries.push(query.map_err(|error| Failure::Query {
                     source_name: flag,
                     text: text.clone(),
-                    mistake,
+                    error,
                 })?);
             }
         }

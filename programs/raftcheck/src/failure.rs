@@ -7,7 +7,7 @@ use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
 use raft_checker::any_network::{CheckpointError, PeerError, SearchError};
 use raft_checker::config::{ConfigError, ConfigErrors};
 use raft_checker::evidence::baseline::BaselineError;
-use raft_checker::query::text_error::Mistake;
+use raft_checker::query::text_error::TextError;
 use raft_checker::runs::replay::ReplayError;
 use raft_checker::scenario::file::ScenarioError;
 use raft_cli::file::FileError;
@@ -28,8 +28,8 @@ pub(crate) enum Failure {
     Scenario(#[from] ScenarioError),
     #[error("{} errors", .0.len())]
     Several(Vec<Failure>),
-    #[error("{source_name}: {}", mistake.message)]
-    Query { source_name: &'static str, text: String, mistake: Mistake },
+    #[error("{source_name}: {}", error.message)]
+    Query { source_name: &'static str, text: String, error: TextError },
     #[error("{option} requires exactly one scenario")]
     NotForAllScenarios { option: &'static str },
     #[error("{scenario} has no question {number}")]
@@ -122,15 +122,15 @@ impl Failure {
         match self {
             Failure::Config(ConfigError::Syntax { path, text, span, message })
             | Failure::Baseline(BaselineError::Syntax { path, text, span, message }) => {
-                let mistake = Mistake::new(span.clone(), message.clone());
-                complain_about(path, text, &mistake);
+                let error = TextError::new(span.clone(), message.clone());
+                complain_about(path, text, &error);
             }
-            Failure::Scenario(ScenarioError::Mistake { path, text, mistake }) => {
-                complain_about(path, text, mistake);
+            Failure::Scenario(ScenarioError::Invalid { path, text, error }) => {
+                complain_about(path, text, error);
             }
             Failure::Several(all) => all.iter().for_each(Failure::print),
-            Failure::Query { source_name, text, mistake } => {
-                complain_about(Path::new(source_name), text, mistake);
+            Failure::Query { source_name, text, error } => {
+                complain_about(Path::new(source_name), text, error);
             }
             Failure::Tla(error @ raft_tla::Error::Tlc(_)) => complain(error),
             Failure::Driver(error) => complain(Obstacle::Driver(error.clone())),
@@ -281,9 +281,9 @@ pub(crate) fn refuse_without_effect(
     if given { Err(Failure::NoEffect { option, mode }) } else { Ok(()) }
 }
 
-/// Prints a mistake in the text of a file.
-fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
-    let Mistake { span, message, help } = mistake;
+/// Prints an error in the text of a file.
+fn complain_about(path: &Path, text: &str, error: &TextError) {
+    let TextError { span, message, help } = error;
     let (line, column) = line_and_column(text, span.start);
     let message = &message[..message.floor_char_boundary(MAX_SHOWN)];
     let (text, span) = excerpt(text, span);

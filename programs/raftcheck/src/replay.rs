@@ -74,10 +74,10 @@ fn on_raft_core(
     let replayer = Replayer { args, files, mutant };
     let (replay, protocol) = (replayer.replay(&trace)?, queries::protocol(mutant));
     let query = Query::of_subject(&subject).map(|(kind, text)| {
-        Query::parse(kind, text, trace.settings.servers).map_err(|mistake| Failure::Query {
+        Query::parse(kind, text, trace.settings.servers).map_err(|error| Failure::Query {
             source_name: "the trace's invariant",
             text: text.to_owned(),
-            mistake,
+            error,
         })
     });
     let query = query.transpose()?;

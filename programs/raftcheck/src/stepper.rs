@@ -85,8 +85,8 @@ fn answer(api: &Api, mut request: tiny_http::Request) {
     let mut body = Vec::new();
     // The body of a web socket's GET never ends.
     if request.method() == &tiny_http::Method::Post {
-        let most = MAX_BYTES as u64 + 1;
-        if request.as_reader().take(most).read_to_end(&mut body).is_err() {
+        let max = MAX_BYTES as u64 + 1;
+        if request.as_reader().take(max).read_to_end(&mut body).is_err() {
             return;
         }
     }

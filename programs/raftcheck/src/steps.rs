@@ -1,4 +1,4 @@
-//! `raftcheck steps`: holds every step of raft-core, up to a size, to the obligations.
+//! `raftcheck steps`: checks every step of raft-core, up to a size, against the obligations.
 
 use std::path::Path;
 

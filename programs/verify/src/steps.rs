@@ -100,8 +100,8 @@ fn simplify(
     threads: usize,
 ) {
     let Some(wrong) = outcome.failure.as_mut().or(outcome.stall.as_mut()) else { return };
-    let smaller = SMALLER_SAMPLES.into_iter().find_map(|(servers, entries, terms, most)| {
-        let size = Size::everything(servers, entries, terms, most);
+    let smaller = SMALLER_SAMPLES.into_iter().find_map(|(servers, entries, terms, max)| {
+        let size = Size::everything(servers, entries, terms, max);
         let Outcome { failure, stall, .. } =
             sample(&size, states_and_seed, protocol, threads, &Watch::default());
         failure.or(stall).filter(|it| it.fault == wrong.fault)

@@ -2,7 +2,7 @@
 //!
 //! Linearizability is a safety property. So in a history that is not linearizable, there is a first
 //! wrong answer: without this answer, the history up to it is linearizable. The search for it
-//! begins where the first search got stuck. Calls that were under way when this answer came count
+//! begins where the first search got stuck. Calls that were in flight when this answer came count
 //! as calls of unknown outcome, and later calls are ignored. The explanation shows the longest
 //! beginning of an order that the search found for the calls up to that answer, the state after it,
 //! and the calls that have no place in it.

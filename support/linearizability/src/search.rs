@@ -95,10 +95,10 @@ pub(super) fn search<M: Model>(
 ) -> Found<M> {
     let revealed = M::infer(calls);
     let model = M::new(&revealed);
-    let mut patience = budget.limit.patience;
+    let mut steps_per_attempt = budget.limit.steps_per_attempt;
     let mut search = Search::new(&model, &revealed, budget);
     loop {
-        match search.attempt(patience) {
+        match search.attempt(steps_per_attempt) {
             Attempt::Order(order) => return Found::Order(order),
             Attempt::Nothing => return Found::Nothing(search.furthest, calls.to_vec()),
             Attempt::TooLate if search.budget.is_spent() => return Found::GaveUp(search.furthest),
@@ -111,11 +111,11 @@ pub(super) fn search<M: Model>(
             let model = M::new(&revealed);
             let mut search = Search::new(&model, &revealed, search.budget);
             search.longest_chain = usize::MAX;
-            if let Attempt::Nothing = search.attempt(patience) {
+            if let Attempt::Nothing = search.attempt(steps_per_attempt) {
                 return Found::Nothing(search.furthest, calls);
             }
         }
-        patience = patience.saturating_mul(4).max(1);
+        steps_per_attempt = steps_per_attempt.saturating_mul(4).max(1);
         search.start_again();
     }
 }
@@ -233,9 +233,9 @@ impl<'a, M: Model> Search<'a, M> {
         self.seen.clear();
     }
 
-    /// Searches for an order with chains of the allowed length, for at most `patience` steps.
-    fn attempt(&mut self, patience: u64) -> Attempt {
-        self.end = self.budget.steps.saturating_add(patience);
+    /// Searches for an order with chains of the allowed length, for at most `steps_per_attempt` steps.
+    fn attempt(&mut self, steps_per_attempt: u64) -> Attempt {
+        self.end = self.budget.steps.saturating_add(steps_per_attempt);
         let mut behind = Vec::new();
         let mut frame = self.frame(self.model.initial(), None, (0, 0));
         while behind.len() < self.known.len() {

@@ -12,11 +12,11 @@ pub struct Limit {
     /// The number of steps after which the search tries something else: a part of the history, or
     /// longer chains of calls of unknown outcome. It changes the duration of a check, but never its
     /// verdict.
-    pub patience: u64,
+    pub steps_per_attempt: u64,
 }
 
 impl Default for Limit {
     fn default() -> Limit {
-        Limit { steps: 30_000_000, time: Duration::from_mins(1), patience: 300_000 }
+        Limit { steps: 30_000_000, time: Duration::from_mins(1), steps_per_attempt: 300_000 }
     }
 }

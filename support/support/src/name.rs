@@ -95,7 +95,7 @@ mod tests {
             assert_eq!(find(typed, KNOWN), Some("election-3"), "{typed}");
         }
         assert_eq!(find("el-04", KNOWN), Some("EL-04"));
-        assert_eq!(find("election3", KNOWN), None, "that is a mistake, and not a spelling");
+        assert_eq!(find("election3", KNOWN), None, "that is an error, and not a spelling");
     }
 
     #[test]

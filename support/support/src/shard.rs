@@ -12,7 +12,7 @@ pub struct Shard {
 
 impl Shard {
     /// The most shards.
-    pub const MOST: usize = 10_000;
+    pub const MAX_COUNT: usize = 10_000;
 
     /// Returns its place, from 0 on.
     pub fn place(self) -> usize {
@@ -49,11 +49,10 @@ impl FromStr for Shard {
             let (part, count): (usize, usize) = (part.parse().ok()?, count.parse().ok()?);
             Some(Shard { place: part.checked_sub(1)?, count })
         };
-        let is_possible = |it: &Shard| it.place < it.count && it.count <= Shard::MOST;
-        text.split_once('/')
-            .and_then(parse)
-            .filter(is_possible)
-            .ok_or_else(|| format!("expected K/N such as 1/4, with 1 <= K <= N <= {}", Shard::MOST))
+        let is_possible = |it: &Shard| it.place < it.count && it.count <= Shard::MAX_COUNT;
+        text.split_once('/').and_then(parse).filter(is_possible).ok_or_else(|| {
+            format!("expected K/N such as 1/4, with 1 <= K <= N <= {}", Shard::MAX_COUNT)
+        })
     }
 }
 

@@ -86,8 +86,8 @@ pub fn read_settings(path: &Path) -> io::Result<String> {
 /// # Errors
 ///
 /// As for [`read`].
-pub fn read_at_most(path: &Path, most: u64) -> io::Result<String> {
-    let text = String::from_utf8(bytes_at_most(path, most)?).map_err(|error| {
+pub fn read_at_most(path: &Path, max: u64) -> io::Result<String> {
+    let text = String::from_utf8(bytes_at_most(path, max)?).map_err(|error| {
         let (place, bytes) = (error.utf8_error().valid_up_to(), error.as_bytes());
         let line = bytes[..place].split(|byte| *byte == b'\n').count();
         let byte = bytes[place];
@@ -107,12 +107,12 @@ pub fn read_settings_as_bytes(path: &Path) -> io::Result<Vec<u8>> {
     bytes_at_most(path, SETTINGS_BYTES)
 }
 
-fn bytes_at_most(path: &Path, most: u64) -> io::Result<Vec<u8>> {
+fn bytes_at_most(path: &Path, max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if open(path)?.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
+    if open(path)?.take(max + 1).read_to_end(&mut bytes)? as u64 > max {
         return Err(unusable(format!(
             "the file is longer than {} MiB, the limit for this kind of file; check the path",
-            most >> 20
+            max >> 20
         )));
     }
     Ok(bytes)
@@ -146,14 +146,14 @@ fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Tex
     let mut decoder = DecodeReaderBytesBuilder::new();
     decoder.encoding(utf16_without_mark(&head)).utf8_passthru(true).strip_bom(true);
     let source = decoder.build(Cursor::new(head).chain(source));
-    let source = ShortLines { source, most: LINE_BYTES, length: 0 };
+    let source = ShortLines { source, max: LINE_BYTES, length: 0 };
     Ok(Box::new(BufReader::with_capacity(BUFFER, source)))
 }
 
 /// Fails at a line that does not end, before its reader runs out of memory.
 struct ShortLines<R> {
     source: R,
-    most: usize,
+    max: usize,
     /// The bytes since the last end of a line.
     length: usize,
 }
@@ -163,10 +163,10 @@ impl<R: Read> Read for ShortLines<R> {
         let read = self.source.read(buffer)?;
         let after_end = buffer[..read].iter().rev().position(|byte| matches!(byte, b'\n' | b'\r'));
         self.length = after_end.unwrap_or(self.length + read);
-        if self.length > self.most {
+        if self.length > self.max {
             return Err(unusable(format!(
                 "a line is longer than {} MiB; check that this is a text file",
-                self.most >> 20
+                self.max >> 20
             )));
         }
         Ok(read)
@@ -273,7 +273,7 @@ mod tests {
     #[test]
     fn a_line_has_a_limit_and_a_stream_has_none() {
         let read = |text: String| {
-            let mut lines = ShortLines { source: text.as_bytes(), most: 100, length: 0 };
+            let mut lines = ShortLines { source: text.as_bytes(), max: 100, length: 0 };
             io::copy(&mut lines, &mut io::sink())
         };
         assert_eq!(read("line\n".repeat(100)).ok(), Some(500));

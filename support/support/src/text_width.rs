@@ -37,13 +37,13 @@ pub fn wrap(text: &str, indent: &str) -> String {
     wrap_to(text, indent, WIDTH)
 }
 
-/// Breaks a text into indented lines of at most `most` columns, or [`WIDTH`] if that is less. A
+/// Breaks a text into indented lines of at most `max` columns, or [`WIDTH`] if that is less. A
 /// word is never broken. Control characters are written out.
-pub fn wrap_to(text: &str, indent: &str, most: usize) -> String {
-    let most = most.min(WIDTH);
+pub fn wrap_to(text: &str, indent: &str, max: usize) -> String {
+    let max = max.min(WIDTH);
     let (mut out, mut width) = (indent.to_owned(), indent.len());
     for word in text.split_whitespace().map(printable) {
-        if width > indent.len() && width + 1 + word.len() > most {
+        if width > indent.len() && width + 1 + word.len() > max {
             out.push('\n');
             out.push_str(indent);
             width = indent.len();

@@ -149,7 +149,7 @@ pub(super) fn over_any_network(
     let how = any_network::Options {
         threads,
         symmetry,
-        most_expanded: max_states,
+        max_expanded: max_states,
         ..any_network::Options::default()
     };
     let mut explored = any_network::explore_at_scale(&system(), how, &scale, control)?;

@@ -7,14 +7,14 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 
-use crate::query::text_error::Mistake;
+use crate::query::text_error::TextError;
 
 /// The maximum number of errors that are reported for one file.
 pub(super) const MAX_ERRORS: usize = 20;
 
 /// Deserializes `text`, dropping each invalid key and trying again. Returns the value and the first error of each line.
 /// All keys of `T` must be optional.
-pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake>) {
+pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<TextError>) {
     let blanks = with_plain_spaces(text);
     let (mut table, mut errors) = DeTable::parse_recoverable(&blanks);
     errors.truncate(MAX_ERRORS);
@@ -29,15 +29,15 @@ pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake
             break T::default();
         }
     };
-    let mistakes = errors.iter().map(|error| {
+    let located = errors.iter().map(|error| {
         let Range { start, end } = error.span().unwrap_or_default();
         let span = text.floor_char_boundary(start)..text.ceil_char_boundary(end);
         let help = text[span.start..]
             .starts_with(['“', '”', '‘', '’'])
             .then(|| "use straight quotes".to_owned());
-        Mistake { span, message: error.message().to_owned(), help }
+        TextError { span, message: error.message().to_owned(), help }
     });
-    (value, mistakes.unique_by(|it| text[..it.span.start].rfind('\n')).collect())
+    (value, located.unique_by(|it| text[..it.span.start].rfind('\n')).collect())
 }
 
 /// Replaces non-ASCII whitespace, such as the non-breaking spaces in text pasted from a web page, with plain spaces.

@@ -16,7 +16,7 @@ use super::formula::{
 use super::notation;
 use super::ranges::blind_spot;
 use super::tokens::Tokens;
-use crate::query::text_error::Mistake;
+use crate::query::text_error::TextError;
 
 /// The maximum nesting depth. It bounds the recursion of every function that walks a formula.
 const MAX_DEPTH: usize = 100;
@@ -71,7 +71,7 @@ pub(crate) struct Parser<'a> {
     last_old: Range<usize>,
 }
 
-type Parsed<T = Formula> = Result<T, Mistake>;
+type Parsed<T = Formula> = Result<T, TextError>;
 
 impl<'a> Parser<'a> {
     pub(crate) fn new(text: &'a str, servers: u64) -> Parsed<Parser<'a>> {
@@ -96,7 +96,7 @@ impl<'a> Parser<'a> {
     /// Parses a liveness property. Also returns the state predicate "the trigger implies the response", which is true
     /// where no response is outstanding.
     pub(super) fn liveness(&mut self) -> Parsed<(Liveness, Formula)> {
-        let advise = |it: Mistake| it.with_help("write `eventually P`, or `P leads to Q`");
+        let advise = |it: TextError| it.with_help("write `eventually P`, or `P leads to Q`");
         while self.tokens.accept("forall") {
             self.variables()?;
         }
@@ -111,7 +111,7 @@ impl<'a> Parser<'a> {
         let (response, response_text) = (self.predicate()?, self.tokens.since(start));
         if self.footprint.sees(Aspect::Steps) {
             let message = "a liveness property is about states, so it cannot have `old`";
-            return Err(Mistake::new(self.tokens.span_since(0), message));
+            return Err(TextError::new(self.tokens.span_since(0), message));
         }
         let variables = self.scope.iter().map(|it| self.with_its_range(it.clone())).collect();
         let body = match trigger.clone() {
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
 
     fn nested<T>(&mut self, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<T> {
         if self.depth == MAX_DEPTH {
-            return Err(Mistake::new(
+            return Err(TextError::new(
                 self.tokens.span(),
                 format!("the query is nested more than {MAX_DEPTH} levels deep"),
             ));
@@ -206,7 +206,7 @@ impl<'a> Parser<'a> {
 
     /// Parses and declares the variables of a quantifier, up to and including its colon.
     fn variables(&mut self) -> Parsed<()> {
-        let advise = |it: Mistake| {
+        let advise = |it: TextError| {
             it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
         };
         let domain = match self.tokens.one_of(&["server", "index", "term"]).map_err(advise)? {
@@ -225,7 +225,7 @@ impl<'a> Parser<'a> {
     }
 
     fn quorum(&mut self) -> Parsed {
-        let advise = |it: Mistake| it.with_help("for example: `quorum v of n1: v last >= 1`");
+        let advise = |it: TextError| it.with_help("for example: `quorum v of n1: v last >= 1`");
         let (slot, name) = (self.scope.len(), self.unused_name().map_err(advise)?);
         self.tokens.accept(name);
         self.tokens.one_of(&["of"]).map_err(advise)?;
@@ -255,7 +255,7 @@ impl<'a> Parser<'a> {
 
     fn declare(&mut self, name: &str, domain: Domain) -> Parsed<()> {
         if self.scope.len() == MAX_VARIABLES {
-            return Err(Mistake::new(
+            return Err(TextError::new(
                 self.tokens.span(),
                 format!("at most {MAX_VARIABLES} variables can be nested"),
             ));
@@ -480,7 +480,7 @@ impl<'a> Parser<'a> {
             (Domain::Terms, INDEXES) => ("a term", "an index", "index"),
             _ => return Ok(()),
         };
-        Err(Mistake::new(span, format!("`{name}` is {is}, but is used as {used_as}"))
+        Err(TextError::new(span, format!("`{name}` is {is}, but is used as {used_as}"))
             .with_help(format!("declare it with `forall {word} {name}` or `exists {word} {name}`")))
     }
 
@@ -589,8 +589,8 @@ impl<'a> Parser<'a> {
 
     /// Returns the error for an `old` that has no effect. Accepting it would make the query mean something other than
     /// it appears to.
-    fn idle_old(&self, reason: &str) -> Mistake {
-        Mistake::new(self.last_old.clone(), format!("this `old` changes nothing: {reason}"))
+    fn idle_old(&self, reason: &str) -> TextError {
+        TextError::new(self.last_old.clone(), format!("this `old` changes nothing: {reason}"))
             .with_help(
                 "write `old` before the server whose state is read, as in `s is voter in old t`",
             )
@@ -598,7 +598,7 @@ impl<'a> Parser<'a> {
 
     fn numbered_server(&mut self, number: u64, span: Range<usize>) -> Parsed<Server> {
         if !(1..=self.servers).contains(&number) {
-            return Err(Mistake::new(span, "there is no such server")
+            return Err(TextError::new(span, "there is no such server")
                 .with_help(format!("the servers are n1 to n{}", self.servers)));
         }
         self.footprint.named.insert(NodeId(number));

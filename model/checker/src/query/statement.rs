@@ -15,7 +15,7 @@ use super::run_states::RunStates;
 use super::vacuity::premises;
 use crate::cluster::Cluster;
 use crate::fair_runs::{FairRuns, Fairness};
-use crate::query::text_error::Mistake;
+use crate::query::text_error::TextError;
 
 /// The kind of claim that a query makes about its predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -57,7 +57,7 @@ impl Query {
     /// # Errors
     ///
     /// The first error, with its position in the text.
-    pub fn parse(kind: Kind, text: &str, servers: u64) -> Result<Query, Mistake> {
+    pub fn parse(kind: Kind, text: &str, servers: u64) -> Result<Query, TextError> {
         let mut parser = Parser::new(text, servers)?;
         let mut liveness = None;
         let goal = match kind {

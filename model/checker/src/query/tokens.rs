@@ -5,7 +5,7 @@ use std::ops::Range;
 use itertools::Itertools as _;
 use raft_support::name::{did_you_mean, similar};
 
-use crate::query::text_error::Mistake;
+use crate::query::text_error::TextError;
 
 /// The maximum length of a query, in bytes.
 const MAX_BYTES: usize = 16 << 10;
@@ -23,13 +23,13 @@ pub(crate) struct Tokens<'a> {
 }
 
 impl<'a> Tokens<'a> {
-    pub(super) fn of(text: &'a str) -> Result<Tokens<'a>, Mistake> {
+    pub(super) fn of(text: &'a str) -> Result<Tokens<'a>, TextError> {
         if text.len() > MAX_BYTES {
             let end = text.floor_char_boundary(MAX_BYTES);
             let message =
                 format!("the query is {} bytes long, but the limit is {MAX_BYTES}", text.len());
             return Err(
-                Mistake::new(end..end, message).with_help("split the query, or use `forall`")
+                TextError::new(end..end, message).with_help("split the query, or use `forall`")
             );
         }
         let label = text.split_once(':').map(|(label, _)| label).filter(|it| is_name(it.trim()));
@@ -43,7 +43,7 @@ impl<'a> Tokens<'a> {
                 '(' | ')' | '[' | ']' | '=' | '<' | '>' | '+' | ',' | ':' => 0,
                 '{' => match rest.split_once('}') {
                     Some((members, term)) => members.len() + 1 + digits(term),
-                    None => return Err(Mistake::new(span, "this `{` is not closed")),
+                    None => return Err(TextError::new(span, "this `{` is not closed")),
                 },
                 _ if first.is_whitespace() => 0,
                 _ if first.is_alphanumeric() || first == '-' => rest_of_word(first, rest),
@@ -88,29 +88,29 @@ impl<'a> Tokens<'a> {
     }
 
     /// Consumes the next token, which must be one of `words`.
-    pub(crate) fn one_of(&mut self, words: &[&str]) -> Result<&'a str, Mistake> {
+    pub(crate) fn one_of(&mut self, words: &[&str]) -> Result<&'a str, TextError> {
         self.take(|it| words.contains(&it).then_some(it)).ok_or_else(|| self.unexpected(words))
     }
 
     /// Checks that all tokens are consumed. Otherwise the error suggests `words` as valid continuations.
-    pub(crate) fn end(&self, words: &[&str]) -> Result<(), Mistake> {
+    pub(crate) fn end(&self, words: &[&str]) -> Result<(), TextError> {
         if self.peek().is_empty() { Ok(()) } else { Err(self.unexpected(words)) }
     }
 
-    pub(crate) fn expected(&self, what: &str) -> Mistake {
+    pub(crate) fn expected(&self, what: &str) -> TextError {
         match self.quoted() {
-            Some(found) => Mistake::new(self.span(), format!("{found:?} is not {what}")),
-            None => Mistake::new(self.span(), format!("the query ends before {what}")),
+            Some(found) => TextError::new(self.span(), format!("{found:?} is not {what}")),
+            None => TextError::new(self.span(), format!("the query ends before {what}")),
         }
     }
 
-    pub(super) fn unexpected(&self, words: &[&str]) -> Mistake {
+    pub(super) fn unexpected(&self, words: &[&str]) -> TextError {
         let all = format!("expected {}", words.iter().map(|it| format!("`{it}`")).join(", "));
         let Some(found) = self.quoted() else {
-            return Mistake::new(self.span(), "the query ends too early").with_help(all);
+            return TextError::new(self.span(), "the query ends too early").with_help(all);
         };
         let help = did_you_mean(&similar(&found, words.iter().copied()), &all);
-        Mistake::new(self.span(), format!("unexpected {found:?} in the query")).with_help(help)
+        TextError::new(self.span(), format!("unexpected {found:?} in the query")).with_help(help)
     }
 
     fn quoted(&self) -> Option<String> {
@@ -139,9 +139,9 @@ fn rest_of_word(first: char, rest: &str) -> usize {
     neighbours.take_while(goes_on).map(|(_, it, _)| it.len_utf8()).sum()
 }
 
-fn foreign(text: &str, span: Range<usize>) -> Mistake {
+fn foreign(text: &str, span: Range<usize>) -> TextError {
     let message =
         format!("'{}' is not part of the query language", text[span.clone()].escape_debug());
-    Mistake::new(span, message)
+    TextError::new(span, message)
         .with_help("for example: n1 leads and not n2 term = 1 implies n2 commit <= n1 last")
 }

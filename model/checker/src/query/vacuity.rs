@@ -180,7 +180,7 @@ impl<'a> Horizon<'a> {
     ) -> Option<Exclusion> {
         let has_snapshots = self.bounds.snapshots > 0
             || self.start.servers.iter().any(|it| it.log().base().index.0 > 0);
-        let (most, what, flag) = match number {
+        let (max, what, flag) = match number {
             Number::Of(_, Field::Term) | Number::TermAt(..) => {
                 (self.term, format!("term above {}", self.term), "--terms")
             }
@@ -196,7 +196,7 @@ impl<'a> Horizon<'a> {
             _ => return None,
         };
         let is_wanted_beyond = is_wanted(limit) || is_wanted(u64::MAX);
-        no(&what, flag, is_wanted_beyond && ![0, limit.min(most), most].into_iter().any(is_wanted))
+        no(&what, flag, is_wanted_beyond && ![0, limit.min(max), max].into_iter().any(is_wanted))
     }
 
     fn place(&self, Place(_, index): &Place) -> Option<Exclusion> {

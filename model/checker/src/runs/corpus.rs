@@ -99,7 +99,7 @@ impl Counterexample {
     }
 
     /// Returns the test of the built-in properties. A configuration has to ask for those about recovery, so a trace that is
-    /// known to be about something else is not held to them.
+    /// known to be about something else is not checked against them.
     fn test<'a>(&self, protocol: &'a dyn Protocol) -> Test<'a> {
         let words = || self.trace.about.split([' ', ',']);
         let is_named = |property: &Property| words().any(|word| word == property.name());

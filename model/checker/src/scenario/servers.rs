@@ -17,7 +17,7 @@ use raft_view::snapshot_data::encode;
 use crate::cluster::server::Server;
 use crate::cluster::{self, Cluster};
 use crate::query::notation::entry;
-use crate::query::text_error::Mistake;
+use crate::query::text_error::TextError;
 
 /// The highest term that a server may start in.
 const MAX_INITIAL_TERM: u64 = 64;
@@ -45,7 +45,7 @@ struct Places {
 }
 
 /// An error in a server's description, preceded by the server's zero-based position in the list.
-pub type ServerMistake = (usize, Mistake);
+pub type ServerTextError = (usize, TextError);
 
 impl ServerStart {
     /// Parses the description of one server in a cluster of `servers` servers.
@@ -53,10 +53,10 @@ impl ServerStart {
     /// # Errors
     ///
     /// The first syntax error, or an error if the server's term, vote and log terms are inconsistent.
-    pub fn parse(text: &str, servers: u64) -> Result<ServerStart, Mistake> {
+    pub fn parse(text: &str, servers: u64) -> Result<ServerStart, TextError> {
         let whole = 0..text.len();
         let form = |span| {
-            Mistake::new(span, "this is not a valid server state")
+            TextError::new(span, "this is not a valid server state")
                 .with_help("write its term, vote, snapshot and log like T7 v3 {2}[c1 -4]")
         };
         let open = text.find('[').ok_or_else(|| form(whole.clone()))?;
@@ -102,21 +102,21 @@ impl ServerStart {
         let close = text.trim_end().len() - 1;
         for span in words(&text[open + 1..close], open + 1) {
             let parsed = entry(&text[span.clone()]);
-            start.entries.push(parsed.map_err(|message| Mistake::new(span.clone(), message))?);
+            start.entries.push(parsed.map_err(|message| TextError::new(span.clone(), message))?);
             start.places.entries.push(span);
         }
         start.check_terms()?;
         Ok(start)
     }
 
-    fn check_terms(&self) -> Result<(), Mistake> {
+    fn check_terms(&self) -> Result<(), TextError> {
         let Places { term, vote, entries, .. } = &self.places;
         if self.current_term.0 > MAX_INITIAL_TERM {
             let message = format!("the term must be at most {MAX_INITIAL_TERM}");
-            return Err(Mistake::new(term.clone(), message));
+            return Err(TextError::new(term.clone(), message));
         }
         if self.current_term == Term::ZERO && self.voted_for.is_some() {
-            return Err(Mistake::new(vote.clone(), "a server cannot have a vote in term 0"));
+            return Err(TextError::new(vote.clone(), "a server cannot have a vote in term 0"));
         }
         let mut last = Term(1);
         for (entry, span) in self.entries.iter().zip(entries) {
@@ -134,7 +134,7 @@ impl ServerStart {
                 last = *term;
                 continue;
             };
-            return Err(Mistake::new(span.clone(), message));
+            return Err(TextError::new(span.clone(), message));
         }
         Ok(())
     }
@@ -152,11 +152,11 @@ impl ServerStart {
     }
 }
 
-fn candidate(number: u64, servers: u64, span: &Range<usize>) -> Result<NodeId, Mistake> {
+fn candidate(number: u64, servers: u64, span: &Range<usize>) -> Result<NodeId, TextError> {
     if (1..=servers).contains(&number) {
         return Ok(NodeId(number));
     }
-    Err(Mistake::new(span.clone(), format!("there is no server n{number} to vote for"))
+    Err(TextError::new(span.clone(), format!("there is no server n{number} to vote for"))
         .with_help(format!("the servers are n1 to n{servers}")))
 }
 
@@ -170,18 +170,18 @@ fn words(text: &str, offset: usize) -> Vec<Range<usize>> {
 ///
 /// # Errors
 ///
-/// The position of the first invalid name, and the error. More than `most` names are an error too.
-pub fn check_names(names: &[&str], most: usize) -> Result<(), ServerMistake> {
+/// The position of the first invalid name, and the error. More than `max` names are an error too.
+pub fn check_names(names: &[&str], max: usize) -> Result<(), ServerTextError> {
     for (place, name) in names.iter().enumerate() {
         let expected = format!("n{}", place + 1);
         if *name != expected {
             let message = format!("{name:?} is not {expected}");
             let help = "servers are named n1, n2, n3 and so on, in this order";
-            return Err((place, Mistake::new(0..name.len(), message).with_help(help)));
+            return Err((place, TextError::new(0..name.len(), message).with_help(help)));
         }
-        if place >= most {
-            let message = format!("at most {most} servers can be explored");
-            return Err((place, Mistake::new(0..name.len(), message)));
+        if place >= max {
+            let message = format!("at most {max} servers can be explored");
+            return Err((place, TextError::new(0..name.len(), message)));
         }
     }
     Ok(())
@@ -192,7 +192,7 @@ pub fn check_names(names: &[&str], most: usize) -> Result<(), ServerMistake> {
 /// # Errors
 ///
 /// The first contradiction between the servers' states.
-pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, ServerMistake> {
+pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, ServerTextError> {
     let logs = complete_logs(starts)?;
     check_log_matching(starts, &logs)?;
     check_votes(starts)?;
@@ -212,7 +212,10 @@ pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, S
         let impossible = |_| {
             (
                 place,
-                Mistake::new(start.places.term.clone(), "the server cannot start from this state"),
+                TextError::new(
+                    start.places.term.clone(),
+                    "the server cannot start from this state",
+                ),
             )
         };
         cluster.act(settings, &Paper, &restart).map_err(impossible)?;
@@ -242,7 +245,7 @@ fn server((id, (start, log)): (NodeId, (&ServerStart, &Vec<Entry>))) -> Server {
 
 /// Returns each server's full log from index 1. The entries covered by a snapshot are copied from the log of a server
 /// without a snapshot.
-fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistake> {
+fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerTextError> {
     let whole = || starts.iter().filter(|start| start.base == 0).map(|start| &start.entries);
     let mut logs = Vec::new();
     for (place, start) in starts.iter().enumerate() {
@@ -253,8 +256,8 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
         let Some(log) = longest().find(agrees).or_else(|| longest().next()) else {
             let message = format!("no server's log lists the entries up to index {}", start.base);
             let help = "list the snapshot's entries in the log of at least one server";
-            let mistake = Mistake::new(start.places.snapshot.clone(), message);
-            return Err((place, mistake.with_help(help)));
+            let error = TextError::new(start.places.snapshot.clone(), message);
+            return Err((place, error.with_help(help)));
         };
         let snapshot = log[..start.base].iter().cloned();
         let log: Vec<Entry> = snapshot.chain(start.entries.iter().cloned()).collect();
@@ -263,7 +266,7 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
             && log[start.base].term < log[start.base - 1].term
         {
             let message = "terms never decrease along a log: the snapshot ends with a later term";
-            return Err((place, Mistake::new(start.place_of(start.base + 1), message)));
+            return Err((place, TextError::new(start.place_of(start.base + 1), message)));
         }
         logs.push(log);
     }
@@ -272,7 +275,7 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
 
 /// Checks a stronger form of Log Matching (Figure 3). A term has one leader, which only appends to its log. So if two
 /// logs are each cut after their last entry of the same term, one must be a prefix of the other.
-fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerMistake> {
+fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerTextError> {
     for (second, log) in logs.iter().enumerate() {
         for (first, other) in logs[..second].iter().enumerate() {
             for term in log.iter().map(|entry| entry.term) {
@@ -291,7 +294,7 @@ fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(),
                     let help = "a term has one leader, which only appends to its log: this \
                         violates Log Matching (paper, Figure 3)";
                     let span = starts[second].place_of(at + 1);
-                    return Err((second, Mistake::new(span, message).with_help(help)));
+                    return Err((second, TextError::new(span, message).with_help(help)));
                 }
             }
         }
@@ -300,7 +303,7 @@ fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(),
 }
 
 /// Checks that every vote is for a server that may have been a candidate in that term.
-fn check_votes(starts: &[ServerStart]) -> Result<(), ServerMistake> {
+fn check_votes(starts: &[ServerStart]) -> Result<(), ServerTextError> {
     for (place, start) in starts.iter().enumerate() {
         let Some(candidate) = start.voted_for else { continue };
         let voted_for = &starts[cluster::place(candidate)];
@@ -312,14 +315,17 @@ fn check_votes(starts: &[ServerStart]) -> Result<(), ServerMistake> {
                 voted_for.voted_for.map_or(String::new(), |vote| format!(" and voted for {vote}")),
             );
             let help = "a candidate votes for itself in its term";
-            return Err((place, Mistake::new(start.places.vote.clone(), message).with_help(help)));
+            return Err((
+                place,
+                TextError::new(start.places.vote.clone(), message).with_help(help),
+            ));
         }
     }
     Ok(())
 }
 
 /// Checks that a majority can have elected a leader in the term of each entry.
-fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerMistake> {
+fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerTextError> {
     let majority = quorum::majority(starts.len());
     for (place, log) in logs.iter().enumerate() {
         for (at, entry) in log.iter().enumerate() {
@@ -337,7 +343,7 @@ fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), Serv
                     "a leader needs the votes of {majority} servers: give them T{term} and a \
                      vote, or a later term"
                 );
-                return Err((place, Mistake::new(span, message).with_help(help)));
+                return Err((place, TextError::new(span, message).with_help(help)));
             }
         }
     }
@@ -350,20 +356,20 @@ fn check_snapshot(
     starts: &[ServerStart],
     logs: &[Vec<Entry>],
     longest: usize,
-) -> Result<(), ServerMistake> {
+) -> Result<(), ServerTextError> {
     let snapshot = &logs[longest][..starts[longest].base];
     let holders = logs.iter().filter(|log| log.starts_with(snapshot)).count();
     if holders < quorum::majority(starts.len()) {
         let message =
             "a snapshot contains only committed entries, but these are on too few servers";
-        return Err((longest, Mistake::new(starts[longest].places.snapshot.clone(), message)));
+        return Err((longest, TextError::new(starts[longest].places.snapshot.clone(), message)));
     }
     let differs = |place: &usize| !snapshot.starts_with(&logs[*place][..starts[*place].base]);
     match (0..logs.len()).find(differs) {
         None => Ok(()),
         Some(place) => {
             let message = format!("this snapshot differs from the snapshot of n{}", longest + 1);
-            Err((place, Mistake::new(starts[place].places.snapshot.clone(), message)))
+            Err((place, TextError::new(starts[place].places.snapshot.clone(), message)))
         }
     }
 }

@@ -39,7 +39,7 @@ fn small_configurations_keep_as_many_states_as_in_the_baseline() {
 
 #[test]
 fn neither_the_number_of_threads_nor_the_order_changes_anything() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     for name in at_night(vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]) {
         let config = catalog.find(name).expect("it is there");
         let one = explored(&config, 1, Order::Progress);

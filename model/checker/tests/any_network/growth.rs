@@ -36,10 +36,10 @@ fn search(change: fn(&mut Node, Input) -> Input) -> (Outcome<BoundedCluster>, Op
     let bounds = "max_term = 2\nproposals = 0\nheartbeats = 0\nin_flight = 2\ntransfers = \"any\"";
     let config = small(2, "atomic", "at-once", bounds);
     let cluster = BoundedCluster::new(config, Network::Any, Changed(change));
-    let options = Options { prune: false, most_expanded: 30_000, ..Options::default() };
+    let options = Options { prune: false, max_expanded: 30_000, ..Options::default() };
     let cluster = cluster.watching_growth().past_violations();
     let explored = over_any_network(cluster, options, &Control::default());
-    assert!(explored.outcome.expanded < options.most_expanded);
+    assert!(explored.outcome.expanded < options.max_expanded);
     let counter = explored.system().growing_counter().map(str::to_owned);
     assert_eq!(explored.outcome.complete, counter.is_none());
     (explored.outcome, counter)

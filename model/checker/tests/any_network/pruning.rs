@@ -30,7 +30,7 @@ fn reached(config: &BoundedConfig, prune: bool) -> (FxHashSet<u64>, Findings, u6
 
 #[test]
 fn removing_messages_changes_nothing_but_the_number_of_states() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     let small = raft_testing::size(
         vec!["election-2"],
         vec!["any-graph-3", "election-2", "recover-2-snapshot"],

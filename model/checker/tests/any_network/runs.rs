@@ -36,7 +36,7 @@ fn broken_by(config: &BoundedConfig, mutant: &Mutant, actions: &[Action]) -> Pro
 }
 
 fn a_run_of(id: &str, config: &str) {
-    let config = Catalog::embedded().expect("they are sound").find(config).expect("it is there");
+    let config = Catalog::embedded().expect("they are valid").find(config).expect("it is there");
     let all = mutants::all();
     let mutant = all.iter().find(|mutant| mutant.id == id).expect("it is one of them");
     let cluster = BoundedCluster::new(config.clone(), Network::Any, mutant.clone());

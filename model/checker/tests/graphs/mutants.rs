@@ -1,4 +1,4 @@
-//! Mistakes in pre-vote and check quorum that keep a cluster from settling, each with a state and a graph that
+//! Bugs in pre-vote and check quorum that keep a cluster from settling, each with a state and a graph that
 //! show it.
 
 use raft_checker::evidence::mutants::{self, Mutant};
@@ -9,7 +9,7 @@ use raft_trace::Action;
 
 use super::{BOTH, PRE_VOTE_ALONE, Run};
 
-/// Checks that a cluster settles on a graph, and that it does not with the mistake.
+/// Checks that a cluster settles on a graph, and that it does not with the bug.
 fn keeps_from_settling(id: &str, run: &Run, graph: Connectivity) {
     let Run { settings, cluster } = run;
     assert!(check_graph(settings, &Paper, cluster, graph).is_ok(), "without {id}");

@@ -18,8 +18,8 @@ fn situations(servers: u64) -> Vec<(&'static str, Run)> {
     let second: Vec<u64> = if servers == 4 { vec![2, 3, 4] } else { second };
     let third: Vec<u64> = [servers].into_iter().chain(first.iter().copied().skip(1)).collect();
     let led = || start().elect(&first).commit(&first);
-    let mut handing_over = led();
-    handing_over.act(&Action::TransferLeadership { server: NodeId(1), to: NodeId(servers) });
+    let mut transferring = led();
+    transferring.act(&Action::TransferLeadership { server: NodeId(1), to: NodeId(servers) });
     let mut crashed = led();
     for server in [NodeId(1), NodeId(2)] {
         crashed.act(&Action::Crash { server, writes_kept: 0, applied_kept: Index::ZERO });
@@ -28,7 +28,7 @@ fn situations(servers: u64) -> Vec<(&'static str, Run)> {
     vec![
         ("nobody has led", start()),
         ("a leader has committed on a majority", led()),
-        ("it hands over to a server without its entries", handing_over),
+        ("it hands over to a server without its entries", transferring),
         ("it crashes, and so does a follower", crashed),
         ("a second leader is elected, and the first one leads on", led().elect(&second)),
         (

@@ -107,7 +107,7 @@ pub(super) fn hash(value: impl Hash) -> u64 {
 impl Reached {
     /// Returns `None` if the search would expand more than `max_states`.
     pub(super) fn of(cluster: BoundedCluster, max_states: u64) -> Option<Reached> {
-        let options = Options { most_expanded: max_states, ..Options::default() };
+        let options = Options { max_expanded: max_states, ..Options::default() };
         let explored = over_any_network(cluster, options, &Control::default());
         let (outcome, system) = (&explored.outcome, explored.system());
         assert_eq!(outcome.findings.broken, 0, "{:?}", system.config());

@@ -44,7 +44,7 @@ impl NodeInMemory {
         state_machine: Vec<Entry>,
     ) -> NodeInMemory {
         let applied = Index(state_machine.len() as u64);
-        let node = Node::restart(&Paper, config, disk.clone(), applied).expect("a sound disk");
+        let node = Node::restart(&Paper, config, disk.clone(), applied).expect("an intact disk");
         NodeInMemory {
             node,
             disk,

@@ -68,7 +68,7 @@ pub(crate) fn small() -> Replay {
         let matches = |envelope: &&Envelope| {
             (envelope.from, envelope.to) == (NodeId(from), NodeId(to)) && wanted(&envelope.message)
         };
-        cluster.network.keys().find(matches).expect("it is under way").clone()
+        cluster.network.keys().find(matches).expect("it is in flight").clone()
     };
     let crash = |server| Action::Crash {
         server: NodeId(server),

@@ -113,7 +113,7 @@ fn an_exploration_that_was_stopped_answers_only_what_it_has_seen() {
 
 #[test]
 fn an_entry_above_a_replaced_one_vanishes() {
-    // If n1 leads, its blank entry replaces b1 at index 2. Nothing is ever committed at index 3.
+    // If n1 leads, its no-op entry replaces b1 at index 2. Nothing is ever committed at index 3.
     let servers = ["T2 [a1]", "T2 [a1 b1 c1]", "T2 [a1]"];
     let lines = "partition = [[\"n1\", \"n3\"], [\"n2\"]]";
     let questions = [

@@ -1,4 +1,4 @@
-//! Mistakes in questions and files, each with its place.
+//! Errors in questions and files, each with its place.
 
 use raft_checker::scenario::file::ScenarioError;
 use raft_checker::scenario::parser::question;
@@ -6,7 +6,7 @@ use raft_checker::scenario::parser::question;
 use super::{election, parse, with_servers};
 
 #[test]
-fn a_mistake_in_a_question_has_its_place_and_advice() {
+fn an_error_in_a_question_has_its_place_and_advice() {
     for (text, span, message, help) in [
         ("cann n1 leads", 0..4, "unexpected \"cann\" in the query", "did you mean can?"),
         ("can n1 leeds", 7..12, "unexpected \"leeds\" in the query", "did you mean leads?"),
@@ -26,10 +26,10 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
         ("can n9 leads", 4..6, "there is no such server", "the servers are n1 to n3"),
         ("can n1 voted for n0", 17..19, "there is no such server", "the servers are n1 to n3"),
     ] {
-        let mistake = question(text, 3).expect_err(text);
-        assert_eq!(mistake.span, span, "{text}");
-        assert_eq!(mistake.message, message, "{text}");
-        assert_eq!(mistake.help.as_deref(), Some(help), "{text}");
+        let error = question(text, 3).expect_err(text);
+        assert_eq!(error.span, span, "{text}");
+        assert_eq!(error.message, message, "{text}");
+        assert_eq!(error.help.as_deref(), Some(help), "{text}");
     }
     for (text, span, message) in [
         ("can n1 at 0", 10..11, "\"0\" is not an index of 1 or more"),
@@ -37,17 +37,17 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
         ("can n1 term =", 13..13, "the query ends before a number"),
         ("can n1 leads & n2 leads", 13..14, "'&' is not part of the query language"),
     ] {
-        let mistake = question(text, 3).expect_err(text);
-        assert_eq!((mistake.span, mistake.message.as_str()), (span, message), "{text}");
+        let error = question(text, 3).expect_err(text);
+        assert_eq!((error.span, error.message.as_str()), (span, message), "{text}");
     }
 }
 
 /// Asserts that a file is refused, with the marked text and the message.
 fn assert_refused(text: &str, marked: &str, message: &str) {
     match parse(text) {
-        Err(ScenarioError::Mistake { mistake, .. }) => {
-            assert_eq!(&text[mistake.span], marked, "{}", mistake.message);
-            assert_eq!(mistake.message, message);
+        Err(ScenarioError::Invalid { error, .. }) => {
+            assert_eq!(&text[error.span], marked, "{}", error.message);
+            assert_eq!(error.message, message);
         }
         other => panic!("{message}: {other:?}"),
     }
@@ -92,8 +92,8 @@ fn unknown_names_in_a_file_are_marked() {
     let file = |lines: &str| election(lines, &question);
     let lost = file("lost = [\"AppendEntry\"]");
     assert_refused(&lost, "AppendEntry", "there is no such message type");
-    let Err(ScenarioError::Mistake { mistake, .. }) = parse(&lost) else { panic!("refused") };
-    assert_eq!(mistake.help.as_deref(), Some("did you mean AppendEntries?"));
+    let Err(ScenarioError::Invalid { error, .. }) = parse(&lost) else { panic!("refused") };
+    assert_eq!(error.help.as_deref(), Some("did you mean AppendEntries?"));
     let partition = file("partition = [[\"n1\", \"n2\"], [\"n5\"]]");
     assert_refused(&partition, "n5", "there is no such server");
     let partition = file("partition = [[\"n1\", \"n2\"], [\"n2\", \"n3\"]]");
@@ -117,7 +117,7 @@ fn a_script_that_ends_in_an_impossible_line_is_refused() {
     let lines = "script = [\"n1 election timeout\", \"n2 <- n3 vote?\"]";
     let text = election(lines, &[("can n1 leads", "yes")]);
     assert_refused(&text, "\"n2 <- n3 vote?\"", "this step of the script is not possible");
-    let Err(ScenarioError::Mistake { mistake, .. }) = parse(&text) else { panic!("refused") };
-    let help = mistake.help.unwrap_or_default();
+    let Err(ScenarioError::Invalid { error, .. }) = parse(&text) else { panic!("refused") };
+    let help = error.help.unwrap_or_default();
     assert!(help.contains("n2 <- n1 vote?"), "{help}");
 }

@@ -1,4 +1,4 @@
-//! Tests of scenarios: the pinned answers, the language, and the mistakes in a file.
+//! Tests of scenarios: the pinned answers, the language, and the errors in a file.
 
 mod answers;
 mod golden;

@@ -84,7 +84,7 @@ impl Rules for Otherwise {
 }
 
 #[test]
-fn no_blank_entry_is_harmless() {
+fn no_noop_entry_is_harmless() {
     assert_keeps_the_obligations(&Otherwise(Rule::NoopAtTermStart));
 }
 

@@ -1,4 +1,4 @@
-//! Mistakes break the obligation that they are about. `raftcheck mutants --steps` tries all mutants.
+//! Bugs break the obligation that they are about. `raftcheck mutants --steps` tries all mutants.
 
 use itertools::Itertools as _;
 use raft_checker::config::Catalog;
@@ -22,7 +22,7 @@ fn failure(mutant: &Mutant, name: &str, threads: usize) -> Failure {
 }
 
 #[test]
-fn a_mistake_breaks_the_obligation_that_it_is_about() {
+fn a_bug_breaks_the_obligation_that_it_is_about() {
     for (id, slice, obligation) in [
         ("EL-02", "votes", Obligation::OneVotePerTerm),
         ("EL-06", "votes", Obligation::VoteNeedsUpToDateLog),

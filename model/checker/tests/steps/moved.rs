@@ -1,4 +1,4 @@
-//! Mistakes that only large numbers show are found in moved steps.
+//! Bugs that only large numbers show are found in moved steps.
 
 use itertools::Itertools as _;
 use raft_core::{Input, LogPosition, Message, NUMBER_LIMIT, Paper, Rule, Rules, step};

@@ -53,8 +53,8 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
         ["election-3", "overwritten-queue-3", "snapshot-2", "recover-members-3", "transfer-2"];
     let baseline = Baseline::read(&repository("specs/baseline.toml")).unwrap();
     // The largest clusters take a minute and a half, which a merge does not have.
-    let most = at_night(1_000_000, u64::MAX);
-    let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= most);
+    let max = at_night(1_000_000, u64::MAX);
+    let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= max);
     let names = at_night(
         few[..raft_testing::size(2, few.len())].to_vec(),
         many.map(|it| it.name.as_str()).collect(),

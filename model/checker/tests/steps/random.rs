@@ -66,7 +66,7 @@ fn large_random_steps_keep_the_obligations() {
 }
 
 #[test]
-fn a_mistake_is_found_and_shrunk_to_a_small_case() {
+fn a_bug_is_found_and_shrunk_to_a_small_case() {
     let mutant = mutants::all().into_iter().find(|it| it.id == "EL-05").unwrap();
     let (failure_persistence, rng_seed) = (None, RngSeed::Fixed(1));
     let config =

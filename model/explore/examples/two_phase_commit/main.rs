@@ -1,5 +1,5 @@
-//! Explores two-phase commit over any network, correct and with a mistake, and prints the run that the
-//! mistake allows.
+//! Explores two-phase commit over any network, correct and with a bug, and prints the run that the
+//! bug allows.
 
 mod system;
 

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, ServerStep, System};
 use serde::{Deserialize, Serialize};
 
-/// Two-phase commit, correct or with a mistake.
+/// Two-phase commit, correct or with a bug.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TwoPhaseCommit {
     /// The number of participants.
     pub(crate) participants: usize,
-    /// The number of prepared participants that the coordinator needs to commit. The mistake is a
+    /// The number of prepared participants that the coordinator needs to commit. The bug is a
     /// number below `participants`.
     pub(crate) enough: usize,
 }

@@ -390,12 +390,12 @@ impl CheckpointFolder {
                 _ => return Err(damaged("the sections are in the wrong order")),
             }
         }
-        let is_sound = |position: &Position| {
+        let is_intact = |position: &Position| {
             antichains.parents_exist()
                 && position.waiting.iter().all(|state| antichains.has(state.id))
                 && position.observed.first.keys().all(|bit| *bit < u64::BITS)
         };
-        position.filter(is_sound).ok_or_else(|| damaged("the file refers to missing states"))
+        position.filter(is_intact).ok_or_else(|| damaged("the file refers to missing states"))
     }
 }
 

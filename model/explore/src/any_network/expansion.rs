@@ -33,7 +33,7 @@ pub(crate) struct Expansion<'a, S: System> {
     pub(crate) control: &'a Control,
     pub(crate) order: Order,
     /// The number of expanded states after which the search gives up.
-    pub(crate) most_expanded: u64,
+    pub(crate) max_expanded: u64,
     /// The search gives up when all of these properties are broken, unless there are none.
     pub(crate) until_broken: u64,
     pub(crate) expanded: AtomicU64,
@@ -119,7 +119,7 @@ impl<S: System> Expansion<'_, S> {
             || self.inboxes.cache.system.ends_search() & broken != 0
             || self.inboxes.cache.system.is_endless()
             || (self.until_broken != 0 && self.until_broken & !broken == 0)
-            || self.expanded.load(Ordering::Relaxed) >= self.most_expanded
+            || self.expanded.load(Ordering::Relaxed) >= self.max_expanded
     }
 
     fn expand_chunk(&self, states: &[Parent]) -> Successors {

@@ -36,7 +36,7 @@ pub struct Options {
     /// The order in which states are expanded.
     pub order: Order,
     /// The number of expanded states after which the search gives up.
-    pub most_expanded: u64,
+    pub max_expanded: u64,
     /// Properties, as bits. The search gives up when all of them are broken, unless there are none.
     pub until_broken: u64,
 }
@@ -49,7 +49,7 @@ impl Default for Options {
             symmetry: true,
             prune: true,
             order: Order::Progress,
-            most_expanded: u64::MAX,
+            max_expanded: u64::MAX,
             until_broken: 0,
         }
     }
@@ -228,7 +228,7 @@ pub fn explore_at_scale<S: System>(
         antichains: Antichains::new(place.0),
         control,
         order: options.order,
-        most_expanded: options.most_expanded,
+        max_expanded: options.max_expanded,
         until_broken: options.until_broken,
         expanded: AtomicU64::new(0),
         steps: AtomicU64::new(0),

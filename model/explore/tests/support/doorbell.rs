@@ -20,8 +20,8 @@ pub(crate) struct Doorbell {
 pub(crate) const DOORBELL: Doorbell =
     Doorbell { host: 1, while_asleep: Relevance::Live, has_called: false };
 
-/// The most arrivals that the history counts.
-pub(crate) const MOST: u8 = 3;
+/// The maximum number of arrivals that the history counts.
+pub(crate) const MAX_ARRIVALS: u8 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Server {
@@ -90,7 +90,7 @@ impl System for Doorbell {
 
     fn record(&self, (rings, knocks): &mut Noted, call: &Call) -> Findings {
         let count = if *call == Call::Ring { rings } else { knocks };
-        *count = (*count + 1).min(MOST);
+        *count = (*count + 1).min(MAX_ARRIVALS);
         Findings::default()
     }
 

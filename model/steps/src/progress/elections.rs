@@ -254,11 +254,14 @@ pub(super) fn leader_stays_with_quorum(step: &Step<'_>) -> Kept {
     let is_deserted =
         is_check && !is_quorum(&before.membership, |it| it == id || led.answered.contains(&it));
     let Some(leads) = leadership(after) else {
-        let hands_over =
+        let transfers_leadership =
             led.transfer.is_some() || matches!(step.input, Input::TransferLeadership { .. });
         let is_removed = !is_voter(&after.membership, id) && !has_uncommitted_members(after);
         return need(
-            after.current_term > before.current_term || is_deserted || hands_over || is_removed,
+            after.current_term > before.current_term
+                || is_deserted
+                || transfers_leadership
+                || is_removed,
             "the leader steps down without a reason",
         );
     };

@@ -244,12 +244,12 @@ fn log(state: &ServerState, unchanged: u64) -> Vec<Label> {
     });
     let entries = (base.index.0 + 1..).zip(&state.entries).filter(|(index, _)| *index > first);
     let entries = entries.map(|(index, entry)| EntryBox::new(entry, index <= state.commit_index.0));
-    let most = i32::try_from(LABEL_LETTERS).unwrap_or(0) * TextStyle::Entry.advance();
+    let max = i32::try_from(LABEL_LETTERS).unwrap_or(0) * TextStyle::Entry.advance();
     let mut lines: Vec<Vec<EntryBox>> = Vec::new();
-    let mut width = most;
+    let mut width = max;
     for next in snapshot.into_iter().chain(as_before).chain(entries) {
         width += next.width();
-        if width > most {
+        if width > max {
             width = next.width();
             lines.push(Vec::new());
         }

@@ -4,7 +4,7 @@
 //! proof is in `specs/proof`, and the argument in words in `specs/obligations.md`. `Obligations.lean` has the same
 //! conditions as this module, and a test of `raft-steps` compares the two on the same steps.
 //!
-//! Nothing here calls a function of raft-core that decides anything, such as what a majority is: a mistake in it
+//! Nothing here calls a function of raft-core that decides anything, such as what a majority is: a bug in it
 //! would judge itself.
 //!
 //! ```

@@ -128,7 +128,7 @@ pub struct ServerStep<'s> {
     pub after: &'s State<'s>,
     /// The cause of the step.
     pub cause: Cause<'s>,
-    /// What a crash can leave before the step: the durable state, then the state after each write under way.
+    /// What a crash can leave before the step: the durable state, then the state after each write in flight.
     pub disk: &'s [Stored<'s>],
     /// How many entries of its [`machine`](State::machine) the state machine has applied.
     pub applied: Index,

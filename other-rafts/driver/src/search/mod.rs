@@ -217,7 +217,7 @@ impl Search<'_, '_, '_> {
     fn pass(&self, wanted: PropertySet, postpones: bool, extent: Extent) -> Result<Pass, Failure> {
         let Search { automaton, recoveries, start, guesses, control, suspicion, .. } = self;
         let folder = self.folder.filter(|_| extent == Extent::Whole);
-        let (order, most_expanded) = match extent {
+        let (order, max_expanded) = match extent {
             Extent::First(most) => (Order::Breadth, most),
             Extent::Preview | Extent::Whole => (Order::Progress, u64::MAX),
         };
@@ -237,7 +237,7 @@ impl Search<'_, '_, '_> {
         let options = any_network::Options {
             threads: self.options.threads,
             order,
-            most_expanded,
+            max_expanded,
             ..any_network::Options::default()
         };
         control.progress.distinct.store(0, std::sync::atomic::Ordering::Relaxed);

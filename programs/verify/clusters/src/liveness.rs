@@ -33,7 +33,7 @@ impl Assumptions {
     }
 }
 
-/// Words the verdict on a liveness property, to follow the property's name.
+/// Formats the verdict on a liveness property, to follow the property's name.
 pub(crate) fn result(report: &LivenessReport, verdict: Verdict) -> String {
     match (verdict, report.answer) {
         (Verdict::Holds, Answer::ProbabilityOne) => {

@@ -75,7 +75,7 @@ fn events<O, A>(calls: &[Call<O, A>], all_return: bool) -> Vec<(u64, bool, usize
 }
 
 /// Returns the caller of each call. A client is a new caller after each call of unknown outcome,
-/// because a caller cannot have two calls under way.
+/// because a caller cannot have two calls in flight.
 fn callers<O, A>(calls: &[Call<O, A>]) -> Vec<usize> {
     let mut names = BTreeMap::new();
     let mut next = 0;
@@ -121,7 +121,7 @@ fn stateright<P: Shared>(history: &History<P::Operation, P::Answer>) -> bool {
             } else {
                 tester.on_invoke(callers[index], done::<P>(&calls[index]))
             };
-            noted.expect("nobody has two calls under way");
+            noted.expect("nobody has two calls in flight");
         }
         tester.is_consistent()
     })

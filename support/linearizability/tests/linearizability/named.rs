@@ -311,7 +311,7 @@ fn an_unknown_write_may_have_to_stand_before_a_known_one() {
 }
 
 #[test]
-fn patience_changes_no_verdict() {
+fn the_steps_per_attempt_change_no_verdict() {
     // The delete and the write are concurrent, and the delete has to come first.
     let beside = |last: &str, version| {
         let before = (1..20).map(|number| {
@@ -324,10 +324,11 @@ fn patience_changes_no_verdict() {
     };
     for (calls, is_linearizable) in [(beside("w", 50), true), (beside("a", 19), false)] {
         let history = History::new(calls).expect("a history");
-        for patience in 0..100 {
-            let report = check::<KvModel>(&history, Limit { patience, ..Limit::default() });
-            assert_eq!(report.is_linearizable(), is_linearizable, "{patience}: {report}");
-            assert_eq!(report.is_violated(), !is_linearizable, "{patience}: {report}");
+        for steps_per_attempt in 0..100 {
+            let report =
+                check::<KvModel>(&history, Limit { steps_per_attempt, ..Limit::default() });
+            assert_eq!(report.is_linearizable(), is_linearizable, "{steps_per_attempt}: {report}");
+            assert_eq!(report.is_violated(), !is_linearizable, "{steps_per_attempt}: {report}");
         }
     }
 }

@@ -83,9 +83,9 @@ where
         }
     }
     prop_assert_eq!(report.is_linearizable(), expected, "{}", report);
-    // With little patience, the methods for hard histories are used on these small ones, too.
-    for patience in [0, 8, 64] {
-        let report = check::<M>(history, Limit { patience, ..Limit::default() });
+    // With few steps per attempt, the methods for hard histories are used on these small ones, too.
+    for steps_per_attempt in [0, 8, 64] {
+        let report = check::<M>(history, Limit { steps_per_attempt, ..Limit::default() });
         prop_assert_eq!(report.is_linearizable(), expected, "{}", report);
         prop_assert_eq!(report.is_violated(), !expected, "{}", report);
     }

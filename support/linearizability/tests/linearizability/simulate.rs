@@ -183,7 +183,7 @@ pub(crate) fn small_simulation(
     (any::<u64>(), 1_usize..5, operations, unknown).prop_map(of)
 }
 
-/// A call under way.
+/// A call in flight.
 struct Flight<A> {
     call: usize,
     key: u64,

@@ -168,7 +168,7 @@ impl Baseline {
     /// [`BaselineError`], except [`BaselineError::Io`].
     #[inline]
     pub fn parse(path: &Path, text: &str) -> Result<Baseline, BaselineError> {
-        let mistake = |span: Option<Range<usize>>, message| BaselineError::Syntax {
+        let invalid = |span: Option<Range<usize>>, message| BaselineError::Syntax {
             path: path.to_owned(),
             text: text.to_owned(),
             span: span.unwrap_or(0..0),
@@ -176,7 +176,7 @@ impl Baseline {
         };
         let syntax = |error: toml::de::Error| {
             let message = mistaken(text, Kind::Baseline);
-            mistake(error.span(), message.unwrap_or_else(|| error.message().to_owned()))
+            invalid(error.span(), message.unwrap_or_else(|| error.message().to_owned()))
         };
         let AnySchema { schema } = toml::from_str(text).map_err(syntax)?;
         if schema != SCHEMA {
@@ -189,7 +189,7 @@ impl Baseline {
             for (name, ClassInFile { count, hash, example }) in entry.transitions {
                 let hash = u64::from_str_radix(&hash, 16).map_err(|_| {
                     let span = text.find(&hash).map(|start| start..start + hash.len());
-                    mistake(span, format!("{hash:?} is not a hash of 16 hexadecimal digits"))
+                    invalid(span, format!("{hash:?} is not a hash of 16 hexadecimal digits"))
                 })?;
                 classes.insert(name, Class { count, hash, example });
             }

@@ -240,7 +240,7 @@ fn kill_over_any_network(
     let all = Options::default();
     let few = Options {
         order: Order::Breadth,
-        most_expanded: if mutant.survives.is_none() { MAX_BREADTH_FIRST_STATES } else { 0 },
+        max_expanded: if mutant.survives.is_none() { MAX_BREADTH_FIRST_STATES } else { 0 },
         ..all
     };
     let mut outcome = any_network::search(&system, few, control);

@@ -9,8 +9,8 @@ use super::*;
 const PAGE_OF_ADDRESS: &str = "http://127.0.0.1:3000";
 
 fn api() -> Api {
-    let scenarios = catalog::all().expect("they are sound");
-    Api::new(Catalog::embedded().expect("they are sound").all().to_vec(), scenarios)
+    let scenarios = catalog::all().expect("they are valid");
+    Api::new(Catalog::embedded().expect("they are valid").all().to_vec(), scenarios)
 }
 
 fn request<'a>(method: &'a str, path: &'a str, body: &'a [u8]) -> Request<'a> {
@@ -60,7 +60,7 @@ fn the_page_and_the_configurations_are_there() {
 
 #[test]
 fn the_file_of_the_user_comes_first() {
-    let catalog = Catalog::embedded().expect("they are sound");
+    let catalog = Catalog::embedded().expect("they are valid");
     let mut own = catalog.all().to_vec().remove(1);
     own.about = "Mine.".to_owned();
     let mut api = api();
@@ -74,7 +74,7 @@ fn the_invariants_of_a_configuration_are_judged_from_the_first_step_of_its_scrip
     let file = "script = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\ninvariants = ['not n1 at 1', 'n2 term < 2']";
     let mut api = api();
     api.begin_with_configuration(
-        BoundedConfig::parse("own.toml".as_ref(), file).expect("it is sound"),
+        BoundedConfig::parse("own.toml".as_ref(), file).expect("it is valid"),
     );
     let body = json!({ "start": { "configuration": "own" }, "actions": [] }).to_string();
     let answer = api.answer(&request("POST", "/api/view", body.as_bytes()));
