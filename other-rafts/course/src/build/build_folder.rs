@@ -18,38 +18,39 @@ use crate::build::sources::{Files, Sources, language};
 use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 
-/// The first build compiles Go's standard library as well.
+/// The time limit for a build. It is generous because the first build also compiles Go's standard library.
 pub(crate) const LONGEST_BUILD: Duration = Duration::from_mins(5);
 
 const LONGEST_TEST: Duration = Duration::from_secs(20);
 
-/// The most lines of the compiler that are shown.
+/// The maximum number of lines of compiler errors that are shown.
 const MAX_ERRORS: usize = 12;
 
 const OWN_LOCKS: &str = "The solution does not build with raftcheck's instrumented locks, so it was checked with Go's \
     own. Virtual time stops while a goroutine waits for such a lock, so a deadlock makes a stage INCOMPLETE.";
 
-/// What has come of building the program that explores.
+/// The result of building the explorer, which is the instrumented solution linked with the harness.
 pub(crate) enum Built {
-    /// Its command line, and a note for the report.
+    /// The explorer's command line, and an optional note for the report.
     Program(String, Option<&'static str>),
-    /// The reason why there is none, although the solution itself builds.
+    /// The reason why the explorer does not build, although the solution itself does.
     Nothing(String),
 }
 
-/// A folder with two copies of a solution: `instrumented` for exploring, and `plain` for tests and races.
+/// A folder with two copies of a solution: `instrumented` for the searches, and `plain` for generated tests and the
+/// race detector.
 pub(crate) struct BuildFolder<'w> {
     pub(crate) solution: &'w Solution,
     pub(crate) sources: Sources,
     folder: TempDir,
-    /// The memory that a process may have.
+    /// The memory limit of each process.
     most_bytes: u64,
-    /// The imports and the function `main` of the program that explores.
+    /// The Go source of the explorer's imports and `main` function.
     main: String,
 }
 
 impl<'w> BuildFolder<'w> {
-    /// Makes the folder for a Raft.
+    /// Creates the folder for a solution of the Raft lab.
     pub(crate) fn new(
         go: &Go,
         solution: &'w Solution,
@@ -64,7 +65,7 @@ impl<'w> BuildFolder<'w> {
         BuildFolder::of(solution, sources, main, most_bytes)
     }
 
-    /// Makes the folder for any package. `main` is the rest of a file after `package main`.
+    /// Creates the folder for any package. `main` is the source of `main.go` after its `package main` line.
     pub(crate) fn of(
         solution: &'w Solution,
         sources: Sources,
@@ -86,7 +87,7 @@ impl<'w> BuildFolder<'w> {
         Ok(folder)
     }
 
-    /// Makes a file, and the folders above it.
+    /// Creates the parent directories of a file, and calls `fill` to write the file.
     fn make(
         &self,
         path: &str,
@@ -101,7 +102,7 @@ impl<'w> BuildFolder<'w> {
         self.make(path, |path| fs::write(path, text))
     }
 
-    /// Copies the contents alone: files in Go's cache of modules cannot be written.
+    /// Copies a file's contents but not its permissions, because files in Go's module cache are read-only.
     fn copy(&self, path: &str, original: &Path) -> Result<(), Error> {
         let mut original = fs::File::open(original).map_err(Error::at(original))?;
         self.make(path, |path| std::io::copy(&mut original, &mut fs::File::create(path)?).map(drop))
@@ -121,7 +122,7 @@ impl<'w> BuildFolder<'w> {
         Ok(())
     }
 
-    /// Writes the solution's module, and around it one for the program.
+    /// Writes the solution's Go module, and an enclosing module for the main program.
     fn write_copy(&self, copy: &str, files: &Files) -> Result<(), Error> {
         let sources = &self.sources;
         for (name, text) in files {
@@ -144,12 +145,13 @@ impl<'w> BuildFolder<'w> {
         self.write(&format!("{copy}/main.go"), &format!("package main\n{}", self.main))
     }
 
-    /// Builds the program that explores. [`Error::Build`] is only for a solution that does not build as it is either.
+    /// Builds the explorer. Returns [`Error::Build`] only if the unchanged solution does not build either.
     pub(crate) fn explorer(&self, deadline: Deadline<'_>) -> Result<Built, Error> {
         self.explorer_of(&self.sources.files, deadline)
     }
 
-    /// Builds the program that explores from files that have been changed for it.
+    /// Builds the explorer from a modified set of the solution's files. If the fully instrumented copy does not build,
+    /// it retries with less instrumentation.
     pub(crate) fn explorer_of(
         &self,
         files: &Files,
@@ -186,30 +188,30 @@ impl<'w> BuildFolder<'w> {
         }
     }
 
-    /// Builds the program that detects races, and returns its command line.
+    /// Builds the solution with Go's race detector, and returns the command line that runs it.
     pub(crate) fn race_detector(&self, deadline: Deadline<'_>) -> Result<String, Error> {
         let program = match self.build("plain", &["build", "-race"], "races", deadline) {
             Err(Error::Build(text)) => Err(Error::of("go build -race", text)),
             built => built,
         }?;
-        // The detector reserves several times the memory of the program.
+        // The race detector reserves several times as much memory as the program itself.
         let line = confined(&program, self.most_bytes.saturating_mul(4));
         Ok(format!("export GORACE=halt_on_error=1; {line}"))
     }
 
-    /// Runs a test on the unchanged solution. Returns what it prints if it fails.
+    /// Builds and runs a test on the unchanged solution. Returns the test's standard error if it fails.
     pub(crate) fn test(&self, text: &str, deadline: Deadline<'_>) -> Result<Option<String>, Error> {
         self.run_test(&self.build_test(text, deadline)?, deadline.renewed(LONGEST_TEST))
     }
 
-    /// Builds a test with the unchanged solution, and returns its program.
+    /// Builds a test with the unchanged solution, and returns the path of the executable.
     pub(crate) fn build_test(&self, text: &str, deadline: Deadline<'_>) -> Result<PathBuf, Error> {
         let package = format!("plain/course/{}", self.solution.name());
         self.write(&format!("{package}/raftcheck_test.go"), text)?;
         self.build(&package, &["test", "-c", "-vet=off"], "test", deadline)
     }
 
-    /// Runs the program of a test. Returns what it prints if it fails before the deadline.
+    /// Runs a test executable. Returns its standard error if it fails before the deadline.
     pub(crate) fn run_test(
         &self,
         program: &Path,

@@ -1,11 +1,11 @@
-//! The files of Go that the program carries.
+//! The Go source files that are embedded in the program.
 
 macro_rules! embedded {
     ($folder:expr; $($name:literal)*) => { &[$(($name, include_str!(concat!($folder, $name)))),*] };
 }
 pub(crate) use embedded;
 
-/// The files of the harness that a generated test contains.
+/// The harness files that are copied into every generated test.
 pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../../go/";
     "replay.go" "arguments.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
 

@@ -14,19 +14,19 @@ use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 use crate::shared::exit_cause::{EXIT, RUNTIME_REPORTS};
 
-/// The first version with `testing/synctest` is 1.25.
+/// The oldest supported minor version. Go 1.25 is the first with `testing/synctest`.
 pub(crate) const LEAST_MINOR: u32 = 25;
 
-/// The most that is read of what Go says about packages, in bytes.
+/// The maximum number of bytes that are read from a command's standard output.
 const MAX_READ: u64 = 32 << 20;
 
-/// The most that is kept of what a program prints, in bytes.
+/// The maximum number of bytes that are kept of a process's standard error.
 const MAX_KEPT: usize = 32 << 10;
 
-/// The size of a file that a solution may write, in blocks of 512 bytes. Some have a debug log.
+/// The maximum size of a file that a solution may write, in blocks of 512 bytes. Some solutions write a debug log.
 const LARGEST_FILE: u64 = 20_000;
 
-/// The arguments with which Go describes itself.
+/// The arguments that make `go` print its version and its directories.
 const ABOUT: [&str; 4] = ["env", "GOVERSION", "GOROOT", "GOPATH"];
 
 /// A Go toolchain that is new enough.
@@ -34,11 +34,11 @@ const ABOUT: [&str; 4] = ["env", "GOVERSION", "GOROOT", "GOPATH"];
 pub struct Go {
     root: PathBuf,
     gopath: String,
-    /// The numbers after the `1.`.
+    /// The minor and patch version: `(25, 5)` for Go 1.25.5.
     pub(crate) version: (u32, u32),
 }
 
-/// Returns the numbers after the `1.` of a version such as `go1.25.5` or `1.22`.
+/// Parses the minor and patch version from a text such as `go1.25.5` or `1.22`.
 pub(crate) fn version(text: &str) -> Option<(u32, u32)> {
     let number = |text: &str| text.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
     let mut parts = text.split_once("1.")?.1.split('.');
@@ -46,11 +46,11 @@ pub(crate) fn version(text: &str) -> Option<(u32, u32)> {
 }
 
 impl Go {
-    /// Finds the toolchain that the command `go` stands for.
+    /// Finds the toolchain that the `go` command runs.
     ///
     /// # Errors
     ///
-    /// If there is none, if it is too old, or if the system is no Unix.
+    /// If Go is not installed or is too old, or if the operating system is not a Unix.
     pub fn find() -> Result<Go, Error> {
         if cfg!(not(unix)) {
             return Err(Error::of("/bin/sh", "checking a lab solution needs Linux, macOS or WSL"));
@@ -66,7 +66,8 @@ impl Go {
         Ok(Go { root: root.into(), gopath: gopath.to_owned(), version })
     }
 
-    /// Returns the toolchain to which `go` changes if a solution's `go.mod` asks for a newer one.
+    /// Returns the toolchain that `go` selects in a package. It differs from `self` if the solution's `go.mod` requires
+    /// a newer version.
     pub(crate) fn chosen_in(&self, package: &Path, layout: &Layout, deadline: Deadline<'_>) -> Go {
         let newer = || {
             layout.directive("go").and_then(version).filter(|it| *it > self.version)?;
@@ -80,7 +81,8 @@ impl Go {
         !import.starts_with('.') && self.root.join("src").join(import).is_dir()
     }
 
-    /// Returns a command as the student would give it in the package. It writes nothing there.
+    /// Returns a `go` command that runs in the student's own package, with the settings that the student would use. It
+    /// writes nothing there.
     pub(crate) fn in_place(&self, package: &Path, layout: &Layout) -> Command {
         let mut command = self.command("-buildvcs=false");
         layout.configure(command.current_dir(package), &self.gopath);
@@ -93,22 +95,22 @@ impl Go {
         command
     }
 
-    /// Returns a command for a module of the copy.
+    /// Returns a `go` command that runs in a module of the temporary copy.
     pub(crate) fn in_copy(&self, module: &Path) -> Command {
-        // Without the paths of the copy, Go's cache knows the packages from the last check.
+        // `-trimpath` keeps the temporary path out of the build, so Go can reuse its cache from earlier checks.
         let mut command = self.command("-mod=mod -trimpath -buildvcs=false -ldflags=-s");
         command.env("GO111MODULE", "on").env("GOWORK", "off").current_dir(module);
         command
     }
 }
 
-/// Runs a command of Go that builds something.
+/// Runs a `go` command that builds something.
 pub(crate) fn build(
     command: &mut Command,
     scratch: &Path,
     deadline: Deadline<'_>,
 ) -> Result<(), Error> {
-    // Go leaves its temporary files behind if it is ended.
+    // Go leaves its temporary files behind if it is killed, so keep them in our own temporary folder.
     match finish(command.env("GOTMPDIR", scratch).stdout(Stdio::null()), deadline)? {
         _ if deadline.is_interrupted() => Err(Error::Interrupted),
         (Some(true), _) => Ok(()),
@@ -125,23 +127,25 @@ pub(crate) fn output(command: &mut Command, deadline: Deadline<'_>) -> Option<im
     Some(BufReader::new(file.take(MAX_READ)))
 }
 
-/// Returns the line for `sh` that runs a solution in an empty folder beside its program, with limits on its files and memory.
-/// Its standard output goes to standard error, and descriptor 3 takes its place.
+/// Returns the shell command that runs a program in an empty folder next to it, with limits on file size and memory.
+/// The program's standard output is redirected to standard error, and descriptor 3 carries the harness's replies
+/// instead.
 pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
     let word = |path: &Path| shell_word(&path.to_string_lossy());
     let limits =
         format!("{{ ulimit -d {}; ulimit -f {LARGEST_FILE}; }} 2>/dev/null", most_bytes >> 10);
     let folder = word(program.parent().unwrap_or(program));
-    // Each process gets a folder that is named by its id, and removes those of the processes that have ended.
+    // Each process works in a folder named after its process id, and first removes the folders of dead processes.
     let own = "{ for it in [0-9]*; do kill -0 \"$it\" || rm -rf \"$it\"; done; } 2>/dev/null; mkdir -p $$ && cd $$";
-    // Loggers such as glog write to the folder for temporary files.
+    // `TMPDIR` points there too, because loggers such as glog write to the temporary directory.
     format!(
         "{limits}; cd {folder} || exit; {own} && export TMPDIR=\"$PWD\" && exec {} 3>&1 1>&2",
         word(program)
     )
 }
 
-/// A process, and the thread that reads its standard error. Ctrl-C does not reach it: its end would look like a panic.
+/// A child process, and the thread that reads its standard error. It has its own process group, because an exit caused
+/// by Ctrl-C would look like a panic.
 pub(crate) struct Running {
     pub(crate) group: ProcessGroup,
     errors: thread::JoinHandle<String>,
@@ -155,14 +159,15 @@ impl Running {
         Ok(Running { group, errors: thread::spawn(|| stderr_excerpt(errors)) })
     }
 
-    /// Ends the process. Returns what it has last written to standard error, if it had exited by itself.
+    /// Kills the process. If it had already exited on its own, returns an excerpt of its standard error.
     pub(crate) fn errors_at_exit(mut self) -> Option<String> {
         self.group.kill()?.code()?;
         self.errors.join().ok()
     }
 }
 
-/// Runs a command. Returns whether it has succeeded, if it has ended in time, and the end of its standard error.
+/// Runs a command until it exits or the deadline passes. Returns whether it succeeded (`None` after a timeout), and an
+/// excerpt of its standard error.
 pub(crate) fn finish(
     command: &mut Command,
     deadline: Deadline<'_>,
@@ -175,7 +180,8 @@ pub(crate) fn finish(
     Ok((status.map(|status| status.success()), errors.unwrap_or_default()))
 }
 
-/// Reads to the end. Returns the beginning of the runtime's report if there is one, and else the last lines.
+/// Reads a stream to its end. Returns the beginning of the Go runtime's crash report if there is one, and otherwise the
+/// last lines.
 fn stderr_excerpt(from: impl Read) -> String {
     let (mut from, mut line, mut kept, mut is_report) =
         (BufReader::new(from), Vec::new(), Vec::new(), false);
@@ -186,7 +192,7 @@ fn stderr_excerpt(from: impl Read) -> String {
         .is_ok_and(|read| read > 0)
     {
         if !is_report && RUNTIME_REPORTS.iter().any(|it| line.starts_with(it.as_bytes())) {
-            // The reason for an exit is what was printed before it.
+            // A program usually prints the reason just before it calls `os.Exit`, so keep that line.
             if line.trim_ascii_end().ends_with(EXIT.as_bytes()) {
                 let last =
                     kept.trim_ascii_end().rsplit(|it| *it == b'\n').next().unwrap_or_default();

@@ -1,14 +1,14 @@
-//! The beginning of a file of Go: the name of its package, and its imports.
+//! Parses the header of a Go file: its package name and its imports.
 
 use std::ops::Range;
 
 use itertools::Itertools as _;
 
-/// What comes before the declarations of a file.
+/// The package clause and the imports of a Go file.
 pub(crate) struct GoHeader<'t> {
     text: &'t str,
     pub(crate) package: &'t str,
-    /// The places of the imported paths, without their quotes.
+    /// The byte ranges of the import paths, without their quotes.
     imports: Vec<Range<usize>>,
 }
 
@@ -42,7 +42,7 @@ impl<'t> GoHeader<'t> {
 
 const QUOTES: [char; 2] = ['"', '`'];
 
-/// Returns the place of the next word or string that is in no comment.
+/// Returns the byte range of the next word or string literal, skipping comments.
 fn token(text: &str, mut from: usize) -> Option<Range<usize>> {
     let is_of_a_word = |letter: char| letter.is_alphanumeric() || letter == '_';
     loop {

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-/// The arguments of the command.
+/// The arguments of `go` that list a package and all its dependencies as JSON.
 pub(crate) const LIST: [&str; 5] = ["list", "-e", "-deps", "-json", "."];
 
 /// A package outside of the standard library.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct Listed {
-    /// Empty if it is not on this machine.
+    /// The package's directory. It is empty if the package has not been downloaded.
     pub(crate) dir: PathBuf,
     import_path: String,
     standard: bool,
@@ -34,23 +34,23 @@ impl Listed {
         all.map_while(Result::ok).filter(|it| !it.standard).collect()
     }
 
-    /// Returns the path by which it is imported.
+    /// Returns the path by which the package is imported.
     pub(crate) fn import(&self) -> &str {
         let path = &self.import_path;
         path.rsplit("vendor/").next().filter(|_| self.module.is_none()).unwrap_or(path)
     }
 
-    /// Returns its module. In a GOPATH, each package counts as one.
+    /// Returns the path of the package's module. In a GOPATH, each package counts as its own module.
     pub(crate) fn module(&self) -> &str {
         self.module.as_ref().map_or(self.import(), |it| &it.path)
     }
 
-    /// Returns the version of the language that it is written in; nothing if it has none.
+    /// Returns the Go version that the package's module declares, or an empty string.
     pub(crate) fn go_version(&self) -> &str {
         self.module.as_ref().and_then(|it| it.go_version.as_deref()).unwrap_or_default()
     }
 
-    /// Returns the files that are built: Go, assembly, C, and what is embedded.
+    /// Returns the files that the build uses: Go, assembly, C, and embedded files.
     pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
         let is_built = |key: &str| {
             key.ends_with("Files")

@@ -1,4 +1,4 @@
-//! The changes to the copy of a solution that is explored. Every line keeps its number.
+//! Instruments the copy of a solution that the searches run. Line numbers are preserved.
 
 use itertools::Itertools as _;
 
@@ -7,7 +7,7 @@ use crate::build::notes::IMPORT;
 use crate::build::sources::{DEADLOCK, Files};
 use crate::shared::exit_cause::EXIT;
 
-/// Libraries that do not work in virtual time: a part of their path, and the package that takes their place.
+/// Libraries that do not work in virtual time: a fragment of the import path, and the source of a replacement.
 const STAND_INS: [(&str, &str); 2] = [
     (DEADLOCK, include_str!("../../go/deadlock.go.txt")),
     ("natefinch/lumberjack", include_str!("../../go/lumberjack.go.txt")),
@@ -20,9 +20,10 @@ const RESET: &str = ".Reset(";
 const END: &str = "type ClientEnd struct {";
 const CALL: &str = "func (e *ClientEnd) Call(";
 
-/// Returns the files with a short way through labrpc, and if wanted with the harness's locks and timers.
+/// Returns the files with a hook in labrpc's `Call` through which the harness intercepts RPCs. If `with_locks` is set,
+/// they also use the harness's locks and timers.
 pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
-    // A panic that is recovered would hide an exit.
+    // Exits are turned into panics only if no file calls `recover`, which could swallow such a panic.
     let recovers = files.values().any(|text| text.contains("recover()"));
     let has_own_reset = files.values().any(|text| text.contains(") Reset("));
     let instrument = |(path, text): (&String, &String)| {
@@ -47,24 +48,26 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
     files.iter().map(instrument).chain(stand_ins).collect()
 }
 
-/// Returns whether a file is a labrpc with the course's `Call`, and no other. Any other is used as it is.
+/// Returns whether a file is labrpc with exactly one `Call` method, which has the course's signature. A modified labrpc
+/// is used as it is.
 fn has_plain_call(text: &str) -> bool {
     let calls = text.lines().filter(|it| it.starts_with(CALL.trim_end_matches('(')));
     text.contains(END)
         && calls.exactly_one().is_ok_and(|it| it.starts_with(CALL) && it.matches(',').count() == 2)
 }
 
-/// Turns exits, also the standard logger's, into panics, which show their stacks.
+/// Turns calls of `os.Exit` and of the standard `log.Fatal` into panics, because a panic prints a stack trace.
 fn without_exits(text: &str) -> String {
     let is_standard = text.lines().any(|it| ["\"log\"", "import \"log\""].contains(&it.trim()));
     let text = text.replace("\tos.Exit(", &format!("\tpanic({EXIT:?}); os.Exit("));
     if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text }
 }
 
-/// Makes each timer late by the number of its line, in nanoseconds. A real one is always late, and some solutions test
-/// for that. And timers that run out together do so in a random order, where a search needs the same one every time.
+/// Delays each timer by its line number, in nanoseconds. A real timer always fires slightly late, and some solutions
+/// depend on that. Also, timers with the same deadline fire in random order, whereas a search must be deterministic.
 fn with_late_timers(text: &str, has_own_reset: bool) -> String {
-    // Only a file with notes imports `Late`. So there is a copy without it, in case this one does not build.
+    // Only a file with notes imports the package of `Late`. So the fallback build without notes also omits `Late`, in
+    // case it is `Late` that breaks the build.
     let has_import = text.contains(IMPORT);
     let calls = TIMERS.into_iter().chain((!has_own_reset).then_some(RESET)).filter(|_| has_import);
     let late = |(number, line): (usize, &str)| {
@@ -74,8 +77,8 @@ fn with_late_timers(text: &str, has_own_reset: bool) -> String {
     text.split_inclusive('\n').enumerate().map(late).collect()
 }
 
-/// Returns a line with `Late` around the duration of a call; none if it starts no timer. The last call is taken, because
-/// a note before the statement repeats it.
+/// Wraps the duration argument of `call` in `Late`. Returns `None` if the line starts no timer. It uses the last
+/// occurrence of `call`, because a note earlier on the line quotes the statement.
 fn with_late_call(line: &str, call: &str, nanoseconds: usize) -> Option<String> {
     let (before, rest) = line.rsplit_once(call)?;
     let is_of_a_path = |it: char| it.is_alphanumeric() || "._[]".contains(it);

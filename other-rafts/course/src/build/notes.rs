@@ -1,10 +1,11 @@
-//! Lets a solution say which of its lines change a field or send on a channel; see `locks/notes.go`.
+//! Instruments a solution to report which statements change a field or send on a channel; see `locks/notes.go`.
 
 use itertools::Itertools as _;
 
 pub(crate) const IMPORT: &str = "import raftcheck \"harness/locks\"";
 
-/// Returns a file of Go in which each such statement is preceded by a note, on the same line.
+/// Returns a Go file in which each assignment to a field and each channel send is preceded, on the same line, by a
+/// *note*: a call that reports the statement's text.
 pub(crate) fn with_notes(text: &str) -> String {
     let (mut is_imported, mut may_begin, mut open) = (false, false, None);
     let noted = |line: &str| {
@@ -44,7 +45,8 @@ pub(crate) fn with_notes(text: &str) -> String {
     if is_imported { noted + "\nvar _ = raftcheck.Note\n" } else { text.to_owned() }
 }
 
-/// Returns where the comment of a line begins. `open` is the end of a string or comment that goes on from line to line.
+/// Returns the offset of a line's `//` comment, or the line's length. `open` carries state between lines: it is the
+/// closing delimiter of an unfinished string or block comment.
 fn end_of_code(line: &str, open: &mut Option<&str>) -> usize {
     let mut rest = line;
     while let Some(first) = rest.chars().next() {
@@ -75,7 +77,7 @@ fn is_change(code: &str) -> bool {
         let name = it.trim().split('[').next().unwrap_or_default();
         !name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "._".contains(it))
     };
-    // A call may be an element of a list.
+    // A call that is followed by a comma is a list element, not a statement.
     let is_statement = !rest.starts_with("==")
         && !rest.starts_with("<-chan")
         && (rest.starts_with(['=', '<']) || !code.ends_with(','));

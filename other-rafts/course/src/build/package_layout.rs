@@ -1,4 +1,5 @@
-//! How Go finds the packages of a solution: in a module, by relative paths as in 2020, or in a GOPATH as before.
+//! How Go finds the packages of a solution: in a module, by relative imports (the labs of 2020), or in a GOPATH
+//! (earlier years).
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -8,14 +9,14 @@ use raft_cli::options::shell_word;
 
 use crate::build::solution::Solution;
 
-/// The surroundings of a solution.
+/// The module or GOPATH that contains a solution.
 pub(crate) struct Layout {
     root: PathBuf,
-    /// What the solution's imports have before `labrpc`: `6.5840/`, `../`, or nothing.
+    /// The prefix of `labrpc` in the solution's imports: `6.5840/`, `../`, or empty.
     pub(crate) prefix: String,
     /// The folder with `go.mod`.
     module: Option<PathBuf>,
-    /// The text of `go.mod`; empty without one.
+    /// The text of `go.mod`, or an empty string if there is no such file.
     pub(crate) go_mod: String,
     pub(crate) go_sum: String,
 }
@@ -34,7 +35,7 @@ impl Layout {
         }
     }
 
-    /// Returns the value of a line of `go.mod`, such as that of `module` or `go`.
+    /// Returns the value of a directive in `go.mod`, such as `module` or `go`.
     pub(crate) fn directive(&self, name: &str) -> Option<&str> {
         self.go_mod.lines().find_map(|line| {
             let mut words = line.split_whitespace();
@@ -42,7 +43,7 @@ impl Layout {
         })
     }
 
-    /// Returns the folder of an import of a package, if it is among the student's or the course's.
+    /// Resolves an import in `package` to a folder, if it refers to one of the student's or the course's packages.
     pub(crate) fn resolve(&self, package: &Path, import: &str) -> Option<PathBuf> {
         let in_module = || {
             let rest = import.strip_prefix(self.directive("module")?)?.strip_prefix('/')?;
@@ -53,7 +54,7 @@ impl Layout {
         } else {
             import.strip_prefix(&self.prefix).map(|it| self.root.join(it)).or_else(in_module)?
         };
-        // Links stay as they are: a class may share one labrpc.
+        // Normalize the path without resolving symbolic links, because a class may link to one shared labrpc.
         let mut folder = PathBuf::new();
         for part in path.components() {
             match part {
@@ -64,7 +65,7 @@ impl Layout {
         folder.is_dir().then_some(folder)
     }
 
-    /// Returns the path of a folder in the copy.
+    /// Returns the relative path that a folder gets in the temporary copy.
     pub(crate) fn name(&self, folder: &Path) -> Option<String> {
         let tops = [Some(&*self.root), self.module.as_deref(), self.root.parent()];
         let name = tops.into_iter().find_map(|top| folder.strip_prefix(top?).ok())?;
@@ -75,13 +76,13 @@ impl Layout {
         self.module.is_some() && !self.prefix.starts_with('.')
     }
 
-    /// Returns the folder that has to be in the GOPATH.
+    /// Returns the folder that must be added to the GOPATH, if the solution needs one.
     fn gopath(&self) -> Option<&Path> {
         let is_needed = !self.is_module() && !self.prefix.starts_with('.');
         self.root.ancestors().find(|it| is_needed && it.ends_with("src"))?.parent()
     }
 
-    /// Gives a command of Go the settings that the student needs. `gopath` is the one that Go has.
+    /// Sets the environment that a `go` command needs for this solution. `gopath` is the toolchain's current GOPATH.
     pub(crate) fn configure(&self, command: &mut Command, gopath: &str) {
         command.env("GO111MODULE", if self.is_module() { "on" } else { "off" });
         if let Some(own) = self.gopath() {
@@ -89,7 +90,7 @@ impl Layout {
         }
     }
 
-    /// Returns the line for a shell that runs a generated test.
+    /// Returns the shell command that runs a generated test.
     pub(crate) fn test_command(&self) -> String {
         let modules = if self.is_module() { "" } else { "GO111MODULE=off " };
         let gopath = self.gopath().map(|it| shell_word(&it.to_string_lossy()));

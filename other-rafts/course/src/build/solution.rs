@@ -7,18 +7,19 @@ use itertools::Itertools as _;
 
 use crate::shared::error::Error;
 
-/// How deep a solution may lie in a folder.
+/// The maximum directory depth at which solutions are found.
 const DEEPEST: usize = 7;
 
-/// The size of the largest file that is read.
+/// The maximum size of a source file, in bytes. Larger files are skipped.
 const LARGEST: u64 = 4 << 20;
 
 pub(crate) const MAKE: &str = "\nfunc Make(";
 
-/// What CMU's 15-440 has in its place. Its labrpc is called `rpc`.
+/// The constructor that replaces `Make` in CMU's course 15-440, whose labrpc is called `rpc`.
 pub(crate) const NEW_PEER: &str = "\nfunc NewPeer(";
 
-/// The texts by which a Raft is known, and what it needs of the course.
+/// For each kind of Raft package: the source fragments that identify it, the course's file or folder that must exist in
+/// a parent directory, and its lab.
 const KINDS: [(&[&str], &str, Lab); 3] = [
     (&[MAKE, "ClientEnd", ") GetState("], "labrpc", Lab::Raft),
     (&[NEW_PEER, "ClientEnd", ") PutCommand("], "rpc", Lab::Raft),
@@ -35,12 +36,12 @@ pub struct Solution {
     pub(crate) lab: Lab,
 }
 
-/// What is checked of a solution.
+/// The lab that a solution is checked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lab {
-    /// Its Raft, and then its key/value service if that is written.
+    /// The Raft package, and then the key/value service if it is implemented.
     Raft,
-    /// Its key/value service alone.
+    /// Only the key/value service.
     KeyValue,
     /// The package `raft` of TinyKV.
     TinyKv,
@@ -52,7 +53,8 @@ impl Solution {
         self.package.strip_prefix(&self.root).unwrap_or(&self.package).display().to_string()
     }
 
-    /// Returns what stands for a folder of a class that cannot be checked. [`check`](crate::check) refuses it.
+    /// Returns a placeholder for a student's folder that has no checkable solution. [`check`](crate::check()) returns
+    /// an error for it.
     pub fn missing(folder: &Path) -> Solution {
         Solution { package: folder.to_owned(), root: folder.to_owned(), lab: Lab::Raft }
     }
@@ -68,12 +70,12 @@ impl Solution {
 
 /// Returns the solutions in a folder and below it, in the order of their paths.
 ///
-/// A class has at least one for each of its folders, so that nobody is overlooked. [`check`](crate::check) refuses
-/// those that have no Raft, or no labrpc.
+/// For a class, every student's folder yields at least one result, so that nobody is overlooked.
+/// [`check`](crate::check()) returns an error for a result that has no Raft or no labrpc.
 ///
 /// # Errors
 ///
-/// If the folder cannot be read, or has none.
+/// If the folder cannot be read, or contains no solution.
 pub fn find(folder: &Path) -> Result<Vec<Solution>, Error> {
     let top = folder.canonicalize().map_err(Error::at(folder))?;
     if let Some(service) = top.ancestors().take(2).find(|it| is_key_value(it)) {
@@ -109,12 +111,12 @@ fn below(folder: &Path, depth: usize) -> Vec<Solution> {
     {
         return vec![Solution { package: folder.to_owned(), root: root.to_owned(), lab }];
     }
-    // Links are followed only at the top, where a class may be collected. So no circle is.
+    // Follow symbolic links only at the top level, where a class may be assembled from links. That rules out cycles.
     let is_open = |it: &PathBuf| depth > 0 && it.is_dir() && (depth == DEEPEST || !it.is_symlink());
     let inner = entries(folder).unwrap_or_default().into_iter().filter(is_open);
     let mut found = inner.flat_map(|it| below(&it, depth - 1)).collect_vec();
     if is_course(folder) && found.iter().any(Solution::has_labrpc) {
-        found.retain(Solution::has_labrpc); // the others are copies that its student keeps
+        found.retain(Solution::has_labrpc); // the others are the student's backup copies
     } else if kind.is_some() && found.is_empty() {
         found.push(Solution::missing(folder));
     }
@@ -134,7 +136,7 @@ fn is_key_value(folder: &Path) -> bool {
     go_files(folder).is_ok_and(|files| has_all(&files, &marks))
 }
 
-/// Returns what a folder has, without the names that Go ignores.
+/// Returns a folder's entries in sorted order, without the names that Go ignores.
 fn entries(folder: &Path) -> Result<Vec<PathBuf>, Error> {
     let all = fs::read_dir(folder).map_err(Error::at(folder))?.flatten();
     let visible = all.filter(|it| !it.file_name().to_string_lossy().starts_with(['.', '_']));

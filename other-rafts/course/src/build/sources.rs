@@ -1,6 +1,7 @@
 //! The copy of a solution: its package and those that it imports, as a module with the name `course`.
 //!
-//! Every line keeps its number. The years differ in their modules, and 2020 has none; the copies do not differ.
+//! Line numbers are preserved. The course's module name differs between years, and 2020 has no module, but every copy
+//! has the same layout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -16,38 +17,38 @@ use crate::build::solution::{MAKE, NEW_PEER, Solution, go_files};
 use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 
-/// The package of the tester since 2025. A solution needs only its `Persister`.
+/// The package of the course's tester since 2025. A solution needs only its `Persister`.
 const TESTER: &str = "tester1";
 
-/// Texts by their paths.
+/// The contents of source files, by path.
 pub(crate) type Files = BTreeMap<String, String>;
 
-/// The module that the tester needs to draw annotations.
+/// The library that the course's tester uses to draw annotations.
 const PORCUPINE: &str = "porcupine";
 
-/// A library of locks. It keeps timers for all servers together, unless it is disabled.
+/// A lock library that detects deadlocks. Unless it is disabled, it shares timers between all servers.
 pub(crate) const DEADLOCK: &str = "github.com/sasha-s/go-deadlock";
 
 /// The copy of a solution.
 pub(crate) struct Sources {
-    /// The files of Go in the student's and the course's packages.
+    /// The Go files of the student's and the course's packages.
     pub(crate) files: Files,
-    /// Their other files, such as assembly, with the originals.
+    /// The other files of those packages, such as assembly, each with the path of its original.
     pub(crate) companions: BTreeMap<String, PathBuf>,
     /// The packages of other modules. They are copied as they are.
     pub(crate) libraries: Vec<Listed>,
     /// Whether a module has to be downloaded.
     lacks_modules: bool,
     pub(crate) layout: Layout,
-    /// The toolchain that builds it.
+    /// The toolchain that builds the copy.
     pub(crate) go: Go,
     /// The name in the `package` clause.
     pub(crate) package: String,
-    /// Whether it has the interface of CMU's lab.
+    /// Whether the solution has the interface of CMU's lab.
     is_of_cmu: bool,
-    /// Whether its tester takes snapshots from `applyCh` without a call of `CondInstallSnapshot`.
+    /// Whether the solution's tester installs snapshots from `applyCh` without calling `CondInstallSnapshot`.
     pub(crate) unasked: bool,
-    /// What its tester gives to a `Make` that has more than the course's four parameters.
+    /// The arguments that the solution's tester passes to `Make`, if there are more than the course's four.
     arguments: Vec<String>,
 }
 
@@ -67,7 +68,8 @@ impl Sources {
         let arguments = testers.clone().find_map(|it| arguments_of_make(it)).unwrap_or_default();
         let unasked =
             testers.any(|it| it.contains("SnapshotValid") && !it.contains("CondInstallSnapshot("));
-        // A file that is left out of the build may have another package.
+        // Put the file with the constructor first: a file that is excluded from the build may declare a different
+        // package.
         let own = own.iter().sorted_by_key(|(_, text)| !text.contains(make));
         let heads = own.map(|(_, text)| GoHeader::of(text)).collect_vec();
         let prefix = heads.iter().flat_map(GoHeader::imports).find_map(|it| it.strip_suffix(rpc));
@@ -98,7 +100,7 @@ impl Sources {
         let (import, code) = sources.glue();
         let glue =
             format!("package {}\n{import}{}", sources.package, code.replace("underTest.", ""));
-        // With this name, its `init` is the last one.
+        // Go runs `init` functions in file name order, so the prefix `zz_` makes this file's `init` run last.
         sources.files.insert(format!("{}/zz_raftcheck.go", solution.name()), glue);
         let mut list = sources.go.in_place(&solution.package, &sources.layout);
         let listed = output(list.args(LIST).env("GOPROXY", "off"), deadline).map(Listed::parse);
@@ -107,7 +109,7 @@ impl Sources {
         Ok(sources)
     }
 
-    /// Returns the solution's `Make` as an expression, where the names of the harness have a prefix.
+    /// Returns a Go expression for the solution's `Make`. `harness` is the qualifier for the harness's names, or empty.
     pub(crate) fn make(&self, harness: &str) -> String {
         match self.arguments.iter().map(|it| format!(", {it:?}")).join("") {
             none if none.is_empty() => "underTest.Make".to_owned(),
@@ -115,7 +117,7 @@ impl Sources {
         }
     }
 
-    /// Returns the import and the code by which a solution fits the harness.
+    /// Returns the import and the glue code that adapt the solution to the harness.
     fn glue(&self) -> (String, String) {
         let code = if self.is_of_cmu { include_str!("../../go/new_peer.go.txt") } else { "" };
         if !self.files.values().any(|text| GoHeader::of(text).imports().contains(&DEADLOCK)) {
@@ -125,7 +127,7 @@ impl Sources {
         (format!("import goDeadlock {DEADLOCK:?}\n"), format!("{code}{init}"))
     }
 
-    /// Returns a test of the copy as one for the student's own folder, which lacks the glue.
+    /// Adds the glue code to a generated test, so that it also runs in the student's own folder.
     pub(crate) fn with_glue(&self, test: &str) -> String {
         let (import, code) = self.glue();
         let test = test.replacen("\nimport (", &format!("\n{import}import ("), 1) + &code;
@@ -157,7 +159,7 @@ impl Sources {
         Ok(imported)
     }
 
-    /// Takes what the copied packages lack of one that Go has listed.
+    /// Adds a package from `go list` to the copy: as a library, or only its non-Go files if it is already copied.
     fn add(&mut self, listed: Listed, copied: &BTreeMap<PathBuf, String>) {
         let Ok(folder) = listed.dir.canonicalize() else {
             self.lacks_modules |= !listed.import().contains(PORCUPINE);
@@ -172,7 +174,7 @@ impl Sources {
         }
     }
 
-    /// Returns the lines of a `go.mod` that find the libraries in a folder.
+    /// Returns the `replace` directives for `go.mod` that point to the copied libraries in `folder`.
     pub(crate) fn replacements(&self, folder: &str) -> String {
         let modules: BTreeSet<&str> = self.libraries.iter().map(Listed::module).collect();
         modules.iter().map(|name| format!("replace {name} => {folder}/{name}\n")).join("")
@@ -196,7 +198,8 @@ impl Sources {
         module
     }
 
-    /// Returns a file in which each function of the tester that the solution calls does nothing.
+    /// Returns a Go file with an empty stub for each of the tester's annotation and print functions that the solution
+    /// calls.
     fn annotations(&self) -> String {
         let mut file = include_str!("../../go/annotations.go.txt").to_owned();
         let uses = self.files.values().flat_map(|text| text.split("tester.").skip(1));
@@ -210,8 +213,8 @@ impl Sources {
         file
     }
 
-    /// Returns whether the student's own files, or a library, may use the time. The skeleton of 2021 does not,
-    /// and has a busy loop.
+    /// Returns whether the student's files import `time`, or a library might. The skeleton of 2021 does not, and has a
+    /// busy loop, so a solution without timers is not probed.
     pub(crate) fn has_timers(&self) -> bool {
         let is_own = |path: &str| !path.ends_with("/config.go") && !path.starts_with("labrpc/");
         let own = self.files.iter().filter(|(path, _)| is_own(path));
@@ -228,11 +231,11 @@ fn arguments_of_make(tester: &str) -> Option<Vec<String>> {
     (arguments.len() > 4 && call.is_ascii()).then_some(arguments)
 }
 
-/// Returns the minor version of Go for the copy of a module, as far as the toolchain has it.
+/// Returns the minor Go version that the copy of a module declares, limited to the toolchain's version.
 pub(crate) fn language(wanted: &str, toolchain: u32) -> u32 {
     match version(wanted) {
         Some((minor @ 22.., _)) => minor.clamp(LEAST_MINOR, toolchain),
-        // Since Go 1.22, each turn of a loop has its own variables. A module keeps the meaning that it has.
+        // Go 1.22 gave each loop iteration its own variables. An older module must keep the old semantics.
         _ => 21,
     }
 }

@@ -1,4 +1,4 @@
-//! The check of one solution, from its folder to the report.
+//! Checks one solution, from its folder to the report.
 //!
 //! | file | content |
 //! | --- | --- |
@@ -27,7 +27,8 @@ use crate::{kv, tinykv};
 const TIME_TO_PROBE: Duration = Duration::from_secs(20);
 const TIME_FOR_RACES: Duration = Duration::from_secs(3);
 
-/// The most runs that are tried as tests. One that depends on the order of goroutines may pass there.
+/// The maximum number of failing runs that are replayed as Go tests. A run that depends on goroutine scheduling may
+/// pass as a test, and then the search continues.
 const MAX_SUSPECTS: usize = 3;
 
 /// Checks a solution until the first violation. Nothing is written into its folder.
@@ -94,7 +95,7 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
     Ok(tasks.report.conclude(began.elapsed(), deadline.is_interrupted()))
 }
 
-/// Finds out what is written of a solution, and what cannot be checked.
+/// Probes which stages a solution implements, and starts a report that marks the stages that cannot be checked.
 fn begin(
     folder: &BuildFolder<'_>,
     command: &str,

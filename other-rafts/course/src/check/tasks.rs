@@ -1,4 +1,4 @@
-//! Looks for a run that does damage: random runs, a hunt and searches take turns.
+//! Schedules the search for a failing run: random runs, fuzzing and exhaustive searches take turns.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -27,7 +27,7 @@ use crate::shared::stage::Stage::{self, Crashes, Elections, Replication, Snapsho
 const TIME_TO_REPRODUCE: Duration = Duration::from_millis(400);
 const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 
-/// The time in which further runs with the same damage are looked for. The shortest one is shown.
+/// The time for finding further runs with the same failure. The shortest run is reported.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
 const HARMLESS: &str = "\nFigure 13 discards these entries. They can never be committed, so they cause a failure only \
@@ -39,7 +39,7 @@ const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that a
 
 #[derive(Clone, Copy)]
 enum Task {
-    /// Random runs with so many servers.
+    /// Random runs with this number of servers.
     Walk(Stage, usize),
     Hunt,
     Pursue,
@@ -47,8 +47,8 @@ enum Task {
     Search(Plan),
 }
 
-/// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
-/// that most mistakes are found within seconds. Each stage gets a first search before any gets a larger one.
+/// The tasks of a check in order, each with its maximum share of the time limit, in percent. Quick tasks come first, so
+/// that most bugs are found within seconds. Each stage gets a small search before any stage gets a larger one.
 const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Elections, 3), 1),
     (Task::Walk(Replication, 3), 2),
@@ -90,16 +90,17 @@ pub(crate) struct Tasks<'c> {
     deadline: Deadline<'c>,
     pub(crate) report: SolutionReport,
     left_out: LeftOut,
-    /// The runs of the hunt that have not yet led to damage: the first and the last of each cause.
+    /// The fuzzer's runs that have not yet led to an observable failure. The first and the latest run of each cause are
+    /// kept, and the key's flag is true for the latest.
     suspects: BTreeMap<(String, bool), (Stage, Script)>,
-    /// The first seed that no random run has had.
+    /// The next unused seed for a random run.
     seed: u64,
-    /// The number of tasks that have ended without a run.
+    /// The number of tasks that have finished without finding a failing run.
     done: usize,
 }
 
 impl<'c> Tasks<'c> {
-    /// The time limit begins here.
+    /// Creates the schedule, and starts the clock for the time limit.
     pub(crate) fn new(
         go: &'c Go,
         solution: &'c Solution,
@@ -123,7 +124,7 @@ impl<'c> Tasks<'c> {
         }
     }
 
-    /// Goes on until a run does damage, or all tasks are done.
+    /// Continues with the tasks until a run fails, or all tasks are done.
     pub(crate) fn find(&mut self) -> Result<Found, Error> {
         while let Some(&(task, percent)) = TASKS.get(self.done) {
             let time = (self.options.time_limit / 100 * percent).min(self.deadline.left());
@@ -155,14 +156,14 @@ impl<'c> Tasks<'c> {
             }
             self.done += 1;
         }
-        // Where no search can end, random runs get the rest of the time.
+        // If a stage has no complete search, spend the remaining time on random runs.
         match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
             Some(stage) => self.walk(stage, &Script::empty(3, 0), self.deadline.left()),
             None => Ok(None),
         }
     }
 
-    /// Checks the service on top of the Raft, in a time of its own.
+    /// Checks the key/value service on top of the Raft. This does not use up the Raft lab's time limit.
     fn key_value(&mut self, time: Duration) -> Result<(), Error> {
         let left = self.deadline.left();
         if self.options.stages == Stage::ALL
@@ -204,7 +205,7 @@ impl<'c> Tasks<'c> {
         Ok(None)
     }
 
-    /// Hunts, and takes random runs from the end of each finding until one does damage that a service can see.
+    /// Fuzzes, and continues each finding with random runs until one causes a failure that a service can observe.
     fn hunt(&mut self, stage: Stage, time: Duration) -> Result<Found, Error> {
         (self.options.progress)(&format!("{stage}: hunt (fuzzing)"));
         let (harness, threads, deadline) =
@@ -227,8 +228,8 @@ impl<'c> Tasks<'c> {
         found
     }
 
-    /// Goes on from the findings of the hunt. One that breaks an obligation keeps its stage from
-    /// holding, even without damage, unless it is known to be harmless. It remains a suspect.
+    /// Continues the fuzzer's findings with more random runs. A finding that violates an obligation prevents `HOLDS`
+    /// for its stage even if no failure follows, and is kept for the next attempt, unless it is known to be harmless.
     fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
         let suspects = std::mem::take(&mut self.suspects);
         let mut causes = Vec::new();
@@ -255,7 +256,8 @@ impl<'c> Tasks<'c> {
         Ok(None)
     }
 
-    /// Explores, and begins again whenever there is something to leave out.
+    /// Runs an exhaustive search. Restarts it whenever it finds a field or a property to ignore, or needs a different
+    /// bound on heartbeats.
     fn search(&mut self, mut plan: Plan, time: Duration) -> Result<Found, Error> {
         (self.options.progress)(&format!("{}: {plan}", plan.stage()));
         let (stage, deadline) = (plan.stage(), self.deadline.renewed(time));
@@ -281,11 +283,12 @@ impl<'c> Tasks<'c> {
             } else {
                 let former = plan.heartbeats;
                 plan.heartbeats = match (&report.obstacle, former) {
-                    // Where the fields do not show the timers, heartbeats need a bound.
+                    // If the solution's fields do not show the state of its timers, the number of heartbeats must be
+                    // bounded.
                     (Some(Obstacle::Forgotten(_)), None) => {
                         Some(plan.terms.max(plan.commands.into()).min(2))
                     }
-                    // Some leaders need one to send an entry, and another one to commit it.
+                    // Some leaders need one heartbeat to send an entry, and another to commit it.
                     (None, Some(few @ ..3)) if report.summary.verdict == Verdict::Vacuous => {
                         Some(few + 1)
                     }
@@ -307,7 +310,8 @@ impl<'c> Tasks<'c> {
         self.left_out.fields.push(field);
     }
 
-    /// Notes a run of a search that has led to no damage. Returns whether a search can go on without its property.
+    /// Records a search's counterexample that led to no observable failure. Returns whether the search can restart with
+    /// the violated property disabled.
     fn dismiss(&mut self, stage: Stage, run: &Run) -> Result<bool, Error> {
         let Some(property) = run.broken().next() else { return Ok(false) };
         let text = format!(
@@ -316,7 +320,7 @@ impl<'c> Tasks<'c> {
             property.name()
         );
         match property {
-            // This one looks at the disks, which only a crash could show.
+            // This property is about persisted state, which only a crash could expose.
             Property::CommittedOnMajority => self.report.notes.push(text),
             Property::OwnTermCommit if all_have_the_commit(run) => {
                 self.report.notes.push(COMMIT_BY_ALL.to_owned());
@@ -331,14 +335,15 @@ impl<'c> Tasks<'c> {
         Ok(true)
     }
 
-    /// Returns the obligation that a script without damage breaks.
+    /// Replays a script that causes no observable failure, and returns the obligation that it violates.
     fn cause(&mut self, script: &Script) -> Result<Option<Cause>, Error> {
         let deadline = self.deadline.renewed(TIME_TO_RECORD);
         let played = self.harness.play(script, None, Detail::Records, deadline)?;
         Ok(played.and_then(|it| causes(&it, Damage::DifferentCommands).pop()))
     }
 
-    /// Shrinks a run, and some others with the same damage. Returns the shortest.
+    /// Shrinks a run, and a few other random runs with the same failure. Returns the shortest, but prefers a run
+    /// without late requests.
     pub(crate) fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Shrunk, Error> {
         let rivalry = self.deadline.renewed(TIME_FOR_RIVALS);
         let mut best =

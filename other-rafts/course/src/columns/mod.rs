@@ -30,17 +30,20 @@ const COLOURS: [AnsiColor; 6] = [
 
 const BAR: &str = " | ";
 
-/// The least width of a server's column, and the most of time and topic together.
+/// The minimum width of a server's column.
 const NARROWEST: usize = 8;
+
+/// The maximum width of the time and the topic together.
 const WIDEST_MARGIN: usize = 32;
 
-/// The most topics that are remembered.
+/// The maximum number of topics that are remembered.
 const MAX_TOPICS: usize = 50;
 
-/// The lines of servers that are shown. An empty list chooses all. Other lines are always shown.
+/// Selects which server lines are shown. An empty list does not restrict anything. Lines that belong to no server are
+/// always shown.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Filter<'f> {
-    /// The topics that are shown, in any case.
+    /// The topics that are shown. Case is ignored.
     pub topics: &'f [String],
     /// The topics that are hidden.
     pub not_topics: &'f [String],
@@ -58,23 +61,24 @@ impl Filter<'_> {
     }
 }
 
-/// Shows lines one by one, so that it can follow a test that runs.
+/// Formats a log line by line, so that it can follow a running test.
 pub struct Columns<'f> {
     filter: Filter<'f>,
     mark: Option<&'f str>,
     width: usize,
     coloured: bool,
     servers: BTreeSet<usize>,
-    /// The width of time and topic.
+    /// The width of the left margin, which shows time and topic.
     margin: usize,
-    /// In the order in which they came, which decides their colours.
+    /// The topics in order of first appearance, which determines their colours.
     topics: Vec<String>,
     shown: u64,
     hidden: u64,
 }
 
 impl<'f> Columns<'f> {
-    /// Begins with three servers. Others get their columns when they appear.
+    /// Starts with a column for each server in the filter, or for three servers by default. Other servers get a column
+    /// when they first appear.
     pub fn new(filter: Filter<'f>, width: usize, coloured: bool) -> Columns<'f> {
         let servers = if filter.servers.is_empty() { &[0, 1, 2] } else { filter.servers };
         let servers = servers.iter().copied().collect();
@@ -91,13 +95,13 @@ impl<'f> Columns<'f> {
         }
     }
 
-    /// Sets the text directly before the number of a line's server. Without one, the server is guessed.
+    /// Sets the text that directly precedes the server's number in each line. With `None`, the server is guessed.
     #[must_use]
     pub fn server_after(self, mark: Option<&'f str>) -> Columns<'f> {
         Columns { mark, ..self }
     }
 
-    /// Returns the text for a line. A heading comes before it if the columns have changed.
+    /// Formats a line. The result starts with a new heading if the columns have changed.
     pub fn show(&mut self, line: &str) -> String {
         let plain = without_escapes(line);
         let Some(line) = Line::parse(&plain, self.mark) else {
@@ -122,7 +126,7 @@ impl<'f> Columns<'f> {
         out + &self.row(format!("{style}{label}{style:#}"), cell)
     }
 
-    /// Returns what a reader has to know after the last line.
+    /// Returns a closing note: how many lines the filters hid, or that no line named a server.
     pub fn summary(&self) -> String {
         match (self.shown, self.hidden) {
             (0, 0) => {
@@ -160,7 +164,7 @@ impl<'f> Columns<'f> {
     }
 }
 
-/// Returns a line without its own colours. Anything else that commands a terminal becomes text.
+/// Removes a line's colour codes, and turns all other terminal control sequences into printable text.
 fn without_escapes(line: &str) -> String {
     let mut parts = line.trim_end_matches(['\r', '\n']).split('\u{1b}');
     let mut plain = parts.next().unwrap_or_default().to_owned();

@@ -1,6 +1,6 @@
 //! Finds time, topic and server in a line of `DPrintf`.
 
-/// What people write before the number of a server.
+/// The words that commonly precede a server's number in a log line.
 const SERVER_WORDS: [&str; 14] = [
     "s",
     "r",
@@ -18,23 +18,25 @@ const SERVER_WORDS: [&str; 14] = [
     "follower",
 ];
 
-/// The keys by which a line names the server that writes it. They count in any line.
+/// The keys that name the server that wrote a line. They are recognized in any line.
 const OWN_KEYS: [&str; 2] = ["me", "self"];
 
-/// The keys that do so in a line of keys and values, where a `peer` or a `candidate` is some other server.
+/// The keys that name the writing server in a structured (key/value) line. `peer` and `candidate` are omitted, because
+/// in such a line they name another server.
 const SERVER_KEYS: [&str; 9] =
     ["server", "node", "serverid", "nodeid", "server_id", "node_id", "id", "rf", "raft"];
 
 /// The keys whose values are topics.
 const TOPIC_KEYS: [&str; 4] = ["topic", "level", "lvl", "severity"];
 
-/// The topics that loggers write in small letters too.
+/// The log levels, which count as topics even in lower case.
 const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "warning", "error"];
 
-/// A number after one of these is no server.
+/// A number after one of these words is not a server.
 const OTHER_WORDS: [&str; 3] = ["t", "term", "index"];
 
-/// The beginnings of lines of the tester and of Go. They say why a test fails, so no filter may hide them.
+/// The prefixes of lines that the course's tester or Go prints. These lines say why a test fails, so no filter may hide
+/// them.
 const TESTER_WORDS: [&str; 11] = [
     "Test (",
     "Fatal: ",
@@ -54,7 +56,7 @@ fn digit(word: &str) -> Option<usize> {
     word.parse().ok().filter(|_| word.len() == 1)
 }
 
-/// A line of a server. A part that it lacks is empty.
+/// A parsed log line of a server. A missing time or topic is an empty string.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Line<'l> {
     pub(super) time: &'l str,
@@ -64,7 +66,7 @@ pub(super) struct Line<'l> {
 }
 
 impl<'l> Line<'l> {
-    /// Returns none for a line of the tester, and for any other that names no server.
+    /// Parses a line. Returns `None` if the tester printed it, or if it names no server.
     pub(super) fn parse(line: &'l str, mark: Option<&str>) -> Option<Line<'l>> {
         let guess = |text| server_by_key(text).or_else(|| server(text));
         let server = |text| mark.map_or_else(|| guess(text), |mark| server_after(mark, text));
@@ -105,14 +107,14 @@ fn is_of_the_tester(text: &str) -> bool {
 
 fn is_time(word: &str) -> bool {
     let number = word.trim_end_matches(['m', 'µ', 's']);
-    // As in 2026-03-01T12:00:07,5+0100, or 3:04PM.
+    // A time with a colon may look like 2026-03-01T12:00:07,5+0100 or 3:04PM.
     let signs = if word.contains(':') { "/:.-,+TZAPM" } else { "/:.-" };
     word.len() > 2
         && number.starts_with(|it: char| it.is_ascii_digit())
         && number.chars().all(|it| it.is_ascii_digit() || signs.contains(it))
 }
 
-/// Returns whether a word is nothing but a file and a line, such as `raft/raft.go:88:`.
+/// Returns whether a word is only a source location, such as `raft/raft.go:88:`.
 fn is_place(word: &str) -> bool {
     word.split_once(".go:").is_some_and(|(file, line)| {
         !file.contains(['"', '=']) && !line.contains(char::is_alphabetic)
@@ -144,13 +146,13 @@ fn server_by_key(text: &str) -> Option<usize> {
             .flat_map(|key| values(text, key))
             .find_map(|it| digit(it.trim_start_matches(['S', 's'])))
     };
-    // zap writes its keys as JSON behind the message.
+    // The logging library zap appends its keys to the message as JSON.
     let keys =
         if is_structured(text) { text } else { text.find("{\"").map_or("", |it| &text[it..]) };
     by(&OWN_KEYS, text).or_else(|| by(&SERVER_KEYS, keys))
 }
 
-/// A topic is a word in capitals or in brackets, or a level.
+/// Returns whether a word is a topic: it is in capitals or in brackets, or it is a log level.
 fn is_topic(word: &str, bare: &str) -> bool {
     let is_marked = (word.starts_with('[') && word.contains(']'))
         || !bare.contains(char::is_lowercase)
@@ -165,7 +167,8 @@ fn server_after(mark: &str, text: &str) -> Option<usize> {
         .find_map(|rest| digit(rest.split(|it: char| !it.is_ascii_digit()).next()?))
 }
 
-/// Returns the first number that begins the text, stands in brackets or before an arrow, or follows a word for a server.
+/// Guesses a line's server: the first single digit that begins the text, is in brackets, precedes an arrow, or follows
+/// one of [`SERVER_WORDS`].
 fn server(text: &str) -> Option<usize> {
     let mut rest = text;
     while let Some(begin) = rest.find(|it: char| it.is_ascii_digit()) {

@@ -1,27 +1,27 @@
-//! Reads the lines of a log, in whatever form a system has written them.
+//! Reads the lines of a log, whatever its line endings and encoding.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead};
 
-/// A longer line is shown in parts.
+/// The maximum length of a line, in bytes. A longer line is split.
 const LONGEST_LINE: usize = 1 << 16;
 
 /// The lines of a log. They end with LF, CRLF or CR, and are in UTF-8 or in GBK.
 pub struct Lines<R> {
     source: R,
-    /// Whether the last line has ended with CR, so that an LF belongs to it.
+    /// Whether the previous line ended with CR, in which case a following LF is part of the same line ending.
     after_cr: bool,
     in_gbk: u64,
     unreadable: u64,
 }
 
 impl<R: BufRead> Lines<R> {
-    /// Begins at the first line.
+    /// Creates a reader that starts at the first line of `source`.
     pub fn new(source: R) -> Lines<R> {
         Lines { source, after_cr: false, in_gbk: 0, unreadable: 0 }
     }
 
-    /// Returns the next line as soon as it has ended; none after the last one.
+    /// Returns the next line as soon as it is complete, or `None` at the end of the input.
     ///
     /// # Errors
     ///
@@ -29,7 +29,7 @@ impl<R: BufRead> Lines<R> {
     pub fn read(&mut self) -> io::Result<Option<String>> {
         let mut line = Vec::new();
         while let Some(&byte) = self.source.fill_buf()?.first() {
-            // A letter of UTF-8 has up to three further bytes, and stays whole.
+            // Allow up to three continuation bytes beyond the limit, so that a UTF-8 character is not split.
             let room = if byte & 0xc0 == 0x80 { 3 } else { 0 };
             if line.len() >= LONGEST_LINE + room {
                 break;
@@ -49,7 +49,7 @@ impl<R: BufRead> Lines<R> {
             Ok(text) => return text,
             Err(error) => error.into_bytes(),
         };
-        // Much of Latin-1 is valid GBK too, but it seldom has two such bytes in a row.
+        // Much Latin-1 text is also valid GBK, but it seldom has two consecutive bytes above 0xa0.
         let is_chinese = line.windows(2).any(|pair| pair.iter().all(|byte| *byte > 0xa0));
         let gbk = encoding_rs::GBK.decode_without_bom_handling_and_without_replacement(&line);
         if let Some(text) = gbk.filter(|_| is_chinese) {
@@ -63,7 +63,7 @@ impl<R: BufRead> Lines<R> {
         })
     }
 
-    /// Returns what a reader has to know about the encoding.
+    /// Returns a note on the lines that were not UTF-8, or an empty string if there were none.
     pub fn summary(&self) -> String {
         let mut text = String::new();
         for (count, how) in

@@ -1,7 +1,8 @@
-//! Finds the first step of a run that breaks an obligation, and the statement that has made the change.
+//! Finds the first step of a run that violates an obligation, and the Go statement that made the offending change.
 //!
-//! A broken obligation explains damage, and is no violation by itself. What a safe solution may do in another way is
-//! forgiven. Each rule beside the obligations says why it is right for any solution.
+//! A violated obligation explains a failure, but is not reported as a violation by itself. Deviations from the paper
+//! that a safe solution may make are tolerated. Each additional check in this file has a comment on why it is valid for
+//! any solution.
 
 #[cfg(test)]
 mod tests;
@@ -21,10 +22,10 @@ use crate::run::record::{Field, Message, RunRecord, StepRecord};
 use crate::run::script::{ScriptStep, StepKind};
 use crate::shared::damage::Damage;
 
-/// The most steps of a healing that are judged.
+/// The maximum number of steps that are checked after the network heals.
 const MAX_HEALING: usize = 60;
 
-/// A rule of Figure 2, for programs that read the report.
+/// A rule of the Raft paper's Figure 2, as it is named in the JSON report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Rule {
@@ -49,8 +50,8 @@ enum Rule {
     Apply,
 }
 
-/// The obligations that records show, each with its rule and the fields that it is about. The first four are all that
-/// two leaders of one term rest on.
+/// The obligations that can be checked on a recorded run, each with its rule and the fields that it concerns. Only the
+/// first four can explain two leaders in one term.
 const JUDGED: [(O, Rule, &[Field]); 12] = [
     (O::TermNeverFalls, Rule::TermOnlyRises, &[Field::Term]),
     (O::OneVotePerTerm, Rule::OneVote, &[Field::Vote]),
@@ -66,31 +67,32 @@ const JUDGED: [(O, Rule, &[Field]); 12] = [
     (O::FollowerLearnsCommit, Rule::FollowerCommit, &[Field::Commit]),
 ];
 
-/// A match index that a step has not written is one that a new leader has kept.
+/// The fields to blame for a wrong match index. If the step did not write the index, a new leader failed to reset it,
+/// so the change of role is blamed.
 const OF_A_MATCH: &[Field] = &[Field::Match, Field::Role, Field::Leads];
 
-/// A step that breaks an obligation.
+/// A step that violates an obligation.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Cause {
-    /// The step, from 1 on.
+    /// The number of the step, counted from 1.
     pub(crate) step: usize,
     obligation: &'static str,
     rule: Rule,
-    /// What the server does.
+    /// A description of the server's wrong action.
     text: String,
-    /// The first of the places.
+    /// The first source location in `places`, as text for the JSON report.
     place: String,
     #[serde(skip)]
     sentence: String,
     #[serde(skip)]
     pub(crate) places: Vec<Change>,
-    /// Whether it does damage only together with another mistake.
+    /// Whether this violation causes a failure only in combination with another bug.
     #[serde(skip)]
     pub(crate) is_harmless: bool,
 }
 
 impl Cause {
-    /// Describes it where no run has led from it to damage.
+    /// Describes the violation for the case that no run led from it to an observable failure.
     pub(crate) fn without_damage(&self) -> String {
         let Cause { obligation, text, places, .. } = self;
         let places = sentences(places).iter().map(|it| format!("\n{it}")).join("");
@@ -115,10 +117,11 @@ impl fmt::Display for Cause {
     }
 }
 
-/// Returns the broken obligations up to the first that is not harmless, as far as the solution's names can be understood.
+/// Returns the violated obligations, up to and including the first that is not harmless. Only state whose field names
+/// the harness recognizes can be checked.
 pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     let mut causes: Vec<Cause> = Vec::new();
-    // The obligations say nothing about locks and loops.
+    // The obligations cannot explain deadlocks or busy loops.
     if matches!(damage, Damage::Deadlock | Damage::BusyLoop) || !can_observe(played) {
         return causes;
     }
@@ -152,7 +155,7 @@ struct Judged<'j> {
     record: &'j StepRecord,
     seen: Observed,
     founders: &'j Membership,
-    /// What was committed before the step.
+    /// The entries that were committed before the step.
     committed: Vec<Entry>,
     sees_logs: bool,
     damage: Damage,
@@ -187,7 +190,8 @@ impl Judged<'_> {
         past.iter().filter(move |it| it.step.server == server)
     }
 
-    /// A second vote leads to a second leader, and from there to different commands.
+    /// Returns whether a second vote can explain the failure. It can lead to two leaders, and from there to different
+    /// commands at one index.
     fn minds_votes(&self) -> bool {
         matches!(self.damage, Damage::TwoLeaders | Damage::DifferentCommands)
     }
@@ -199,7 +203,7 @@ impl Judged<'_> {
     fn cause(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let vote = self.seen.answer.clone().filter(|it| matches!(it.body, Body::Vote(_)));
         let request = |(request, message): &(Outgoing<'_>, Message)| {
-            // A request that never arrives is not what a damage comes from.
+            // A request that is never delivered cannot have caused the failure.
             let arrives = self.played.steps.iter().any(|(it, _)| {
                 (it.what, it.server, it.sent_at) == (StepKind::Request, message.to, self.step.n)
             });
@@ -215,7 +219,7 @@ impl Judged<'_> {
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
 
-    /// Judges the step as if it sent these messages.
+    /// Checks the step against the obligations, assuming that it sent the messages in `sends`.
     fn broken(&self, sends: &[Outgoing<'_>]) -> Option<Cause> {
         let (before, after) = self.forgiven();
         let disk = [before.stored()];
@@ -247,7 +251,7 @@ impl Judged<'_> {
                     .unwrap_or_default(),
             };
             let is_harmless = clause == Clause::MixesLogs && self.keeps_stale_entries();
-            // A timer may have cleared the vote, before a correct handler gives it again.
+            // Blame the first write of the vote: a timer may have cleared it before a correct handler voted again.
             let votes =
                 self.record.changes.get(&Field::Vote).filter(|_| obligation == O::OneVotePerTerm);
             let places = votes.map_or_else(|| self.places(fields), |it| it[..1].to_vec());
@@ -256,8 +260,8 @@ impl Judged<'_> {
         })
     }
 
-    /// A false acknowledgement, and a match index at an entry of an earlier term, are forgiven until a commit rests
-    /// on them.
+    /// Traces a wrong commit back to a false acknowledgement, or to an overstated match index at an entry of an earlier
+    /// term. Both are tolerated until a commit depends on them.
     fn behind_commit(&self, cause: Cause, past: &[Judged<'_>]) -> Cause {
         if cause.rule == Rule::FollowerCommit {
             let deeper =
@@ -284,14 +288,16 @@ impl Judged<'_> {
         }
     }
 
-    /// An entry of an earlier term is safe if every server has it (5.4.2).
+    /// Returns whether every server has the last committed entry. Committing it is then safe even if it is from an
+    /// earlier term (section 5.4.2 of the paper).
     fn all_have_commit(&self) -> bool {
         let view = &self.seen.after.view;
         let have = view.followers.iter().filter(|it| it.match_index >= view.commit);
         have.count() + 1 == self.played.start.len()
     }
 
-    /// Returns whether the log is a true snapshot, and then the former entries. Those can never be committed.
+    /// Returns whether the server installed a correct snapshot but kept its old entries after it. Those stale entries
+    /// can never be committed.
     fn keeps_stale_entries(&self) -> bool {
         let replaced = up_to(self.seen.after.log(), self.seen.after.snapshot);
         let kept = &self.seen.after.log()[replaced.len()..];
@@ -300,19 +306,21 @@ impl Judged<'_> {
             && self.seen.before.log().get(replaced.len()..) == Some(kept)
     }
 
-    /// Returns the server before and after the step, without what is harmless although the theorem does not allow it.
+    /// Returns the server's state before and after the step, adjusted to hide deviations that the obligations forbid
+    /// but that are harmless.
     fn forgiven(&self) -> (Server, Server) {
         let (mut before, mut after) = (self.seen.before.clone(), self.seen.after.clone());
         let is_true = self.committed.starts_with(after.committed())
             && after.committed().len() as u64 == after.view.commit.0;
         if is_true {
-            // The entries that it replaces in this step were not committed.
+            // The entries that the server overwrites in this step were not committed, so do not mark them as such.
             if !self.committed.starts_with(up_to(before.log(), after.view.commit)) {
                 after.view.commit = after.view.commit.min(before.view.commit);
             }
             before.view.commit = after.view.commit;
         }
-        // A timer has run out while a message was handled, or a service has installed a snapshot late.
+        // One recorded step can contain a second event: an election timeout while a message is handled, or the
+        // service's late installation of a snapshot.
         let campaigns =
             after.view.voted_for == Some(after.view.id) && after.view.term > before.view.term;
         let installs = after.snapshot > before.snapshot
@@ -327,7 +335,8 @@ impl Judged<'_> {
         if !self.sees_logs {
             (before.view.log, after.view.log) = Default::default();
         }
-        // A match index decides nothing up to the commit, or at an entry of an earlier term.
+        // Ignore a match index that cannot affect a commit: at or below the commit index, or at an entry of an earlier
+        // term.
         for (peer, &shown) in
             self.record.match_index.iter().enumerate().filter(|it| it.0 != self.step.server)
         {
@@ -340,7 +349,8 @@ impl Judged<'_> {
         (before, after)
     }
 
-    /// A vote or an acknowledgement counts for the term of its request, so the server has to be in that term.
+    /// Detects a server that accepts a request of a higher term without adopting that term. A vote or an
+    /// acknowledgement counts for the request's term, so the server must be in that term.
     fn stays_behind(&self) -> Option<Cause> {
         let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
         let text =
@@ -349,7 +359,7 @@ impl Judged<'_> {
             .then(|| self.at(O::TermNeverFalls, Rule::HigherTerm, text, self.places(&[])))
     }
 
-    /// A second vote in a term shows that the first was lost. Returns the step that has lost it.
+    /// If the server votes a second time in one term, returns the earlier step at which it forgot its first vote.
     fn second_vote(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let vote = |it: &Server| (it.view.term, it.view.voted_for);
         let (before, after) = (vote(&self.seen.before), vote(&self.seen.after));
@@ -360,7 +370,8 @@ impl Judged<'_> {
         let is_lost = |it: &&Judged<'_>| {
             it.record.voted_for.is_some_and(|it| natural(Some(it.saturating_add(1))) != first.0)
         };
-        // Some followers note their leader in votedFor. That alone frees no vote.
+        // Some followers store their leader in `votedFor`, which does not allow a second vote. So look first for a step
+        // that clears the field.
         let is_free = |it: &&Judged<'_>| it.record.voted_for.is_some_and(|it| it < 0);
         let is_crash = |it: &&Judged<'_>| it.step.what == StepKind::Crash;
         let loser = since().find(is_free).or_else(|| since().find(is_lost));
@@ -383,7 +394,7 @@ impl Judged<'_> {
         ))
     }
 
-    /// Returns the step that has made the reply of this one.
+    /// Returns the step that handled the request whose reply arrives in this step.
     fn request<'p>(&self, past: &'p [Judged<'p>]) -> Option<&'p Judged<'p>> {
         let call = |it: &ScriptStep| (it.sent_at, it.nth, it.method.clone());
         past.iter().rfind(|it| {
@@ -392,7 +403,8 @@ impl Judged<'_> {
         })
     }
 
-    /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.
+    /// Detects a false acknowledgement when its reply arrives. Some solutions report success for a request that they
+    /// ignore, which counts as a bug only once the leader updates a match index or its commit index because of it.
     fn false_acknowledgement(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let former = self.own(past).next_back()?.record;
         let believes =
@@ -403,8 +415,8 @@ impl Judged<'_> {
         request.broken(request.seen.answer.as_slice())
     }
 
-    /// A reply is about the log that its leader had in the term of the request, so it cannot raise a match index of a
-    /// later term. This needs no log.
+    /// Detects a leader that raises a match index on a reply to a request from an earlier term. Such a reply describes
+    /// the log that the leader had in that earlier term. This check works even if the log is not observable.
     fn late_reply(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
         let former = &self.own(past).next_back()?.record.match_index;
@@ -420,7 +432,7 @@ impl Judged<'_> {
         })
     }
 
-    /// Returns the step whose change a crash has undone.
+    /// If this crash loses a change to the log or the term, returns the cause of that loss.
     fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
         type Keeps = fn(&Server, &Server) -> bool;
         let (before, after) = (&self.seen.before, &self.seen.after);
@@ -435,7 +447,7 @@ impl Judged<'_> {
         Some(self.undoes(writer, field, rule))
     }
 
-    /// Explains why this crash undoes the change of an earlier step.
+    /// Explains why this crash loses the change that the earlier step `writer` made.
     fn undoes(&self, writer: &Judged<'_>, field: Field, rule: Rule) -> Cause {
         let (name, thing) = (self.name(), format!("{field:?}").to_lowercase());
         let Some(saver) = writer.record.writes(field).last().and_then(|it| it.saved_in.as_ref())
@@ -450,7 +462,7 @@ impl Judged<'_> {
             "{name} restarts with a different {thing} than it had when it persisted its state at step {}",
             writer.number
         );
-        // The run does not show whether it was saved or read wrongly.
+        // The run does not show whether the bug is in saving the state or in restoring it.
         let places = one_of([Change::at(saver), self.places(&[field])].concat());
         self.at(O::StateIsWritten, rule, text, places)
     }

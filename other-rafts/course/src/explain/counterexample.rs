@@ -1,4 +1,4 @@
-//! A run that breaks a property, with its table, its explanation, and its test in Go.
+//! A run that violates a property, with its table, its explanation, and its Go test.
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +25,7 @@ use crate::shared::exit_cause::{SOLUTION, cause_of_exit, places};
 use crate::shared::stage::Stage;
 use crate::shared::wrap::wrap;
 
-/// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
+/// The maximum number of replays to reproduce a failure. A replay can differ because Go's `select` is random.
 const ATTEMPTS: usize = 20;
 
 const MISSING_MESSAGES: &str = "A message that does not arrive is lost or delayed.";
@@ -51,7 +51,7 @@ const EXACT_SLEEP: &str = "busy-loops in the test. In virtual time, a sleep ends
 const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stops while another goroutine waits for a Go \
     mutex.";
 
-/// A run that breaks a property.
+/// A run that violates a property.
 #[derive(Debug, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Counterexample {
@@ -59,45 +59,45 @@ pub struct Counterexample {
     #[serde(flatten)]
     failure: Failure,
     servers: usize,
-    /// The number of steps. A healing is one.
+    /// The number of steps. The recovery after the network heals counts as one step.
     steps: usize,
     run: Vec<Row>,
-    /// Whether the run goes on after its last row.
+    /// Whether the table omits the end of the run.
     cut: bool,
-    /// Whether shrinking has stopped early.
+    /// Whether shrinking stopped early.
     #[serde(skip)]
     may_be_shorter: bool,
     deviation: Option<Cause>,
-    /// What a cluster that does not recover ends with.
+    /// The final state of a cluster that does not recover.
     stall: Option<String>,
-    /// The places to look at, each with its statement if that is known.
+    /// The source locations to look at, each with its statement if that is known.
     look_at: Vec<String>,
-    /// The first step whose request is later than labrpc would let it be.
+    /// The first step that delivers a request later than labrpc ever would.
     late_request: Option<usize>,
     /// Whether a service stops reading `applyCh` in the run.
     slow_service: bool,
-    /// Whether the test has failed in the same way on the unchanged solution.
+    /// Whether the generated test failed in the same way on the unchanged solution.
     pub(crate) confirmed: bool,
-    /// The reason why the test could not take the run.
+    /// The reason why the generated test could not replay the run.
     test_obstacle: Option<String>,
-    /// Whether that reason is a lock that is held while time should pass.
+    /// Whether the test could not replay the run because a held lock stopped virtual time.
     #[serde(skip)]
     holds_a_lock: bool,
     #[serde(skip)]
     played: RunRecord,
-    /// The line for a shell that runs the test.
+    /// The shell command that runs the test.
     #[serde(skip)]
     test_command: String,
     /// The run as a Go test.
     #[serde(skip)]
     pub test: String,
-    /// The run as a log in the lecture's format.
+    /// The run as a log, in the format of the course's lecture on debugging.
     #[serde(skip)]
     pub log: String,
 }
 
 impl Counterexample {
-    /// Takes a run once more to record it, and runs its test. Returns none if it does no damage now.
+    /// Replays a run to record it, and runs the generated test. Returns `None` if the failure does not reproduce.
     pub(crate) fn of(
         folder: &BuildFolder<'_>,
         harness: &Harness,
@@ -138,7 +138,7 @@ impl Counterexample {
         Ok(Some(found))
     }
 
-    /// Explains a run, if it has failed. It has no test yet.
+    /// Explains a recorded run, without generating its test. Returns `None` if the run did not fail.
     fn of_record(mut played: RunRecord, servers: usize) -> Option<Counterexample> {
         let failure = played.failure.clone()?;
         played.hide_idle_failures();
@@ -175,10 +175,11 @@ impl Counterexample {
         })
     }
 
-    /// Notes whether a test that has failed shows the same damage, and what stands in its way if that is known.
+    /// Compares the output of a failed test with the expected failure. Records whether it confirms the run, and
+    /// otherwise why the test could not replay it, if that is known.
     fn compare(&mut self, errors: &str) {
         let damage = self.failure.damage;
-        // Only `replay.go` ends a test in an orderly way.
+        // Only `replay.go` reports a regular test failure. Without one, the process has crashed or exited.
         if !errors.contains("--- FAIL") {
             match cause_of_exit(errors) {
                 Failure { damage: Damage::HarnessFailed, text } => self.test_obstacle = Some(text),
@@ -200,13 +201,14 @@ impl Counterexample {
         }
     }
 
-    /// Returns the line for a shell that runs the test, in the package of the solution.
+    /// Returns the shell command that runs the test from the solution's package directory.
     pub fn test_command(&self) -> &str {
         &self.test_command
     }
 
-    /// Says why a run in which nobody recovers is no verdict. `GetState` is called before each message, so a server that
-    /// waits for replies with its lock held gets them too late.
+    /// Returns an explanation if a failure to recover may be an artefact of the harness. The harness calls `GetState`
+    /// before it delivers each message, so a server that holds its lock while it waits for replies receives them too
+    /// late.
     pub(crate) fn why_no_verdict(&self) -> Option<String> {
         let held = self.test_obstacle.as_ref().filter(|_| self.holds_a_lock)?;
         (self.failure.damage == Damage::NoRecovery).then(|| {
@@ -257,8 +259,8 @@ impl Counterexample {
     }
 }
 
-/// Returns what the paper or the lab asks for. A panic breaks no particular rule, so it gets one only if the run has
-/// the faults that the rule is about.
+/// Returns the requirement of the paper or the lab that the failure violates. A panic violates no particular rule, so
+/// the rule about unreliable networks is cited only if the run has network faults.
 fn demand(damage: Damage, played: &RunRecord) -> Option<&'static str> {
     Some(match damage {
         Damage::TwoLeaders => "Figure 3, Election Safety: a term has at most one leader.",

@@ -1,7 +1,8 @@
-//! Chooses the places in a solution to which a report sends its reader.
+//! Fault localization: chooses the source locations that a report points to.
 //!
-//! They are those of the first broken obligation. Two kinds of damage name a field themselves, and so have places
-//! without one. The others have none: their text has the stack or the stuck state.
+//! Normally these are the locations of the first violated obligation. Without one, two kinds of failure still point to
+//! a field: two leaders to the vote, and a wrong order on `applyCh` to `lastApplied`. Other failures get no location,
+//! because their description already has a stack trace or the stuck state.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +15,16 @@ use crate::run::record::{Field, Recorded, RunRecord};
 use crate::run::script::StepKind;
 use crate::shared::damage::Damage;
 
-/// The most functions that are named for a wrong message on `applyCh`.
+/// The maximum number of functions that are listed for a wrong message on `applyCh`.
 const MAX_SUSPECTS: usize = 4;
 
-/// Returns the sentences that name places.
+/// Returns a sentence for each suspicious source location.
 pub(crate) fn look_at(played: &RunRecord, damage: Damage, cause: Option<&Cause>) -> Vec<String> {
     let of_damage = match damage {
         Damage::TwoLeaders => of_lost_vote(played).unwrap_or_default(),
         Damage::AppliedOutOfOrder => of_apply_ch(played),
-        // The handler that has accepted the snapshot may pass it on through a field of any name.
+        // These locations are uncertain: the handler that accepted the snapshot may pass it on through a field that the
+        // harness does not recognize.
         Damage::SnapshotGoesBack => unsure([of_old_snapshot(played), of_apply_ch(played)].concat()),
         _ => Vec::new(),
     };
@@ -33,7 +35,8 @@ pub(crate) fn look_at(played: &RunRecord, damage: Damage, cause: Option<&Cause>)
     })
 }
 
-/// No Raft may free its vote within a term. This needs no messages in the paper's form.
+/// Finds where a server cleared or lost its vote within a term, which no correct Raft does. This works even if the
+/// solution's messages differ from the paper's.
 fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
     let mut voters = BTreeMap::new();
     played.recorded().find_map(|(step, record)| {
@@ -50,8 +53,8 @@ fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
     })
 }
 
-/// The order on `applyCh` rests on the statements that send there, and on those that write `lastApplied`. Returns the
-/// last one of each function since the server's start.
+/// Returns the statements that determine the order on `applyCh`: sends on the channel, and writes of `lastApplied`. It
+/// keeps each function's last such statement since the server started.
 fn of_apply_ch(played: &RunRecord) -> Vec<Change> {
     let own = since_start(played).map(|it| it.1);
     let writes = |field| own.clone().flat_map(move |it| it.writes(field).iter().rev());
@@ -61,8 +64,8 @@ fn of_apply_ch(played: &RunRecord) -> Vec<Change> {
     if sees_both { one_of(places) } else { unsure(places) }
 }
 
-/// Returns the handler that has last received a snapshot which ends below an index that the service has reached. A slow
-/// service may reach that index only after the request.
+/// Returns the handler that most recently received a snapshot older than the service's state. It compares with the
+/// highest index that the service ever reached, because a slow service may reach it only after the request.
 fn of_old_snapshot(played: &RunRecord) -> Vec<Change> {
     let reached = since_start(played).map(|it| it.1.commands.len() as u64).max().unwrap_or(0);
     let is_old = |(step, record): &Recorded<'_>| {
@@ -72,7 +75,7 @@ fn of_old_snapshot(played: &RunRecord) -> Vec<Change> {
     since_start(played).find(is_old).map(|it| Change::at(&it.1.place)).unwrap_or_default()
 }
 
-/// Returns the steps of the server that fails, from the last back to its latest start.
+/// Returns the steps of the failing server in reverse order, back to its latest start.
 fn since_start(played: &RunRecord) -> impl Iterator<Item = Recorded<'_>> + Clone {
     let server = played.steps.last().map(|it| it.0.server);
     let own = played.recorded().rev().filter(move |it| Some(it.0.server) == server);

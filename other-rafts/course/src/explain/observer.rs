@@ -1,7 +1,7 @@
-//! Follows a recorded run, and puts each step into the words of the obligations.
+//! Follows a recorded run, and translates each step into the states and messages that the obligations refer to.
 //!
-//! A solution keeps its votes in local variables, and may note its leader in `votedFor`. So the observer counts votes
-//! and acknowledgements itself, and takes from the fields only what they show for sure.
+//! A solution may count its votes in local variables, and may store its leader in `votedFor`. So the observer counts
+//! votes and acknowledgements itself, and reads from the solution's fields only what they show reliably.
 
 use std::collections::BTreeMap;
 
@@ -13,31 +13,32 @@ use raft_view::{LogView, Progress, Role, View};
 use crate::run::record::{Message, RunRecord, StepRecord};
 use crate::run::script::{ScriptStep, StepKind};
 
-/// No log of a run is longer. A request may name any index.
+/// An upper bound on the length of any log in a run. Indexes in requests are clamped to it, because a buggy request may
+/// contain any index.
 const LONGEST_LOG: u64 = 10_000;
 
 pub(crate) type Server = State<'static>;
 
-/// What the steps so far have shown.
+/// The state of the cluster, as reconstructed from the steps so far.
 #[derive(Default)]
 pub(crate) struct Observer {
     pub(crate) servers: Vec<Server>,
-    /// The longest log that a server has taken for committed.
+    /// The longest log prefix that any server has considered committed.
     pub(crate) committed: Vec<Entry>,
     /// The log of each leader, by its term.
     leaders: BTreeMap<(NodeId, Term), Vec<Entry>>,
-    /// Whether the log is not found among the fields. Then only elections can be judged.
+    /// Whether the logs could not be reconstructed. In that case only elections can be checked.
     pub(crate) is_blind: bool,
 }
 
-/// A step in the words of the obligations.
+/// A step, translated for the obligations.
 pub(crate) struct Observed {
     pub(crate) before: Server,
     pub(crate) after: Server,
     pub(crate) cause: Cause<'static>,
-    /// Its answer to a request.
+    /// The server's reply, if it granted a vote or accepted entries.
     pub(crate) answer: Option<Outgoing<'static>>,
-    /// Its requests, each as it was recorded too.
+    /// The requests that the server sent, each with its recorded form.
     pub(crate) requests: Vec<(Outgoing<'static>, Message)>,
 }
 
@@ -49,12 +50,13 @@ pub(crate) fn natural(number: Option<i64>) -> u64 {
     number.unwrap_or(0).max(0).unsigned_abs()
 }
 
-/// Returns whether terms and votes have the paper's form in a run. A mark could be on correct code otherwise.
+/// Returns whether the solution represents terms and votes as the paper does. If not, the obligations could blame
+/// correct code.
 pub(crate) fn can_observe(played: &RunRecord) -> bool {
     let is_usual = |(step, record): (&ScriptStep, &StepRecord)| {
         let has_own_vote = record.voted_for.is_some_and(|it| it >= 0);
         let mut votes = record.sent.iter().filter(|it| it.is_vote());
-        // An empty reply means that answers are calls of their own.
+        // An empty reply to a vote request means that the solution sends its votes as separate RPCs.
         !record.reply.as_ref().is_some_and(|it| it.is_vote() && it.text == "{}")
             && votes.all(|it| it.term.is_some() && (it.to != step.server || has_own_vote))
     };
@@ -82,17 +84,17 @@ impl Observer {
         Observer { servers: start.iter().enumerate().map(boot).collect(), ..Observer::default() }
     }
 
-    /// Enters a step.
+    /// Translates a step, and updates the reconstructed state.
     pub(crate) fn observe(&mut self, step: &ScriptStep, record: &StepRecord) -> Observed {
         let (before, me, peer) =
             (self.servers[step.server].clone(), id(step.server), id(step.peer));
-        // Entries without an index before them cannot be placed.
+        // Entries cannot be placed in the log if their request has no recognized `prevLogIndex`.
         self.is_blind |= record
             .sent
             .iter()
             .any(|it| it.index.is_none() && it.entries.as_ref().is_some_and(|it| !it.is_empty()));
         let mut after = self.shown(&before, step, record);
-        // Nor can those in a form that is not known.
+        // The log is also unknown if it grows on a request whose entries were not recognized.
         let is_opaque = |it: &Message| it.entries.is_none() && !it.is_snapshot() && !it.is_vote();
         self.is_blind |= step.what == StepKind::Request
             && record.request.as_ref().is_some_and(is_opaque)
@@ -100,7 +102,8 @@ impl Observer {
         let (term, caller) =
             (after.view.term, if step.what == StepKind::Request { peer } else { me });
         let request = record.request.as_ref().and_then(|it| self.request(caller, it));
-        // If the reply has no field with a known name, its receiver has the benefit of the doubt.
+        // If the reply has no recognized success field, assume success when it is received, so that its receiver is not
+        // blamed.
         let success = record.reply.as_ref().and_then(|it| it.success);
         let agrees = success.map_or(step.what == StepKind::Reply, |it| it == 1);
         let reply = request.as_ref().filter(|_| agrees).map(|request| match &request.body {
@@ -137,9 +140,9 @@ impl Observer {
         }
         self.servers[step.server] = after.clone();
         let sent = record.sent.iter().filter_map(|it| Some((self.request(me, it)?, it.clone())));
-        // A candidate that has won or lost may still repeat a call that has failed.
+        // A candidate that has already won or lost may still retry a failed vote request.
         let is_over = after.view.role != Role::Candidate && after.view.voted_for == Some(me);
-        // A winner may call itself leader only when its first heartbeat is answered.
+        // An election's winner may call itself leader only once its first heartbeat is answered.
         let has_won =
             after.view.role == Role::Candidate && after.votes.len() >= self.servers.len() / 2;
         let counts = |it: &(Outgoing<'_>, Message)| {
@@ -148,7 +151,8 @@ impl Observer {
         Observed { before, after, cause, answer, requests: sent.filter(counts).collect() }
     }
 
-    /// Returns a server after a step, but for the message that it has got.
+    /// Returns the server's state after a step as its fields show it. The caller adds the effects of the received
+    /// message.
     fn shown(&mut self, before: &Server, step: &ScriptStep, record: &StepRecord) -> Server {
         let (mut after, term) = (before.clone(), Term(natural(Some(record.term))));
         let heard = [&record.request, &record.reply]
@@ -188,7 +192,8 @@ impl Observer {
         }
         after.snapshot = Index(record.snapshot.index);
         after.view.commit = Index(natural(record.commit).max(record.snapshot.index));
-        // A snapshot may count as committed, or replace entries, before it is stored.
+        // A solution may commit up to a snapshot, or discard entries for it, before it stores the snapshot. Its log is
+        // unknown in between.
         let offered =
             record.request.as_ref().filter(|it| it.is_snapshot() && step.what == StepKind::Request);
         let length = after.log().len();
@@ -197,7 +202,7 @@ impl Observer {
         after
     }
 
-    /// Returns a request with its term; none if it obliges nobody, like one for a pre-vote.
+    /// Translates a request. Returns `None` if no obligation applies to it, as for a pre-vote.
     fn request(&self, sender: NodeId, it: &Message) -> Option<Outgoing<'static>> {
         let (term, index) =
             (Term(natural(Some(it.term?))), Index(natural(it.index).min(LONGEST_LOG)));
@@ -209,7 +214,7 @@ impl Observer {
         let mut log =
             up_to(self.leaders.get(&(sender, term)).map_or(&[], Vec::as_slice), index).to_vec();
         let new = it.entries.as_deref().unwrap_or_default();
-        // A heartbeat need not say where it belongs.
+        // A heartbeat need not carry a valid log position, so use the position only with entries or a snapshot.
         if !new.is_empty() || it.is_snapshot() {
             let unknown = Entry { term: log_term, payload: Payload::Noop };
             log.extend((log.len() as u64..index.0).map(|_| unknown.clone()));

@@ -7,11 +7,11 @@ use crate::run::record::{Message, RunRecord, StepRecord};
 use crate::run::script::{ScriptStep, StepKind};
 use crate::shared::damage::Damage;
 
-/// The most steps of a healing that are shown.
+/// The number of steps that are shown of a long recovery after the network heals.
 const MAX_HEALING: usize = 16;
 
-/// Returns a row for each step, with what has changed in the column of its server.
-/// A long healing is cut, but not before the step with the number `needed`, nor shortly before its damage.
+/// Returns a row for each step, with the state changes in its server's column. A long recovery is truncated, but never
+/// before step `needed`, and not if the failure follows soon afterwards.
 pub(crate) fn rows(played: &RunRecord, servers: usize, needed: usize) -> Vec<Row> {
     let mut latest: Vec<Option<&StepRecord>> =
         (0..servers).map(|server| played.start.get(server)).collect();
@@ -38,7 +38,7 @@ fn action(played: &RunRecord, place: usize) -> String {
         Some(origin) if origin + near < place => format!(" of step {}", origin + 1),
         _ => String::new(),
     };
-    // A step that panics has no record. Its message is known from an earlier one.
+    // A step that panics has no record, so take its message from the step that sent it.
     let request = || {
         let sent = &played.steps[origin?].1.as_ref()?.sent;
         sent.iter().filter(|it| (it.to, &it.method) == (*server, method)).nth(step.nth)
@@ -109,7 +109,8 @@ fn changes(step: &ScriptStep, before: &StepRecord, after: &StepRecord) -> Vec<St
     texts
 }
 
-/// Returns the rows in the format of the lecture's `DPrintf`: time, topic, server, text. The time is the step.
+/// Formats the rows like the `DPrintf` of the course's lecture on debugging: time, topic, server, text. The step number
+/// serves as the time.
 pub(crate) fn log(played: &RunRecord, rows: &[Row]) -> String {
     let lines = rows.iter().zip(&played.steps).flat_map(|(row, (step, _))| {
         let method = step.method.to_lowercase();

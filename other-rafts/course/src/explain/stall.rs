@@ -1,14 +1,14 @@
-//! Shows a cluster that does not recover: the state that is stuck, and the exchange that repeats.
+//! Describes a cluster that does not recover: its stuck state, and the RPC exchange that keeps repeating.
 
 use itertools::Itertools as _;
 
 use crate::run::record::{Message, Recorded, RunRecord};
 use crate::run::script::{ScriptStep, StepKind};
 
-/// The last steps of a healing, in which an exchange is looked for.
+/// The number of final steps that are searched for a repeating exchange.
 const LAST_STEPS: usize = 200;
 
-/// The end of a healing that has failed.
+/// The end of a failed recovery.
 struct Stall<'r> {
     last: Vec<Recorded<'r>>,
     /// The last step of each server that is not cut off.
@@ -17,7 +17,7 @@ struct Stall<'r> {
     behind: Option<Recorded<'r>>,
 }
 
-/// Returns what a healing ends with.
+/// Describes the state in which a failed recovery ends.
 pub(crate) fn stall(played: &RunRecord) -> String {
     let healing = played.steps[played.folded().count()..].iter();
     let mut last = healing.filter_map(|(step, it)| Some((step, it.as_ref()?))).collect_vec();
@@ -50,7 +50,7 @@ impl Stall<'_> {
         format!("The servers are stuck in this state:{states}")
     }
 
-    /// Names a server that should call others: the leader, or anyone if there is none.
+    /// Reports a server that sends no RPC although it should: the leader, or any server if there is no leader.
     fn silence(&self) -> Option<String> {
         let calls =
             |server| self.last.iter().any(|it| it.0.server == server && !it.1.sent.is_empty());
@@ -58,7 +58,8 @@ impl Stall<'_> {
         Some(format!("S{} sends no RPC.", due.rfind(|it| !calls(it.0.server))?.0.server))
     }
 
-    /// An exchange without effect is one with the server that is behind, or else one that is refused.
+    /// Reports the exchange that repeats without effect. It prefers an exchange with the lagging server, and then a
+    /// rejected request.
     fn exchange(&self) -> Option<String> {
         let is_to_behind = |(step, record): &Recorded<'_>| {
             self.leader.is_some()

@@ -10,11 +10,11 @@ use crate::run::script::{Script, ScriptStep};
 use crate::shared::damage::name;
 use crate::shared::stage::Profile;
 
-/// What a test says beside the harness.
+/// The run-specific contents of a generated test.
 pub(crate) struct TestFile<'t> {
     /// The name of the solution's package.
     pub(crate) package: &'t str,
-    /// The line for a shell that runs it.
+    /// The shell command that runs the test.
     pub(crate) command: &'t str,
     /// The solution's `Make`, as an expression.
     pub(crate) make: &'t str,
@@ -22,12 +22,13 @@ pub(crate) struct TestFile<'t> {
     pub(crate) script: &'t Script,
     /// A comment for each step.
     pub(crate) actions: Vec<&'t str>,
-    /// What goes wrong.
+    /// The description of the failure.
     pub(crate) failure: &'t str,
 }
 
 impl TestFile<'_> {
-    /// Returns the file for a solution with this import path. It has a package of its own, so no name can clash.
+    /// Returns the Go test for the solution at the path `import`. The test is in a separate package, so its names
+    /// cannot clash with the solution's.
     pub(crate) fn text(&self, import: &str) -> String {
         let TestFile { package, command, make, failure, .. } = *self;
         let Profile { polls_votes, unasked, .. } = self.profile;
@@ -47,9 +48,9 @@ impl TestFile<'_> {
     }
 }
 
-/// What the tests of all labs with a harness in virtual time say around their run.
+/// The boilerplate around a generated test, which the Raft lab and the key/value lab share.
 pub(crate) struct Frame<'f> {
-    /// The file beside which the test belongs.
+    /// The solution's file next to which the test must be saved.
     pub(crate) beside: &'f str,
     pub(crate) command: &'f str,
     pub(crate) package: &'f str,
@@ -92,7 +93,8 @@ func TestRaftcheck(t *testing.T) {{
     }
 }
 
-/// Returns the imports of some files, each once, and the rest of their lines. A clone may have them with CRLF.
+/// Merges Go files: returns their deduplicated imports, and their remaining lines. The files may have CRLF line
+/// endings, depending on the Git checkout.
 fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
     let (mut imports, mut bodies) = (BTreeSet::new(), String::new());
     for file in files {
@@ -100,7 +102,7 @@ fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
         imports.extend(lines.by_ref().take_while(|line| *line != ")"));
         bodies.extend(lines.flat_map(|line| [line, "\n"]));
     }
-    // gofmt sorts by path, also where an import has a name.
+    // gofmt sorts imports by path, even if they have an alias.
     (imports.iter().sorted_by_key(|line| line.split('"').nth(1)).join("\n"), bodies)
 }
 

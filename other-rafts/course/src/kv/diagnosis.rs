@@ -1,4 +1,5 @@
-//! Says whose mistake a violation is, and what the run shows between a call and its answer. It does not read the source.
+//! Guesses whether Raft or the service caused a violation, and which bug it is. It uses only the events of the run, not
+//! the source code.
 
 #[cfg(test)]
 mod tests;
@@ -27,12 +28,12 @@ const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its packa
 const NO_SUCH_KEY: &str = "The calls use a key that does not exist. In the labs up to 2024, a Get of it returns \"\". \
     Since 2025, a Get returns ErrNoKey, and a Put with a version above 0 is rejected.";
 
-/// A run, as the evidence against a solution.
+/// A failing run, with the facts that its diagnosis needs.
 pub(super) struct Evidence<'e> {
     pub(super) run: &'e Run,
-    /// Whether the run has what passes between the service and Raft.
+    /// Whether the run includes the traced calls of `Start` and messages on `applyCh`.
     pub(super) is_tapped: bool,
-    /// Whether the run is known not to fail without snapshots.
+    /// Whether the failure needs snapshots: the run was tried without them, and passed.
     pub(super) needs_snapshots: bool,
 }
 
@@ -55,7 +56,7 @@ impl Evidence<'_> {
         }
     }
 
-    /// Says what is known of Raft's part.
+    /// Returns a sentence on whether Raft behaved correctly in this run.
     fn side(&self) -> String {
         match self.disorder() {
             _ if !self.is_tapped => NOT_WATCHED.to_owned(),
@@ -70,7 +71,7 @@ impl Evidence<'_> {
         self.run.events.iter().enumerate().filter(move |it| it.1.kind == kind)
     }
 
-    /// Returns what Raft has done that no service can cope with.
+    /// Describes a Raft failure that no service could tolerate, if the run has one.
     fn fault_of_raft(&self) -> Option<String> {
         let (mut leaders, mut log) = (BTreeMap::new(), BTreeMap::new());
         let two_leaders =
@@ -89,7 +90,8 @@ impl Evidence<'_> {
                 )
             })
         });
-        // A Raft may keep entries of its own off applyCh. So a gap counts only if another server has a command there.
+        // A Raft may withhold its own no-op entries from `applyCh`. So a skipped index counts only if another server
+        // applied a command there.
         let gap = self.steps_on_apply_ch().into_iter().find_map(|(last, next)| {
             let skipped = log
                 .keys()
@@ -102,7 +104,7 @@ impl Evidence<'_> {
         two_leaders.or(two_commands).or(gap)
     }
 
-    /// Returns how Raft has gone backwards. Many services guard against that.
+    /// Describes a message on `applyCh` whose index goes backwards, if there is one. Many services tolerate that.
     fn disorder(&self) -> Option<String> {
         self.steps_on_apply_ch().into_iter().find_map(
             |(last, Event { kind, server, number, .. })| match kind {
@@ -117,7 +119,8 @@ impl Evidence<'_> {
         )
     }
 
-    /// Returns each message on `applyCh` with the index that its server has reached before, if that is known.
+    /// Returns each message on `applyCh` with the last index that its server had applied before. Messages for which
+    /// that index is unknown are omitted.
     fn steps_on_apply_ch(&self) -> Vec<(i64, &Event)> {
         let (mut reached, mut steps) = (BTreeMap::new(), Vec::new());
         for event in &self.run.events {
@@ -126,7 +129,7 @@ impl Evidence<'_> {
             }
             match event.kind {
                 Kind::Boot if event.number == 0 => _ = reached.insert(event.server, 0),
-                // CondInstallSnapshot may refuse a snapshot.
+                // The applied index is unknown after a snapshot, because `CondInstallSnapshot` may reject it.
                 Kind::Boot | Kind::Snapshot => _ = reached.remove(&event.server),
                 Kind::Applied => _ = reached.insert(event.server, event.number),
                 _ => {}
@@ -135,7 +138,7 @@ impl Evidence<'_> {
         steps
     }
 
-    /// Returns the place of the request for which `Start` was called: the newest one that its server has open.
+    /// Returns the event index of the request that caused a call of `Start`: the server's newest unanswered request.
     fn request_of(&self, place: usize, started: &Event) -> Option<usize> {
         let is_open = |request: &Event| {
             !self.events(Kind::Reply).any(|it| it.0 < place && it.1.number == request.number)
@@ -144,7 +147,7 @@ impl Evidence<'_> {
         before.find(|(_, it)| it.server == started.server && is_open(it)).map(|it| it.0)
     }
 
-    /// Returns what `Start` has returned for the requests of a call, each with the place of its request.
+    /// Returns the `Started` events that a call's requests caused, each with the event index of its request.
     fn starts(&self, call: &Call) -> Vec<(usize, &Event)> {
         let is_own = |place: &usize| {
             (call.invoked..call.end()).contains(place)
@@ -157,7 +160,7 @@ impl Evidence<'_> {
             .collect()
     }
 
-    /// Returns the indexes at which a call is applied, each with the place at which that first happens.
+    /// Maps each log index at which a call is applied to the event index of its first application there.
     fn applications(&self, call: &Call) -> BTreeMap<i64, usize> {
         let applied = |started: &Event| {
             let (place, _) = self
@@ -165,7 +168,7 @@ impl Evidence<'_> {
                 .find(|(_, it)| it.number == started.number && it.text == started.text)?;
             Some((started.number, place))
         };
-        // A server may pass a request on to the leader.
+        // A server may forward a request to the leader, whose `Start` then has no clerk request of its own.
         let is_passed_on = |(place, started): &(usize, &Event)| {
             (call.invoked..call.end()).contains(place)
                 && self.request_of(*place, started).is_none()
@@ -176,7 +179,7 @@ impl Evidence<'_> {
         starts.filter_map(|it| applied(it.1)).collect()
     }
 
-    /// Returns the place of the request whose reply has ended a call, and the server.
+    /// Returns the event index and the server of the request whose reply completed a call.
     fn last_request(&self, call: &Call) -> Option<(usize, u8)> {
         let is_own = |it: &(usize, &Event)| {
             it.1.clerk == call.clerk && (call.invoked..call.end()).contains(&it.0)
@@ -188,7 +191,7 @@ impl Evidence<'_> {
             .map(|it| (it.0, it.1.server))
     }
 
-    /// Finds a cause of a wrong answer that lies between `Start` and the reply.
+    /// Looks for a known service bug, between `Start` and the reply, that explains the wrong result.
     fn mistake_of_service(&self) -> Option<String> {
         let last = self.run.conflict.last().filter(|_| self.run.has(Kind::Started))?;
         let mut calls =
@@ -202,7 +205,7 @@ impl Evidence<'_> {
             .or_else(|| suspects().find_map(|it| self.without_log(it)))
     }
 
-    /// Finds that a Put has returned `ErrMaybe`, although it was neither applied nor refused.
+    /// Detects a Put that returned `ErrMaybe` although it was neither applied nor rejected.
     fn given_up(&self, call: &Call) -> Option<String> {
         let is_refused = self.events(Kind::Received).any(|(place, it)| {
             it.clerk == call.clerk
@@ -221,7 +224,7 @@ impl Evidence<'_> {
         self.applications(call).values().any(|place| *place < call.end())
     }
 
-    /// Finds that the index of a request has got another command, while the request was waiting.
+    /// Detects that a different command was applied at a request's log index while the request was waiting.
     fn by_index(&self, call: &Call, request: usize) -> Option<String> {
         let (_, started) = self.starts(call).into_iter().find(|it| it.0 == request)?;
         let (server, index) = (started.server, started.number);
@@ -251,8 +254,9 @@ impl Evidence<'_> {
         })
     }
 
-    /// Finds that a Put has taken effect, and has returned the `ErrVersion` of its retry. Only the labs since 2025 have
-    /// versions, and they need no deduplication table. The run does not show whether a service has one all the same.
+    /// Detects a Put that took effect but returned the `ErrVersion` of its retry. Only the labs since 2025 have
+    /// versions, and they need no deduplication table. The run does not show whether the service has such a table
+    /// anyway.
     fn rejected_retry(&self, call: &Call) -> Option<String> {
         let applications = self.applications(call);
         let (first, since) = applications.first_key_value()?;
@@ -287,7 +291,7 @@ impl Evidence<'_> {
         matches!(judge(&calls), Judgement::Linearizable)
     }
 
-    /// Finds that a write is in the log twice, and that the last answer shows it.
+    /// Detects a write that is in the log twice, if the result of the call `last` shows the duplicate.
     fn repeated(&self, call: &Call, last: &Call) -> Option<String> {
         let (value, applications) = (call.written()?, self.applications(call));
         let ((first, since), (second, _)) =
@@ -323,7 +327,7 @@ impl Evidence<'_> {
         })
     }
 
-    /// Finds that a call was answered before any of its requests was applied.
+    /// Detects a call that returned before any of its requests was applied.
     fn without_log(&self, call: &Call) -> Option<String> {
         if call.returned.is_none() || self.is_applied_in_time(call) {
             return None;
@@ -331,7 +335,7 @@ impl Evidence<'_> {
         let is_own = |it: &(usize, &Event)| {
             it.1.clerk == call.clerk && (call.invoked..call.end()).contains(&it.0)
         };
-        // A reply is a refusal too if the clerk has tried again after an equal one.
+        // The last reply also counts as a rejection if the clerk retried after an identical earlier reply.
         let mut replies = self.events(Kind::Received).filter(is_own).map(|it| &it.1.text);
         let is_error = |it: &str| it.contains("ErrWrongLeader") || it.contains("ErrTime");
         if replies.next_back().is_some_and(|last| is_error(last) || replies.contains(&last)) {
@@ -363,7 +367,8 @@ impl Evidence<'_> {
         ))
     }
 
-    /// Returns the servers that get their state from a snapshot between two places, if snapshots matter.
+    /// Returns the servers that restore a snapshot between two event indexes. It is empty unless the failure is known
+    /// to need snapshots.
     fn restorers(&self, from: usize, to: usize) -> impl DoubleEndedIterator<Item = u8> {
         let restores =
             |it: &&Event| it.kind == Kind::Snapshot || (it.kind == Kind::Boot && it.number > 0);
@@ -371,14 +376,15 @@ impl Evidence<'_> {
         between.unwrap_or_default().iter().filter(restores).map(|it| it.server)
     }
 
-    /// Returns the server that answers a call, if it has restored a snapshot since a place. A snapshot on any other
-    /// server cannot have changed the answer.
+    /// Returns the server that answered a call, if it restored a snapshot after the event index `since`. A snapshot on
+    /// any other server cannot have changed the answer.
     fn restorer_of_answer(&self, since: usize, call: &Call) -> Option<u8> {
         let (_, server) = self.last_request(call)?;
         self.restorers(since, call.end()).find(|it| *it == server)
     }
 
-    /// Says what still happens in the second half of the wait for a call, and where goroutines wait at the end.
+    /// Describes a call that never returns: which activity continues in the second half of the wait, and where
+    /// goroutines are blocked at the end.
     fn standstill(&self) -> String {
         const LATE_MICROS: u64 = 10_000_000;
         let end = self.run.events.iter().map(|it| it.micros).max().unwrap_or_default();

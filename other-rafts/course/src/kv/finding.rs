@@ -1,4 +1,4 @@
-//! From a run that breaks a property to a violation: it is shortened, explained, and tried as a Go test.
+//! Turns a failing run into a reported violation: shrinks the run, explains it, and confirms it with a Go test.
 
 use std::time::Duration;
 
@@ -21,18 +21,18 @@ use crate::shared::exit_cause::cause_of_exit;
 use crate::shared::part::{Block, GoTest, Violation};
 use crate::shared::verdict::Verdict;
 
-/// Shortening gets a tenth of the time limit, and at least this.
+/// The minimum time for shrinking, which otherwise gets a tenth of the time limit.
 const TIME_TO_SHRINK: Duration = Duration::from_secs(4);
 const TIME_TO_RECORD: Duration = Duration::from_secs(5);
 
-/// A test that has to go on in real time takes as long as its run.
+/// The time limit for a generated test. A test that falls back to real time takes as long as the simulated run.
 const LONGEST_TEST: Duration = Duration::from_secs(30);
 
-/// How often a test has to fail, unless it takes so long that once has to do.
+/// How many times a test must fail to confirm a run. A slow test is not repeated after [`TIME_TO_REPEAT`].
 const FAILURES: usize = 3;
 const TIME_TO_REPEAT: Duration = Duration::from_secs(2);
 
-/// How often a run is taken to record it. Go chooses at random in a `select`.
+/// The maximum number of replays to record a failure. A replay can differ because Go's `select` is random.
 const ATTEMPTS: u64 = 30;
 
 /// The number of seeds with which a shorter run is tried.
@@ -44,22 +44,22 @@ const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchang
 const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way each time. It may \
     depend on goroutine scheduling, or be too long for a test that falls back to real time.";
 
-/// What has come of a run that has failed once.
+/// The result of examining a run that failed once.
 pub(super) enum Finding {
-    /// `VIOLATED` or `SUSPECTED`.
+    /// A violation to report, with the verdict `VIOLATED` or `SUSPECTED`.
     Shown(Verdict, Violation),
-    /// The reason why it says nothing about the solution.
+    /// The reason why the failure proves nothing about the solution.
     Doubt(String),
 }
 
-/// A solution that has been built.
+/// Examines the failing runs of a built service.
 pub(super) struct Examiner<'e> {
     pub(super) folder: &'e BuildFolder<'e>,
-    /// The line for a shell that starts the harness.
+    /// The shell command that starts the harness.
     pub(super) command: &'e str,
-    /// Only its interrupt counts: explaining comes on top of the time limit.
+    /// Used only for its interrupt: the time for explaining a run is not part of the time limit.
     pub(super) deadline: Deadline<'e>,
-    /// The time for the runs of the service.
+    /// The time limit for searching the service.
     pub(super) time_limit: Duration,
 }
 
@@ -82,7 +82,7 @@ impl Examiner<'_> {
             )));
         };
         let text = match run.failure.clone().unwrap_or((property, text)) {
-            // Only a run that is recorded has the solution's last words.
+            // Only the recorded run captures the solution's final output, which may reveal a harness failure.
             (Property::Harness, text) => return Ok(Finding::Doubt(text)),
             (Property::Linearizable, _) => impossible(&run.conflict),
             (_, text) => text.replace(RENAMED, ""),
@@ -108,8 +108,8 @@ impl Examiner<'_> {
         Ok(Finding::Shown(verdict, Violation { property, explanation, test: Some(go_test), log }))
     }
 
-    /// Leaves out all that the failure does not need. A shorter run has to fail twice, so that it fails reliably.
-    /// Also returns whether the run has been taken without its snapshots, and has not failed.
+    /// Removes everything that the failure does not need. A shorter run is accepted only if it fails twice, to keep the
+    /// failure reproducible. Also returns whether the run was tried without snapshots and then passed.
     fn shrink(
         &self,
         mut best: Script,
@@ -140,7 +140,7 @@ impl Examiner<'_> {
             without.steps.retain(|it| it.action != Action::Snapshot);
             needs_snapshots = !adopt(&mut best, without)? && !deadline.is_over();
         }
-        // A long log mostly matters only for the snapshots that it causes.
+        // A long log usually matters only because it causes snapshots, so try explicit snapshot steps instead.
         while let Some(place) =
             best.steps.iter().position(|it| it.action == Action::Grow && it.n > 1)
         {
@@ -159,7 +159,8 @@ impl Examiner<'_> {
         Ok((best, needs_snapshots))
     }
 
-    /// Takes a run in a new process until it fails again, if possible with the tap. Returns whether that was.
+    /// Replays a run in new processes until it fails again, if possible with `Start` and `applyCh` traced. The returned
+    /// flag says whether they were traced.
     fn record(
         &self,
         script: &Script,
@@ -204,7 +205,7 @@ impl Examiner<'_> {
             else {
                 return suspected(NOT_CONFIRMED);
             };
-            // Only `replay.go` ends a test in an orderly way.
+            // Only `replay.go` reports a regular test failure. Without one, the process has crashed or exited.
             let is_same = match exit_of(cause_of_exit(&errors)) {
                 _ if errors.contains("the run breaks ") => {
                     errors.contains(&format!("breaks {}:", property.name()))
@@ -219,7 +220,8 @@ impl Examiner<'_> {
         Ok((Verdict::Violated, CONFIRMED.to_owned()))
     }
 
-    /// Returns the test for a service with this import path. It has a package of its own, so no name can clash.
+    /// Returns the Go test for the service at the path `import`. The test is in a separate package, so its names cannot
+    /// clash with the solution's.
     fn test_file(&self, script: &Script, failure: &str, command: &str, import: &str) -> String {
         let (package, script) = (&self.folder.sources.package, script.literal());
         let beside = "the server.go of the key/value service";
@@ -231,7 +233,7 @@ impl Examiner<'_> {
     }
 }
 
-/// Says which answer cannot be.
+/// Describes the result that no linearization of the calls explains.
 fn impossible(conflict: &[Call]) -> String {
     let Some((last, others)) = conflict.split_last() else { return String::new() };
     let answer = last.answer().iter().join("");

@@ -1,4 +1,4 @@
-//! What has happened in a run, and whether one server could have given its answers.
+//! The history of a run, and the check that it is linearizable.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use raft_linearizability::{self as checker, Effect, History, Limit, Model, Outco
 use raft_support::text_width::cut;
 use serde::Deserialize;
 
-/// The most letters of a value that are shown.
+/// The maximum number of characters of a value that are shown.
 const LONGEST_VALUE: usize = 30;
 
-/// A line of the harness. Its kind says which of the other fields it has.
+/// One line of the harness's output. Its `kind` determines which other fields are set.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Event {
@@ -23,12 +23,12 @@ pub(super) struct Event {
     pub(super) value: String,
     pub(super) version: u64,
     pub(super) text: String,
-    /// The functions that have called `Start`.
+    /// The call stack of a call of `Start`.
     pub(super) place: String,
 }
 
 impl Event {
-    /// Returns the length of its texts.
+    /// Returns the total length of the event's strings, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.op.len() + self.key.len() + self.value.len() + self.text.len() + self.place.len()
     }
@@ -38,31 +38,31 @@ impl Event {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
     Call,
-    /// The text is the error, or `OK`.
+    /// A call returns. `text` is the error, or `OK`.
     Return,
-    /// A request of a clerk reaches a server. Its reply has the same number.
+    /// A clerk's request reaches a server. The reply has the same `number`.
     Request,
     Reply,
     /// A reply reaches its clerk.
     Received,
     Fault,
-    /// A server starts, with a snapshot of so many bytes.
+    /// A server starts. `number` is the size of its snapshot in bytes.
     Boot,
-    /// A server leads in the term with this number.
+    /// A server is the leader of term `number`.
     Leads,
-    /// `Start` has given a command this index.
+    /// `Start` assigned the log index `number` to a command.
     Started,
-    /// A command with this index is on `applyCh`.
+    /// The command at log index `number` is delivered on `applyCh`.
     Applied,
-    /// A snapshot is on `applyCh`. Its index is 0 if it is not known.
+    /// A snapshot is delivered on `applyCh`. `number` is its index, or 0 if that is unknown.
     Snapshot,
-    /// A step has not had its effect.
+    /// A step of the script did not have its intended effect.
     Missed,
-    /// The solution has the feature that the text names.
+    /// The solution implements the feature named in `text`.
     Can,
-    /// The text says where goroutines wait.
+    /// `text` lists where goroutines are blocked.
     Waiting,
-    /// The property in `op` is broken.
+    /// The property named in `op` is violated.
     Broken,
     #[default]
     End,
@@ -74,7 +74,7 @@ pub(super) enum Operation {
     Get,
     Put(String),
     Append(String),
-    /// The Put of 2025 and later.
+    /// The conditional Put of the labs since 2025, with a value and the expected version.
     PutIf(String, u64),
 }
 
@@ -82,7 +82,7 @@ pub(super) enum Operation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) error: String,
-    /// What a Get has returned.
+    /// The value and version that a Get returned.
     pub(super) read: Option<Register>,
     has_versions: bool,
 }
@@ -91,11 +91,11 @@ pub(super) struct Answer {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Register {
     pub(super) value: String,
-    /// It stays 0 in a service without versions.
+    /// The version, which stays 0 in a service without versions.
     pub(super) version: u64,
 }
 
-/// A call of a clerk. Its times are places among the events.
+/// A call of a clerk. Its times are indexes into the run's events.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) clerk: u8,
@@ -118,7 +118,7 @@ impl Call {
         self.answer().is_some_and(|it| it.error == error)
     }
 
-    /// Returns the value that it writes. No other call to its key has the same.
+    /// Returns the value that the call writes. No other call writes the same value to that key.
     pub(super) fn written(&self) -> Option<&str> {
         match &self.operation {
             Operation::Get => None,
@@ -133,7 +133,7 @@ pub(super) fn can(events: &[Event], feature: &str) -> bool {
     events.iter().any(|it| it.kind == Kind::Can && it.text == feature)
 }
 
-/// Returns the calls of a run, in the order of their beginnings.
+/// Returns the calls of a run, in order of invocation.
 pub(super) fn calls(events: &[Event]) -> Vec<Call> {
     let (mut calls, has_versions) = (Vec::<Call>::new(), can(events, "versions"));
     for (place, event) in events.iter().enumerate() {
@@ -157,10 +157,10 @@ pub(super) fn calls(events: &[Event]) -> Vec<Call> {
     calls
 }
 
-/// What the checker of linearizability says.
+/// The result of the linearizability checker.
 pub(super) enum Judgement {
     Linearizable,
-    /// Calls whose answers cannot all be right, in the order of their returns.
+    /// Calls whose results cannot all be correct, ordered by return time.
     Conflict(Vec<Call>),
     GaveUp,
 }
@@ -192,9 +192,9 @@ pub(super) fn judge(calls: &[Call]) -> Judgement {
     }
 }
 
-/// The lab's specification of a key, of all years. As in the course's `models1/kv.go`, `ErrMaybe` hides only whether
-/// the version has matched. That model refuses a Put to a missing key with `ErrVersion`, and the handout with
-/// `ErrNoKey`, so both are right.
+/// The sequential specification of one key, for all years of the lab. As in the course's `models1/kv.go`, `ErrMaybe`
+/// only leaves open whether the version matched. For a Put to a missing key, that model expects `ErrVersion` and the
+/// handout `ErrNoKey`, so both are accepted.
 struct Lab;
 
 impl Model for Lab {
@@ -248,7 +248,7 @@ impl Model for Lab {
 }
 
 fn quoted(value: &str) -> String {
-    // The harness fills the log with dots.
+    // The harness pads values with dots to fill the log.
     format!("{:?}", cut(value.trim_end_matches('.'), LONGEST_VALUE))
 }
 

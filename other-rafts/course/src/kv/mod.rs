@@ -1,13 +1,13 @@
 //! The key/value lab: `kvraft` of 2020 to 2024, and `kvraft1` with `rsm` of 2025 and later.
 //!
-//! The harness in `go/kv` runs the solution's servers, its Raft and its clerks in one virtual time. A run is a script
-//! of calls and faults. The calls have to be linearizable, and to end once the network heals.
+//! The harness in `go/kv` runs the solution's servers, its Raft and its clerks (clients) on one virtual clock. A run is
+//! a script of calls and faults. The calls must be linearizable, and must complete once the network heals.
 //!
 //! | job | files |
 //! | --- | --- |
 //! | find and copy the service | `service` |
-//! | describe and choose runs | `script`, `plans`, `search` |
-//! | take and judge one | `runner`, `history` |
+//! | describe and generate runs | `script`, `plans`, `search` |
+//! | execute a run and check it | `runner`, `history` |
 //! | explain a violation | `finding`, `diagnosis`, `time_line` |
 
 mod diagnosis;
@@ -38,7 +38,8 @@ use crate::shared::verdict::Verdict;
 
 const NAME: &str = "key/value";
 
-/// Checks the key/value service beside a Raft for some time. Returns none if there is no such package.
+/// Checks the key/value service next to a Raft package, for at most `time`. Returns `None` if there is no service and
+/// none was asked for.
 pub(crate) fn check(
     go: &Go,
     solution: &Solution,
@@ -49,7 +50,7 @@ pub(crate) fn check(
     let outcome = match service::beside(solution).map(|it| check_service(go, &it, options, time)) {
         Some(Ok(outcome)) => outcome,
         Some(Err(error)) if is_asked_for => return Err(error),
-        // The report of the Raft lab does not depend on the service.
+        // A service that cannot be built or run must not prevent the report on the Raft lab.
         Some(Err(error)) => Outcome::cannot_check(&error.to_string()),
         None if is_asked_for => Outcome::cannot_check(
             "The service's package must be kvraft or kvraft1, next to labrpc.",
@@ -60,12 +61,12 @@ pub(crate) fn check(
     Ok(Some(Part { name: NAME.to_owned(), verdict, lines, violation }))
 }
 
-/// Returns the folder of the service beside a Raft.
+/// Returns the folder of the service next to a Raft package.
 pub(crate) fn package(solution: &Solution) -> Option<PathBuf> {
     service::beside(solution).map(|it| it.package)
 }
 
-/// Returns the part of a service whose Raft is broken.
+/// Returns the report entry for a service that was not checked because its Raft failed.
 pub(crate) fn stopped(solution: &Solution) -> Option<Part> {
     let name = service::beside(solution)?.name();
     let lines =

@@ -1,7 +1,8 @@
-//! The runs that are taken: all of a bounded family, and random ones.
+//! Generates the runs of the key/value lab: every run of a bounded family, and random runs.
 //!
-//! A run of the family has one call in trouble. It is given by the call's operation, its [`Fate`], and a sequence of
-//! [`Incident`]s that happen while it is in trouble. At the end each server in turn is elected and read.
+//! Each run of the family disrupts one call. The run is defined by the call's operation, its [`Fate`], and a sequence
+//! of [`Incident`]s that happen during the disruption. At the end, each server in turn becomes leader and serves a
+//! read.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -13,24 +14,25 @@ use super::script::Op::{self, Append, Get, GetMissing, Put, PutMissing, StalePut
 use super::script::Role::{All, Apart, Follower, Leader};
 use super::script::{MAX_RAFT_STATE, NO_SNAPSHOTS, Script, Step};
 
-/// The clerk whose call is in trouble, one that gets through meanwhile, and one that shares the trouble of the first.
+/// The three clerks: `TROUBLED` makes the disrupted call, `OTHER` makes calls that succeed meanwhile, and `SECOND` is
+/// disrupted together with `TROUBLED`.
 const TROUBLED: u8 = 0;
 const OTHER: u8 = 1;
 const SECOND: u8 = 2;
 
-/// More milliseconds than most servers and clerks wait for anything.
+/// A pause, in milliseconds, that exceeds the timeouts of most servers and clerks.
 const LONG: u32 = 2500;
 
-/// Enough milliseconds for a few heartbeats.
+/// A pause, in milliseconds, that is long enough for a few heartbeats.
 const SHORT: u32 = 400;
 
 /// The number of calls after which a log without snapshots is far longer than the course's tester allows.
 pub(super) const MANY_CALLS: u32 = 400;
 
-/// What a solution has.
+/// The optional features that a solution implements.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Features {
-    /// The interface of 2025 and later.
+    /// Whether the service has the versioned Put of the labs since 2025.
     pub(super) versions: bool,
     pub(super) restarts: bool,
     pub(super) snapshots: bool,
@@ -40,23 +42,24 @@ pub(super) struct Features {
 #[derive(Clone, Copy, PartialEq)]
 enum Fate {
     ReplyLost,
-    /// It is in the log twice before it is committed.
+    /// The request is retried at once, so it is in the log twice before it is committed.
     RetriedAtOnce,
-    /// It reaches a leader that is cut off, and has missed a write.
+    /// The request reaches a partitioned leader that has missed a write.
     AtOldLeader,
-    /// It reaches that leader just before the entries that replace its own.
+    /// The request reaches a partitioned leader just before a new leader's entries overwrite that leader's log.
     Overwritten,
-    /// Its reply is lost, and a follower learns of it only later, perhaps by a snapshot.
+    /// The reply is lost, and a follower learns of the command only later, perhaps from a snapshot.
     FollowerMissesIt,
-    /// The followers get its entry, and the next leader commits that.
+    /// The followers receive the request's entry, and the next leader commits it.
     CommittedByNextLeader,
-    /// The same, but its server refuses it first. A clerk that waits for that loses no message.
+    /// Like `CommittedByNextLeader`, but the deposed leader first rejects the request. A clerk that waits for that
+    /// rejection loses no message.
     RefusedAndCommitted,
-    /// Its entry stays with a leader that is cut off.
+    /// The request's entry exists only on a partitioned leader.
     Stranded,
-    /// Its entry is removed, and the same server later gives the index to another call.
+    /// The request's entry is removed, and the same server later assigns its index to another call.
     IndexUsedAgain,
-    /// It reaches a new leader that has applied nothing yet.
+    /// The request reaches a new leader that has applied nothing yet.
     AtNewLeader,
     ReplyLate,
     Answered,
@@ -78,7 +81,7 @@ impl Features {
         if self.versions { [Put, Get, StalePut] } else { [Append, Get, Put] }
     }
 
-    /// Returns the write that shows most: an Append leaves the earlier values in sight.
+    /// Returns the most revealing kind of write. That is Append where it exists, because earlier values stay visible.
     fn write(self, clerk: u8) -> Step {
         Call.by(clerk, self.ops()[0])
     }
@@ -128,11 +131,11 @@ impl Features {
         }
     }
 
-    /// Returns the steps of a call in trouble, with incidents in their middle.
+    /// Returns the steps that disrupt a call, with the incidents in the middle.
     fn trouble(self, fate: Fate, op: Op, incidents: &[Incident]) -> Vec<Step> {
         let (write, cut) = (self.write(OTHER), Cut.at(Leader));
         let (lose, send) = (LoseReply.by(TROUBLED, op).at(Leader), Send.by(TROUBLED, op).at(Apart));
-        // There are two, because a new leader may begin with an entry of its own.
+        // Two requests are delayed, because a new leader's no-op entry may take the first one's index.
         let [first, second] = [TROUBLED, SECOND].map(|it| DelayRequest.by(it, op).at(Apart));
         let (before, after) = match fate {
             Fate::ReplyLost => (vec![lose], vec![]),
@@ -169,7 +172,8 @@ impl Features {
         before.into_iter().chain(incidents).chain(after).collect()
     }
 
-    /// Returns a run with these steps in its middle. Before them, the clerks learn who leads.
+    /// Returns a complete run around the steps in `middle`. It begins with calls from which the clerks learn the
+    /// leader, and ends with a read at each server.
     fn around(self, middle: &[Step], servers: usize) -> Vec<Step> {
         let read = Call.by(OTHER, Get);
         let mut steps = vec![self.write(TROUBLED), Call.by(SECOND, Get)];
@@ -184,13 +188,14 @@ impl Features {
         [self.ops().len(), self.fates().len(), self.incidents().len()]
     }
 
-    /// Returns the number of runs of the family with so many incidents.
+    /// Returns the number of runs in the family with the given number of incidents.
     pub(super) fn family_size(self, incidents: u32) -> usize {
         let [ops, fates, kinds] = self.choices();
         ops * fates * kinds.pow(incidents)
     }
 
-    /// Returns one of the runs with so many incidents. The digits of its number are its choices.
+    /// Returns the run `number` of the family with the given number of incidents. `number` is read as a mixed-radix
+    /// number whose digits select the fate, the operation and each incident.
     pub(super) fn of_family(self, incidents: u32, number: usize) -> Script {
         let mut rest = number;
         let mut digit = |base: usize| {
@@ -216,7 +221,7 @@ impl Features {
         Script::new(1, self.around(&[Cut.at(Follower), Grow.of(MANY_CALLS)], 3))
     }
 
-    /// Returns a random run: several calls in trouble, calls side by side, and a network that loses anything.
+    /// Returns a random run, which may have several disrupted calls, concurrent calls, and a lossy network.
     pub(super) fn random_run(self, seed: usize) -> Script {
         let (hasher, mut drawn) = (BuildHasherDefault::<DefaultHasher>::default(), 0);
         let mut below = |bound: usize| {
@@ -264,12 +269,12 @@ impl Features {
     }
 }
 
-/// Returns the run that shows whether a service is written.
+/// Returns the run that shows whether the service is implemented.
 pub(super) fn first_run() -> Script {
     Script::new(1, vec![Call.by(TROUBLED, Put), Call.by(OTHER, Get)])
 }
 
-/// Returns the run that shows whether a service takes snapshots. It needs none to be read back.
+/// Returns the run that shows whether the service takes snapshots. No server has to restore a snapshot in it.
 pub(super) fn long_run() -> Script {
     Script::new(1, vec![Grow.of(MANY_CALLS)])
 }

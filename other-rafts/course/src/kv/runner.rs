@@ -1,4 +1,5 @@
-//! The process that takes runs; see `go/kv/main.go`. It is started again whenever a solution ends it.
+//! The client of the Go process that executes runs; see `go/kv/main.go`. The process is restarted whenever the solution
+//! makes it exit.
 
 use serde_json::json;
 
@@ -11,20 +12,20 @@ use crate::shared::error::Error;
 
 const LIMITS: Limits = Limits { jobs: 60, bytes_of_a_line: 1 << 20, waiting: 64 };
 
-/// The most events that are kept of a run.
+/// The maximum number of events in a run.
 const MAX_EVENTS: usize = 100_000;
 
-/// The most that the texts of a run's events may have, in MiB.
+/// The maximum total size of the strings in a run's events, in MiB.
 const MAX_TEXT: usize = 32;
 
-/// What a run can break.
+/// A property that a run can violate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
     Linearizable,
     CallsEnd,
     LogIsTrimmed,
     NoPanic,
-    /// No property, and no verdict: the harness or its virtual time has failed.
+    /// Not a property of the solution, and so no verdict: the harness or its virtual time has failed.
     Harness,
 }
 
@@ -44,9 +45,9 @@ impl Property {
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 pub(super) enum Detail {
     Calls,
-    /// Also the requests of the clerks, and the solution's own output.
+    /// In addition to the calls: the clerks' requests, and the solution's own output.
     Requests,
-    /// Also what passes between the service and Raft.
+    /// In addition to `Requests`: the calls of `Start` and the messages on `applyCh`.
     Commands,
 }
 
@@ -54,14 +55,14 @@ pub(super) enum Detail {
 pub(super) struct Run {
     pub(super) events: Vec<Event>,
     pub(super) calls: Vec<Call>,
-    /// What is broken, with a text unless the conflict says it.
+    /// The violated property and a description. The description is empty if `conflict` explains the failure.
     pub(super) failure: Option<(Property, String)>,
-    /// Calls whose answers cannot all be right, in the order of their returns.
+    /// Calls whose results cannot all be correct, ordered by return time.
     pub(super) conflict: Vec<Call>,
 }
 
 impl Run {
-    /// Judges a run. `exit` is why its process has ended, if it has.
+    /// Checks a run's events against the properties. `exit` is the failure that terminated the process, if any.
     pub(super) fn of(events: Vec<Event>, exit: Option<(Property, String)>) -> Run {
         let broken = events.iter().find(|it| it.kind == Kind::Broken).map(|event| {
             let known = [Property::CallsEnd, Property::LogIsTrimmed]
@@ -94,7 +95,7 @@ impl Run {
     }
 }
 
-/// A solution that has been built.
+/// Executes runs on a built service.
 pub(super) struct Runner<'c> {
     command: &'c str,
     detail: Detail,
@@ -106,7 +107,7 @@ impl<'c> Runner<'c> {
         Runner { command, detail, process: None }
     }
 
-    /// Takes a run. Returns none at the deadline.
+    /// Executes a run. Returns `None` if the deadline passes.
     pub(super) fn take(
         &mut self,
         script: &Script,
@@ -148,7 +149,7 @@ impl<'c> Runner<'c> {
     }
 }
 
-/// Returns what a process that has ended by itself breaks.
+/// Maps the cause of a process's exit to the violated property and its description.
 pub(super) fn exit_of(cause: Failure) -> (Property, String) {
     (if cause.damage == Damage::Panic { Property::NoPanic } else { Property::Harness }, cause.text)
 }

@@ -1,6 +1,6 @@
-//! A run as a list of steps; `go/kv/steps.go` takes them.
+//! A run as a list of steps, which `go/kv/steps.go` executes.
 //!
-//! Its network loses and delays messages as labrpc does, but it can delay the request of a clerk for longer.
+//! The simulated network loses and delays messages as labrpc does, but it can delay a clerk's request for longer.
 
 use std::fmt::Write as _;
 
@@ -14,14 +14,14 @@ pub(super) const MAX_RAFT_STATE: i32 = 1000;
 /// The value of `maxraftstate` that asks for no snapshots.
 pub(super) const NO_SNAPSHOTS: i32 = -1;
 
-/// A key that no run creates. So a late copy of a request cannot find its version there.
+/// A key that no run creates, so a delayed duplicate of a request can never match its version.
 pub(super) const MISSING_KEY: &str = "missing";
 
 /// A run. After its last step the network heals, and all calls have to end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Script {
     pub(super) servers: usize,
-    /// It decides the timeouts, the ids of the clerks, and how long messages take.
+    /// The seed determines the timeouts, the clerks' ids, and the message delays.
     pub(super) seed: u64,
     pub(super) maxraftstate: i32,
     pub(super) steps: Vec<Step>,
@@ -42,20 +42,20 @@ pub(super) struct Step {
 pub(super) enum Action {
     /// A clerk makes a call, and the run waits for its answer.
     Call,
-    /// A clerk makes a call, and the run goes on at once.
+    /// A clerk starts a call, and the run continues without waiting.
     Begin,
-    /// A call goes to one server, and stays with it.
+    /// A clerk starts a call that can reach only one server.
     Send,
     /// Like `Send`, but the first request fails while its handler runs.
     Break,
-    /// A call goes to one server. Its reply is lost, and the clerk reaches nobody until it is released.
+    /// A call goes to one server. The reply is lost, and the clerk can reach no server until `Release`.
     LoseReply,
     DelayReply,
     DelayRequest,
     /// The clerks reach all servers again.
     Release,
     Cut,
-    /// A server's requests arrive, but nothing reaches it.
+    /// A server's requests are delivered, but the server receives nothing.
     Deafen,
     Lossy,
     /// The servers reach each other again.
@@ -66,22 +66,22 @@ pub(super) enum Action {
     Crash,
     /// Calls to another key fill the log until the servers take snapshots.
     Snapshot,
-    /// So many calls to another key, after which the log has to be short.
+    /// `n` calls to another key, after which the log must have been trimmed.
     Grow,
-    /// So many milliseconds pass.
+    /// `n` milliseconds pass.
     Pause,
     /// `Heal` and `Release`, after which all calls have to end.
     Finish,
 }
 
-/// A server, whoever wins the elections.
+/// Selects a server by its role, so that a script does not depend on who wins the elections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Role {
     Leader,
     /// The next connected server after the leader.
     Follower,
-    /// The last one that was cut off or made deaf.
+    /// The server that was most recently the target of `Cut` or `Deafen`.
     Apart,
     All,
 }
@@ -95,7 +95,7 @@ pub(super) enum Op {
     StalePut,
     /// A Get of [`MISSING_KEY`].
     GetMissing,
-    /// A Put with version 1 to that key.
+    /// A Put with version 1 to [`MISSING_KEY`].
     PutMissing,
 }
 
@@ -145,7 +145,7 @@ impl Script {
         Script { servers: 3, seed, maxraftstate, steps }
     }
 
-    /// Returns the script as an expression of Go, in the body of a function.
+    /// Returns the script as a Go expression, indented for a function body.
     pub(super) fn literal(&self) -> String {
         let Script { servers, seed, maxraftstate, steps } = self;
         let steps: String = steps.iter().map(|it| it.literal()).collect();

@@ -1,4 +1,4 @@
-//! Takes the runs of a check, from small to large, and keeps count of them.
+//! Executes the runs of a check, from small to large, and counts them.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::shared::verdict::Verdict;
 
 const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
 
-/// The most runs that fail without giving a confirmed violation.
+/// The search stops after this many failing runs that could not be confirmed as violations.
 const MAX_SETBACKS: usize = 3;
 
 const LIMITS: &str =
@@ -28,7 +28,7 @@ const LIMITS: &str =
 
 #[derive(Clone, Copy, PartialEq)]
 enum Task {
-    /// All runs with one call in trouble, and so many incidents.
+    /// All runs with one disrupted call and this number of incidents.
     Family(u32),
     MissingKey,
     LongRun,
@@ -37,7 +37,7 @@ enum Task {
     Random(usize, usize),
 }
 
-/// What a check does, each with the most that it takes of the time that is left, in percent.
+/// The tasks of a check in order, each with its maximum share of the remaining time, in percent.
 const TASKS: [(Task, u32); 10] = [
     (Task::Family(0), 100),
     (Task::MissingKey, 100),
@@ -51,15 +51,15 @@ const TASKS: [(Task, u32); 10] = [
     (Task::Random(4000, 20_000), 100),
 ];
 
-/// The tasks that have to end for `HOLDS` are the first ones.
+/// `HOLDS` requires that this many tasks, from the start of [`TASKS`], are complete.
 const NEEDED: usize = 5;
 
-/// How far a task has come.
+/// The progress of a task.
 #[derive(Clone, Copy, Default)]
 struct Tally {
     begun: usize,
     ended: usize,
-    /// The runs in which a step has not had its effect.
+    /// The number of runs in which a step did not have its intended effect.
     missed: usize,
     has_snapshots: bool,
 }
@@ -97,7 +97,7 @@ struct Search<'s> {
 
 type Failed = (Script, (Property, String));
 
-/// Checks a service until the first violation that its test confirms.
+/// Checks a service until a generated Go test confirms a violation.
 pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<Outcome, Error> {
     let deadline = examiner.deadline.renewed(examiner.time_limit);
     let first = Runner::new(examiner.command, Detail::Commands)
@@ -124,13 +124,13 @@ pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<O
     };
     if let Some(failure) = first.failure {
         search.examine((first_run(), failure))?;
-        search.setbacks = MAX_SETBACKS; // all other runs begin like this one
+        search.setbacks = MAX_SETBACKS; // every other run starts with such calls, and would fail too
     }
     let mut per_run = Duration::ZERO;
     for (number, (task, percent)) in TASKS.into_iter().enumerate() {
         let share = deadline.renewed(deadline.left() / 100 * percent);
         let (size, before) = (u32::try_from(search.size(task)).unwrap_or(u32::MAX), share.left());
-        // A part of a large family is worth less than random runs.
+        // Skip an optional family that will not finish in time: random runs are more useful than a part of it.
         if number >= NEEDED && matches!(task, Task::Family(_)) && per_run * size > before {
             continue;
         }
@@ -147,11 +147,11 @@ pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<O
     Ok(search.outcome(deadline.is_interrupted()))
 }
 
-/// Returns the outcome of a service that is not written, or may not be, if a run without faults shows that.
+/// Returns an outcome if the fault-free run `first` shows that the service is not implemented, or may not be.
 fn unwritten(first: &Run, is_start_tapped: bool) -> Option<Outcome> {
     let (property, text) = first.failure.as_ref()?;
     let not_yet = |line| Some(Outcome::of(Verdict::NotYet, line));
-    // The Start that the course hands out claims to lead, and returns the index -1.
+    // The skeleton's `Start` claims to be the leader, but returns the index -1.
     let is_accepted = first.events.iter().any(|it| it.kind == Kind::Started && it.number > 0);
     match property {
         Property::NoPanic => {
@@ -184,7 +184,7 @@ impl Search<'_> {
         self.setbacks >= MAX_SETBACKS || matches!(self.found, Some((Verdict::Violated, _)))
     }
 
-    /// Goes on with a task until it ends, or a run fails.
+    /// Continues a task until it is complete, a run fails, or the deadline passes.
     fn work(&mut self, number: usize, deadline: Deadline<'_>) -> Result<Option<Failed>, Error> {
         let (task, features, command) = (TASKS[number].0, self.features, self.examiner.command);
         (self.options.progress)(&format!("key/value: {}", title(task)));
@@ -240,7 +240,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Returns whether all runs of a task have ended, and most of them were what they are meant to be.
+    /// Returns whether all runs of a task have ended. For a family, the steps must also have had their intended effect
+    /// in at least half of the runs.
     fn is_complete(&self, number: usize) -> bool {
         let Tally { ended, missed, .. } = self.tallies[number];
         let task = TASKS[number].0;
@@ -272,7 +273,7 @@ impl Search<'_> {
         }
     }
 
-    /// Returns a line for each kind of runs that was taken.
+    /// Returns a line of the report for each kind of run that was executed.
     fn bounds(&self) -> Vec<String> {
         let (mut lines, mut random) = (Vec::new(), 0);
         let [ops, fates, kinds] = self.features.choices();

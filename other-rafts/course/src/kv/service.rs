@@ -1,4 +1,4 @@
-//! The package of a key/value service: where it is, and how its copy differs from it.
+//! Finds the package of a key/value service, and instruments its copy.
 
 use itertools::Itertools as _;
 
@@ -7,7 +7,8 @@ use crate::build::go_imports::GoHeader;
 use crate::build::solution::{MAKE, Solution, go_files};
 use crate::build::sources::Files;
 
-/// The files of the harness that a generated test contains: its own, and those of the Raft lab's.
+/// The harness files that are copied into every generated test: the key/value harness's own, and those that it shares
+/// with the Raft lab.
 pub(super) const IN_TESTS: [&[(&str, &str)]; 2] = [
     embedded!("../../go/kv/"; "replay.go" "steps.go" "world.go" "clerk.go" "server.go" "network.go"),
     embedded!("../../go/"; "clock.go" "labrpc.go" "fields.go"),
@@ -18,10 +19,10 @@ pub(super) const REST_OF_HARNESS: [&[(&str, &str)]; 2] = [
     embedded!("../../go/"; "jobs.go" "message.go" "stacks.go"),
 ];
 
-/// What the tap puts before the names of Raft's own `Make` and `Start`.
+/// The prefix with which [`tapped`] renames Raft's own `Make` and `Start`.
 pub(super) const RENAMED: &str = "raftcheckOwn";
 
-/// Returns the service beside a Raft.
+/// Returns the service package next to a Raft package.
 pub(super) fn beside(raft: &Solution) -> Option<Solution> {
     let mut names = ["kvraft", "kvraft1"];
     if raft.name().ends_with('1') {
@@ -35,7 +36,8 @@ pub(super) fn beside(raft: &Solution) -> Option<Solution> {
     Some(Solution { package, ..raft.clone() })
 }
 
-/// Replaces what the copy has of the tester of 2025 and later, which would need porcupine.
+/// Replaces the course's tester (2025 and later) in the copy with stubs, because the tester depends on the library
+/// porcupine.
 pub(super) fn without_tester(files: &mut Files, service: &str) {
     if !files.contains_key("tester1/persister.go") {
         return;
@@ -58,7 +60,8 @@ pub(super) fn without_tester(files: &mut Files, service: &str) {
     }
 }
 
-/// Returns the files with a tap on Raft's `Make` and `Start`; see `go/kv/tap.go`. Every line keeps its number.
+/// Returns the files with a *tap*: wrappers that trace Raft's `Make` and `Start`; see `go/kv/tap.go`. Line numbers are
+/// preserved.
 pub(super) fn tapped(files: &Files) -> Files {
     let mut tapped = files.clone();
     let makers = files.iter().filter(|(_, text)| text.contains(MAKE) && text.contains("ClientEnd"));
@@ -86,7 +89,8 @@ pub(super) fn tapped(files: &Files) -> Files {
     tapped
 }
 
-/// Returns the files with a call in each loop that has no counter and no range; see `go/kv/spin.go`.
+/// Returns the files with a call that detects busy loops, inserted into each loop that has neither a counter nor a
+/// range; see `go/kv/spin.go`.
 pub(super) fn with_turns(files: &Files) -> Files {
     let (mut changed, mut loops) = (Files::new(), 0);
     for (path, text) in files {
@@ -101,7 +105,7 @@ pub(super) fn with_turns(files: &Files) -> Files {
             format!("{code} raftcheckTurn({loops});{}", &line[code.len()..])
         });
         changed.insert(path.clone(), lines.collect());
-        // A file that is left out of the build may have another package.
+        // A file that is excluded from the build may declare a different package.
         if loops > before && !text.contains("build ignore") {
             let import = format!(
                 "package {}\nimport raftcheckSpin \"harness/kv\"",
@@ -120,12 +124,12 @@ fn folder_of(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |it| it.0)
 }
 
-/// Returns whether the tap sees what `Start` returns.
+/// Returns whether `Start` has a signature that the tap can wrap.
 pub(super) fn has_tapped_start(files: &Files) -> bool {
     files.values().any(|text| text.lines().any(is_start))
 }
 
-/// Returns whether a line begins the course's `Start`, with or without names for the results.
+/// Returns whether a line declares `Start` with the course's signature, with or without named results.
 fn is_start(line: &str) -> bool {
     let Some((_, rest)) = line.split_once(" *Raft) Start(").filter(|_| line.starts_with("func ("))
     else {
@@ -139,8 +143,8 @@ fn is_start(line: &str) -> bool {
         && matches!(types[..], [first, "int", "bool"] if !first.contains("int") || first == "int")
 }
 
-/// Returns whether a service is as the course hands it out: it calls neither a server nor Raft. That takes no build
-/// to see.
+/// Returns whether a service is still the course's skeleton, which sends no RPC and never calls `Start`. This check
+/// needs no build.
 pub(super) fn is_skeleton(files: &Files, package: &str) -> bool {
     let is_own = |path: &str| {
         path.strip_prefix(package).is_some_and(|it| it.starts_with('/') && it != "/config.go")

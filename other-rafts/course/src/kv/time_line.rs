@@ -1,4 +1,4 @@
-//! A run as a drawing with a bar for each call, and as a log.
+//! Formats a run as a timeline with a bar for each call, and as a log.
 
 use itertools::Itertools as _;
 use raft_cli::text::printable_line;
@@ -7,26 +7,26 @@ use raft_support::text_width::cut;
 use super::history::{Call, Event, Kind};
 use super::runner::{Property, Run};
 
-/// The widths of the two parts of a row.
+/// The widths of a row's label and of its bar area.
 const LABEL: usize = 58;
 const BARS: usize = 38;
 
-/// The most rows that are drawn. They are the last ones.
+/// The maximum number of rows in a timeline. Earlier rows are omitted.
 const MAX_ROWS: usize = 20;
 
-/// The key of the calls that do more than fill the log.
+/// The key whose calls are drawn by default. Calls that only fill the log use another key.
 const KEY: &str = "k";
 
-/// A call or a fault. Its times are places among the events.
+/// A call or a fault. Its times are indexes into the run's events.
 struct Row {
     mark: char,
     label: String,
     from: usize,
-    /// The same place for a fault, and none for a call that has not returned.
+    /// The end time. It equals `from` for a fault, and is `None` for a call that has not returned.
     to: Option<usize>,
 }
 
-/// Draws a run, up to the answer that cannot be. Time goes from left to right, and is not to scale.
+/// Draws a run up to the non-linearizable result, if it has one. Time goes from left to right, and is not to scale.
 pub(super) fn draw(run: &Run) -> String {
     let (end, key) =
         run.conflict.last().map_or((usize::MAX, KEY), |it| (it.end(), it.key.as_str()));

@@ -1,4 +1,4 @@
-//! The result of a check, for people and for programs.
+//! The result of a check, as text and as JSON.
 //!
 //! | file | content |
 //! | --- | --- |
@@ -42,7 +42,7 @@ pub struct SolutionReport {
     pub package: String,
     /// All stages, in the order of the lab.
     pub stages: [StageReport; 4],
-    /// The run that breaks a property.
+    /// The run that violates a property of the Raft lab.
     pub finding: Option<Counterexample>,
     /// The key/value lab, or the projects of TinyKV.
     pub(crate) parts: Vec<Part>,
@@ -60,15 +60,15 @@ pub struct StageReport {
     pub verdict: Verdict,
     searches: Vec<Searched>,
     pub(crate) random_runs: u64,
-    /// What was seen, and could not be shown by a run.
+    /// A suspected problem that no run confirmed. It prevents the verdict `HOLDS`.
     doubt: Option<String>,
-    /// The failure of the harness that has ended its check.
+    /// The harness failure that ended the check of this stage.
     cannot_check: Option<String>,
-    /// What shows that it is not written, or not wholly.
+    /// The evidence that the stage is not implemented, or only partly.
     missing: Option<String>,
 }
 
-/// How far a search came.
+/// The result of one exhaustive search.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Searched {
     #[serde(flatten)]
@@ -76,7 +76,7 @@ pub(crate) struct Searched {
     complete: bool,
     states: u64,
     seconds: f64,
-    /// The reason why more time would not help.
+    /// The reason why the search could not succeed even with more time.
     obstacle: Option<String>,
 }
 
@@ -95,7 +95,7 @@ impl Searched {
 }
 
 impl SolutionReport {
-    /// `is_whole` says that the profile is from a run that has tried everything.
+    /// Creates the report before any search. `is_whole` says that the probe ran to its end, so `profile` is complete.
     pub(crate) fn new(
         package: &Path,
         profile: &Profile,
@@ -108,7 +108,8 @@ impl SolutionReport {
                 (_, false) => Verdict::NotYet,
                 _ => Verdict::Incomplete,
             };
-            // What is saved can be checked before there are commands, but the stage is about them.
+            // Persistence can be checked without commands, but the stage is complete only if commands are persisted
+            // too.
             let is_missing = !profile.has(stage)
                 || (stage == Stage::Crashes && !profile.has(Stage::Replication));
             StageReport {
@@ -172,13 +173,13 @@ impl SolutionReport {
         it.verdict == Verdict::Incomplete && it.cannot_check.is_none()
     }
 
-    /// Returns whether a stage is checked, and no search that it needs has come to its end.
+    /// Returns whether a stage is being checked, and still lacks the complete search that `HOLDS` requires.
     pub(crate) fn is_open(&self, stage: Stage) -> bool {
         self.is_checked(stage) && !self.stages[stage as usize].is_searched()
     }
 
-    /// Returns whether a search can add something: it is larger than all that have ended, and
-    /// smaller than all that have not.
+    /// Returns whether a search is worth running: no complete search covers it, and it has fewer terms than every
+    /// search that did not finish.
     pub(crate) fn wants(&self, plan: Plan) -> bool {
         let adds = |it: &Searched| {
             if it.complete { !it.plan.covers(plan) } else { it.plan.terms > plan.terms }
@@ -186,7 +187,8 @@ impl SolutionReport {
         self.stages[plan.stage() as usize].searches.iter().all(adds)
     }
 
-    /// Enters a search. One with crashes that has ended has taken all runs without a crash too.
+    /// Records a search. A complete search with crashes includes all runs without a crash, so it can also count for the
+    /// replication stage.
     pub(crate) fn add(&mut self, searched: Searched) {
         let Searched { plan, complete, .. } = searched;
         if complete && plan.crashes && plan.commands > 0 && self.is_open(Stage::Replication) {
@@ -195,12 +197,13 @@ impl SolutionReport {
         self.stage(plan.stage()).searches.push(searched);
     }
 
-    /// Keeps a stage from holding.
+    /// Records a doubt, which prevents the verdict `HOLDS` for the stage.
     pub(crate) fn doubt(&mut self, stage: Stage, text: &str) {
         self.stage(stage).doubt.get_or_insert_with(|| text.to_owned());
     }
 
-    /// Ends the check of a stage, and of the later ones, which need all of it, without a verdict about the solution.
+    /// Marks a stage as impossible to check, together with the later stages, which depend on it. This says nothing
+    /// about the solution's correctness.
     pub(crate) fn give_up(&mut self, first: Stage, cause: &str) {
         for it in
             self.stages[first as usize..].iter_mut().filter(|it| it.verdict != Verdict::Skipped)
@@ -230,7 +233,7 @@ impl SolutionReport {
             let holds = it.is_searched() && is_sure && !interrupted;
             it.verdict = match (it.verdict, violated) {
                 (_, Some(stage)) if stage == it.stage => worst,
-                // A solution that fails early cannot show whether the rest is written.
+                // After a failure in an earlier stage, it is unknown whether this stage is implemented.
                 (Verdict::Incomplete | Verdict::NotYet, Some(stage)) if stage < it.stage => {
                     Verdict::Stopped
                 }
@@ -256,7 +259,7 @@ impl SolutionReport {
         self.parts.iter().filter_map(|part| part.violation.as_ref())
     }
 
-    /// Returns the run that breaks a property, as a Go test.
+    /// Returns the failing run as a Go test.
     pub fn test(&self) -> Option<GoTest> {
         let own = self.finding.as_ref().map(|it| GoTest {
             text: it.test.clone(),
@@ -266,13 +269,13 @@ impl SolutionReport {
         own.or_else(|| self.violations().find_map(|it| it.test.clone()))
     }
 
-    /// Returns the run that breaks a property, as a log in the lecture's format.
+    /// Returns the failing run as a log, in the format of the course's lecture on debugging.
     pub fn log(&self) -> Option<&str> {
         let own = self.finding.as_ref().map(|it| it.log.as_str());
         own.or_else(|| self.violations().find_map(|it| it.log.as_deref()))
     }
 
-    /// Returns the name of the property that is broken.
+    /// Returns the name of the violated property.
     pub fn broken(&self) -> Option<String> {
         let race =
             self.races.as_ref().and_then(|it| it.found.as_ref()).map(|_| "no-data-race".to_owned());
@@ -294,7 +297,7 @@ impl SolutionReport {
         }
     }
 
-    /// Returns the report for people.
+    /// Formats the report as text, wrapped to `width` columns.
     pub fn show(&self, width: usize) -> String {
         let mut out = format!("{} ({:.1} s)\n\n", printable_line(&self.package), self.seconds);
         if self.stages.iter().any(|it| it.verdict != Verdict::Skipped) {
@@ -344,7 +347,8 @@ fn verdict_of(finding: &Counterexample) -> Verdict {
 }
 
 impl StageReport {
-    /// Returns whether a search has come to its end. One without a command shows nothing about a log.
+    /// Returns whether an exhaustive search has finished. A search without commands says nothing about logs, so it
+    /// counts only for elections and for a partly implemented stage.
     fn is_searched(&self) -> bool {
         let needs_no_command = self.stage == Stage::Elections || self.missing.is_some();
         self.searches.iter().any(|it| it.complete && (it.plan.commands > 0 || needs_no_command))

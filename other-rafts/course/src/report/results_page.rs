@@ -14,7 +14,7 @@ use crate::shared::verdict::Verdict;
 
 const TITLE: &str = "Lab solutions";
 
-/// The width of a report on the page, in letters.
+/// The width of a report on the page, in characters.
 const WIDTH: usize = 130;
 
 const STYLE: &str = "pre { overflow-x: auto; }
@@ -24,12 +24,12 @@ const STYLE: &str = "pre { overflow-x: auto; }
 /// The result of one solution among many.
 #[derive(Debug, Serialize)]
 pub struct Outcome {
-    /// The name of its folder.
+    /// The name of the solution's folder.
     pub name: String,
-    /// Its report, if it could be checked.
+    /// The report, if the solution could be checked.
     #[serde(flatten)]
     pub report: Option<SolutionReport>,
-    /// The reason why it could not.
+    /// The reason why the solution could not be checked.
     error: Option<String>,
 }
 
@@ -62,7 +62,7 @@ impl Outcome {
         order.into_iter().find(has).map_or("-", Verdict::word)
     }
 
-    /// Returns the property that is broken, or in a few words why there is no report.
+    /// Returns the name of the violated property, or a short reason why there is no report.
     pub fn remark(&self) -> String {
         match (&self.report, self.error.as_deref().unwrap_or_default()) {
             (Some(report), _) => {
@@ -77,13 +77,13 @@ impl Outcome {
         }
     }
 
-    /// Returns its part in the exit code. A solution that cannot be checked leaves the whole incomplete.
+    /// Returns this solution's contribution to the exit code. A solution that cannot be checked counts as incomplete.
     pub fn exit(&self) -> Exit {
         self.report.as_ref().map_or(Exit::Incomplete, SolutionReport::exit)
     }
 }
 
-/// Returns a page with a table of all solutions, and the report of each. It needs no other file.
+/// Returns a self-contained HTML page with a table of all solutions, followed by the report of each.
 pub fn page(outcomes: &[Outcome]) -> String {
     let header = Stage::ALL.map(|stage| format!("<th>{stage}</th>")).concat();
     let mut rows =

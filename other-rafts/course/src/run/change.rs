@@ -1,31 +1,32 @@
-//! A place in a solution, and how a report sends its reader there.
+//! Source locations in a solution, and the sentences with which a report points to them.
 //!
-//! "Look at" is for a place that the run singles out. A place that only takes part is named apart, as one that may be
-//! right.
+//! "Look at" is used for a location that the run identifies as wrong. A location that is merely involved is listed
+//! separately, as possibly correct.
 
 use itertools::Itertools as _;
 use serde::Deserialize;
 
-/// A statement that has changed a field or sent on a channel, or a function without its statement.
+/// A source location: a statement that changed a field or sent on a channel, or only a function if the statement is
+/// unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
 #[cfg_attr(test, derive(serde::Serialize))]
 #[serde(default)]
 pub(crate) struct Change {
     pub(crate) statement: String,
-    /// The frames of its stack, the innermost first: `lead (raft.go:7), from campaign.func1 (raft.go:30)`.
+    /// The call stack, innermost frame first: `lead (raft.go:7), from campaign.func1 (raft.go:30)`.
     pub(crate) place: String,
-    /// The place that has called the persister next, in the same step.
+    /// The location of the next call to the persister in the same step, if there was one.
     pub(crate) saved_in: Option<String>,
-    /// The words for a part of the place, such as `what follows the call in `.
+    /// A prefix that narrows down the location, such as `the code after the RPC in `.
     #[serde(skip)]
     pub(crate) part: &'static str,
-    /// Whether the run leaves open that it is right.
+    /// Whether the code at this location may be correct, as far as the run shows.
     #[serde(skip)]
     pub(crate) is_unsure: bool,
 }
 
 impl Change {
-    /// Returns the functions of the place, the innermost first. A closure counts as its function.
+    /// Returns the function names in the call stack, innermost first. A closure counts as its enclosing function.
     pub(crate) fn functions(&self) -> Vec<&str> {
         let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
         names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
@@ -35,7 +36,7 @@ impl Change {
         self.functions()[0]
     }
 
-    /// Returns a place without its statement; nothing if the place is not known.
+    /// Returns a location without a statement, or an empty list if `place` is empty (unknown).
     pub(crate) fn at(place: &str) -> Vec<Change> {
         Change::part_of("", place)
     }
@@ -46,18 +47,19 @@ impl Change {
     }
 }
 
-/// Returns places as ones that take part in a run, and may be right.
+/// Marks locations as involved in the failure, but possibly correct.
 pub(crate) fn unsure(places: impl IntoIterator<Item = Change>) -> Vec<Change> {
     places.into_iter().map(|it| Change { is_unsure: true, ..it }).collect()
 }
 
-/// Returns places of which at least one is wrong. They are unsure, unless all are in one function or in its callees.
+/// Takes locations of which at least one is wrong, and marks them as possibly correct, unless all lie in one function
+/// or in its callees.
 pub(crate) fn one_of(places: Vec<Change>) -> Vec<Change> {
     let has_all = |of: &Change| places.iter().all(|it| it.functions().contains(&of.function()));
     if places.iter().any(has_all) { places } else { unsure(places) }
 }
 
-/// Returns a sentence for each place, the sure ones first.
+/// Returns a sentence for each location. Locations that are known to be wrong come first.
 pub(crate) fn sentences(places: &[Change]) -> Vec<String> {
     let has_statement = |of: &Change| {
         places.iter().any(|it| {

@@ -1,4 +1,5 @@
-//! The process that runs clusters of a solution; see `main.go`. It is started again whenever a solution ends it.
+//! The client of the Go process that runs clusters of a solution; see `main.go`. The process is restarted whenever the
+//! solution makes it exit.
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +26,7 @@ pub(crate) const TIME_TO_RECORD: Duration = Duration::from_secs(20);
 pub(crate) enum Detail {
     Verdict,
     Steps,
-    /// The steps, each with its server afterwards.
+    /// The steps, each with the resulting state of its server.
     Records,
 }
 
@@ -38,7 +39,7 @@ enum Line {
     End(Option<Failure>),
 }
 
-/// A solution that has been built.
+/// A built solution, and the process that currently runs it.
 pub(crate) struct Harness {
     pub(crate) command: String,
     pub(crate) profile: Profile,
@@ -50,7 +51,7 @@ impl Harness {
         Harness { command: command.to_owned(), profile: profile.clone(), process: None }
     }
 
-    /// Finds out what is written of a solution. Returns also the failure that has kept it from trying all.
+    /// Finds out which features a solution implements. Also returns the failure, if any, that ended the probe early.
     pub(crate) fn probe(
         command: &str,
         unasked: bool,
@@ -60,7 +61,8 @@ impl Harness {
             |it: &Option<Failure>| it.as_ref().is_some_and(|it| it.damage == Damage::HarnessFailed);
         let first = Harness::probe_once(command, unasked, deadline)?;
         if is_ours(&first.1) {
-            // See `locks/once.go`. This changes what a solution does, so it is only for those that need it.
+            // Retry with the workaround in `locks/once.go`. It changes a solution's behaviour, so it is used only if
+            // the harness fails without it.
             let command = format!("export RAFTCHECK_ONCE_OUTSIDE=1; {command}");
             let second = Harness::probe_once(&command, unasked, deadline);
             return Ok(second.ok().filter(|it| !is_ours(&it.1)).unwrap_or(first));
@@ -86,12 +88,12 @@ impl Harness {
         }
     }
 
-    /// Returns a harness whose solution has nothing from earlier runs in the variables of its package.
+    /// Returns a harness with a new process, so that no package-level variable keeps state from earlier runs.
     pub(crate) fn fresh(&self) -> Harness {
         Harness::new(&self.command, &self.profile)
     }
 
-    /// Takes the steps of a script, and then random ones if a walk is asked for. Returns none at the deadline.
+    /// Replays a script, and continues with random steps if `walk` is given. Returns `None` if the deadline passes.
     pub(crate) fn play(
         &mut self,
         script: &Script,
@@ -107,7 +109,8 @@ impl Harness {
         self.ask(job, deadline)
     }
 
-    /// Lets a cluster run freely. A race ends the process. Returns none at the deadline.
+    /// Runs a cluster without controlling its schedule, for the race detector. A data race terminates the process.
+    /// Returns `None` if the deadline passes.
     pub(crate) fn race(&mut self, deadline: Deadline<'_>) -> Result<Option<RunRecord>, Error> {
         self.ask(json!({"do": "race"}), deadline)
     }

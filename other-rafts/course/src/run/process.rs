@@ -1,4 +1,4 @@
-//! A process of a harness in Go. It gets jobs, and answers in lines of JSON.
+//! A process of a Go harness. It reads jobs, and answers with lines of JSON.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::Stdio;
@@ -19,24 +19,24 @@ const NO_ANSWER: &str =
 
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {
-    /// The servers of old runs stay in memory, so a process is replaced after so many jobs.
+    /// A process is replaced after this many jobs, because the servers of old runs stay in memory.
     pub(crate) jobs: usize,
     pub(crate) bytes_of_a_line: u64,
-    /// The most lines that wait to be read.
+    /// The maximum number of output lines that are buffered.
     pub(crate) waiting: usize,
 }
 
 pub(crate) struct Process<Line> {
-    /// None once it has ended.
+    /// The child process, or `None` once it has exited.
     running: Option<Running>,
-    /// The first one is none. It comes when the solution's `init` is over.
+    /// The parsed output lines. The first is `None`, and signals that the solution's `init` has finished.
     lines: Receiver<Option<Line>>,
     has_started: bool,
     jobs: usize,
 }
 
 impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
-    /// Gives a job to the process of the last one, or to a new process.
+    /// Sends a job to the process `last` if it can be reused, and otherwise to a new process.
     pub(crate) fn with_job(
         last: Option<Self>,
         command: &str,
@@ -47,13 +47,13 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
         let mut process = usable.map_or_else(|| Self::start(command, limits), Ok)?;
         process.jobs += 1;
         if let Some(input) = process.running.as_mut().and_then(|it| it.group.child.stdin.as_mut()) {
-            // The end of its output shows that a process has ended.
+            // Ignore a write error: if the process has exited, `line` reports that when the output ends.
             let _ = input.write_all(format!("{job}\n").as_bytes());
         }
         Ok(process)
     }
 
-    /// Returns the next line, or the reason why the process has ended; none at the deadline.
+    /// Returns the next line, or the reason why the process exited. Returns `None` if the deadline passes.
     pub(crate) fn line(&mut self, deadline: Deadline<'_>) -> Option<Result<Line, Failure>> {
         while !deadline.is_over() {
             match self.lines.recv_timeout(POLL_INTERVAL) {
@@ -89,7 +89,7 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
     }
 }
 
-/// Runs some work on several threads, each of which has its own process. Returns the first error.
+/// Runs `work` on several threads in parallel, each of which starts its own process. Returns the first error.
 pub(crate) fn side_by_side(
     threads: usize,
     work: impl Fn() -> Result<(), Error> + Sync,

@@ -12,13 +12,14 @@ use crate::shared::damage::{Damage, Failure};
 
 pub(crate) type Recorded<'r> = (&'r ScriptStep, &'r StepRecord);
 
-/// A run that real servers have taken.
+/// The recording of a run on the solution's servers.
 #[derive(Debug, Default)]
 #[cfg_attr(test, derive(Deserialize, serde::Serialize), serde(default))]
 pub(crate) struct RunRecord {
     /// The servers before the first step.
     pub(crate) start: Vec<StepRecord>,
-    /// The steps that have begun. Those of a healing follow it.
+    /// The steps that began, each with its record if it completed. A healing step is followed by the steps of the
+    /// recovery.
     pub(crate) steps: Vec<(ScriptStep, Option<StepRecord>)>,
     pub(crate) failure: Option<Failure>,
 }
@@ -33,12 +34,12 @@ impl RunRecord {
         self.steps.iter().filter_map(|(step, record)| Some((step, record.as_ref()?)))
     }
 
-    /// Returns the steps that repeat the run: a healing is one step.
+    /// Returns the steps that are needed to replay the run. The healing step stands for the whole recovery after it.
     pub(crate) fn folded(&self) -> impl Iterator<Item = ScriptStep> {
         self.steps.iter().map(|(step, _)| step.clone()).take_while_inclusive(|it| !it.what.heals())
     }
 
-    /// Leaves out the calls that fail without consequence in a healing.
+    /// Removes the failed RPCs during recovery after which the caller sent nothing.
     pub(crate) fn hide_idle_failures(&mut self) {
         let healing = self.steps.split_off(self.folded().count());
         let is_idle = |(step, record): &(ScriptStep, Option<StepRecord>)| {
@@ -51,10 +52,10 @@ impl RunRecord {
         self.recorded().any(|it| !it.1.sent.is_empty())
     }
 
-    /// Returns whether a server is affected by a lost, delayed or reordered message: its call fails, or it gets a later
-    /// message or a timeout first. A message to a server that takes no further step affects nobody.
+    /// Returns whether a lost, delayed or reordered message affects a server: its RPC fails, or a later message or a
+    /// timeout reaches it first. A pending message to a server that takes no further step does not count.
     pub(crate) fn has_network_fault(&self) -> bool {
-        // For each server, the steps that have sent the messages which are on their way to it.
+        // For each server, the steps that sent the messages that are in flight to it.
         let mut inboxes = BTreeMap::<usize, VecDeque<&ScriptStep>>::new();
         for (step, record) in &self.steps {
             let inbox = inboxes.entry(step.server).or_default();
@@ -77,13 +78,13 @@ impl RunRecord {
         false
     }
 
-    /// Returns the steps with those of a healing in its place.
+    /// Returns the steps, with the healing step replaced by the individual steps of the recovery.
     pub(crate) fn unfolded(&self) -> impl Iterator<Item = ScriptStep> {
         self.steps.iter().map(|(step, _)| step.clone()).filter(|it| !it.what.heals())
     }
 }
 
-/// What a statement can change, by the paper's name.
+/// A part of a server's state that a statement can change, named as in the paper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[cfg_attr(test, derive(serde::Serialize))]
 #[serde(rename_all = "snake_case")]
@@ -100,36 +101,37 @@ pub(crate) enum Field {
     ApplyCh,
 }
 
-/// A step, and its server afterwards. What the names in the solution do not tell is none.
+/// The record of a step: its messages, and the resulting state of its server. A value is `None` if the harness did not
+/// recognize it among the solution's field names.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(serde::Serialize))]
 #[serde(default)]
 pub(crate) struct StepRecord {
-    /// The solution's own names, with their values.
+    /// The fields under the solution's own names, with their values.
     pub(crate) fields: Vec<(String, String)>,
     pub(crate) term: i64,
     pub(crate) leads: bool,
     pub(crate) role: Option<Role>,
     pub(crate) voted_for: Option<i64>,
     pub(crate) commit: Option<i64>,
-    /// The end of the snapshot. Its term is 0 if that is not known.
+    /// The last entry that the snapshot covers. The term is 0 if it is unknown.
     pub(crate) snapshot: Position,
     /// The entries after the snapshot.
     pub(crate) log: Option<Vec<Entry>>,
     pub(crate) match_index: Vec<u64>,
     pub(crate) last_applied: Option<i64>,
-    /// The statements that have changed each field, in their order.
+    /// The statements that changed each field, in execution order.
     pub(crate) changes: BTreeMap<Field, Vec<Change>>,
-    /// The place that has taken the last lock for which a goroutine had to wait.
+    /// Where the most recently contended lock was acquired.
     pub(crate) contended: String,
-    /// What the service has.
+    /// The commands that the service has applied.
     pub(crate) commands: Vec<String>,
     /// The command that `Start` has accepted, and its index.
     pub(crate) started: Option<(i64, i64)>,
     pub(crate) request: Option<Message>,
     pub(crate) reply: Option<Message>,
     pub(crate) sent: Vec<Message>,
-    /// The function that takes the step, with its line.
+    /// The function that executed the step, with its line number.
     pub(crate) place: String,
 }
 
@@ -142,16 +144,16 @@ impl StepRecord {
         self.changes.get(&field).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the statement that has last written the first of some fields which the step has changed; or else the
-    /// function that takes the step.
+    /// Returns the locations to blame: the last statement that wrote the first changed field among `fields`. If none of
+    /// them changed, returns the function that executed the step.
     pub(crate) fn places(&self, step: &ScriptStep, fields: &[Field]) -> Vec<Change> {
         let Some((field, all)) = fields.iter().find_map(|it| self.changes.get_key_value(it)) else {
             return self.taker(step);
         };
-        // A log is cut by one statement, and filled by another.
+        // For the log, include the first write too: one statement truncates it, and another appends to it.
         let first = all.first().filter(|_| *field == Field::Log);
         let mut places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
-        // The goroutine that takes a reply may leave the change to another one. Either may have decided it.
+        // The goroutine that receives a reply may delegate the change to another goroutine. The bug may be in either.
         if step.what == StepKind::Reply {
             let takers = self.taker(step).into_iter().filter(|taker| {
                 let writers = || places.iter().flat_map(Change::functions);
@@ -188,16 +190,16 @@ impl StepRecord {
 pub(crate) struct Message {
     pub(crate) to: usize,
     pub(crate) method: String,
-    /// Its fields, with the solution's names.
+    /// The message's fields as text, with the solution's own names.
     pub(crate) text: String,
-    /// The function that has made the call, with its line.
+    /// The function that sent the RPC, with its line number.
     pub(crate) place: String,
     pub(crate) term: Option<i64>,
     /// lastLogIndex, prevLogIndex or lastIncludedIndex.
     pub(crate) index: Option<i64>,
     pub(crate) log_term: Option<i64>,
     pub(crate) commit: Option<i64>,
-    /// 1 for success, and for a granted vote.
+    /// The reply's success or vote-granted flag: 1 for true, 0 for false.
     pub(crate) success: Option<i64>,
     pub(crate) entries: Option<Vec<Entry>>,
 }
@@ -212,7 +214,8 @@ impl Message {
         words.contains("prevote") && !words.contains("prevote:false")
     }
 
-    /// The sender of a wrong message may only pass on what another function has left behind.
+    /// Returns the location that sent this message, marked as possibly correct: it may only pass on wrong state that
+    /// another function wrote.
     pub(crate) fn sender(&self) -> Vec<Change> {
         unsure(Change::part_of("the code before the RPC in ", &self.place))
     }

@@ -1,4 +1,4 @@
-//! A run under labrpc's rules, as `cluster.go` takes it. Servers count from 0, as in the lab.
+//! A run under labrpc's rules, in the form that `cluster.go` executes. Servers are numbered from 0, as in the lab.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ pub(crate) enum StepKind {
     Resume,
     /// The network heals, and a leader has to be elected.
     Elect,
-    /// The same, but the server of the step stays cut off.
+    /// Like `Elect`, but the step's server stays partitioned.
     ElectWithout,
     /// The network heals, and a new command has to be applied.
     Agree,
@@ -37,10 +37,10 @@ impl StepKind {
     }
 }
 
-/// A step. The last four fields name its call, if it has one.
+/// A step of a script. The last four fields identify its RPC, if it has one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ScriptStep {
-    /// The numbers of a script rise, but may have gaps.
+    /// The step's number. Numbers increase within a script, but may have gaps.
     pub(crate) n: usize,
     pub(crate) server: usize,
     #[serde(rename = "do")]
@@ -56,7 +56,7 @@ impl ScriptStep {
         ScriptStep { n, server, what, peer: 0, method: String::new(), sent_at: 0, nth: 0 }
     }
 
-    /// Returns whether an earlier step has sent the message that arrives in this one.
+    /// Returns whether `earlier` sent the message that this step delivers.
     pub(crate) fn receives_from(&self, earlier: &ScriptStep) -> bool {
         match self.what {
             StepKind::Request => earlier.n == self.sent_at,
@@ -69,11 +69,11 @@ impl ScriptStep {
     }
 }
 
-/// A run from the first starts on.
+/// A whole run, beginning with the initial start of the servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Script {
     pub(crate) servers: usize,
-    /// It decides the solution's random timeouts, and random steps.
+    /// The seed determines the solution's random timeouts, and the harness's random steps.
     pub(crate) seed: u64,
     pub(crate) steps: Vec<ScriptStep>,
 }
@@ -87,7 +87,7 @@ impl Script {
         Script { steps: steps.into_iter().collect(), ..*self }
     }
 
-    /// Returns the same run with the numbers 1, 2, 3.
+    /// Returns the same run with its steps numbered consecutively from 1.
     pub(crate) fn renumbered(&self) -> Script {
         let number = |old| self.steps.partition_point(|step| step.n <= old);
         let renumber = |it: &ScriptStep| ScriptStep {
@@ -98,7 +98,7 @@ impl Script {
         self.with(self.steps.iter().map(renumber))
     }
 
-    /// Returns the first stage that has all these steps.
+    /// Returns the earliest stage of the lab that includes every kind of step in the script.
     pub(crate) fn stage(&self) -> Stage {
         let stage = |step: &ScriptStep| match step.what {
             StepKind::Snapshot | StepKind::SnapshotNext => Stage::Snapshots,
@@ -109,8 +109,8 @@ impl Script {
         self.steps.iter().map(stage).max().unwrap_or(Stage::Elections)
     }
 
-    /// Returns the first request that is under way for a whole period of a timer, or while its receiver restarts.
-    /// labrpc holds replies back for seconds, but requests for 27 ms at most.
+    /// Returns the first request that is in flight for a whole timer period, or while its receiver restarts. labrpc
+    /// cannot produce that: it delays replies for seconds, but requests for at most 27 ms.
     pub(crate) fn late_request(&self) -> Option<&ScriptStep> {
         self.steps.iter().filter(|it| it.what == StepKind::Request).find(|request| {
             let meanwhile =

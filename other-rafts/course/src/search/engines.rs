@@ -1,4 +1,4 @@
-//! The hunt and the search of a driver until a deadline, for the Raft lab and for TinyKV.
+//! Runs the fuzzer or an exhaustive search on a driver until a deadline. The Raft lab and TinyKV both use this.
 
 use itertools::Itertools as _;
 use raft_driver::{
@@ -10,18 +10,18 @@ use raft_support::watchdog::watched;
 
 use crate::shared::deadline::{Deadline, POLL_INTERVAL};
 
-/// The most fields that a sentence names.
+/// The maximum number of fields that a message lists.
 const MAX_FIELDS: usize = 4;
 
-/// What a hunt has come to.
+/// The result of fuzzing.
 #[derive(Default)]
 pub(crate) struct Hunted {
     pub(crate) runs: u64,
-    /// The reason why it has ended early.
+    /// The reason why fuzzing stopped early.
     pub(crate) failure: Option<String>,
 }
 
-/// Takes long runs until the deadline, or until a finding is enough.
+/// Fuzzes with long random runs until the deadline, or until `is_enough` accepts a finding.
 pub(crate) fn hunt(
     driver: &dyn Driver,
     options: &raft_hunt::Options,
@@ -30,9 +30,9 @@ pub(crate) fn hunt(
 ) -> Hunted {
     let (control, mut options) = (Control::default(), options.clone());
     (options.time, options.method) = (deadline.left(), Method::LongRuns);
-    // Many safe solutions let a commit index or a match index fall.
+    // Many safe solutions let a commit index or a match index decrease.
     options.known.extend(["monotonic", "next-above-match"].map(str::to_owned));
-    // The tests of the labs repeat a command until all have it.
+    // The labs' tests retry a command until all servers have it, so recovery may depend on new commands.
     options.quiet_recovery = false;
     let stop_if = |is_due: bool| _ = is_due.then(|| control.stop(StopReason::Interrupted));
     let listener = |finding: &Finding| stop_if(is_enough(finding));
@@ -46,7 +46,7 @@ pub(crate) fn hunt(
     }
 }
 
-/// Explores until the end, a violation, or the deadline.
+/// Searches exhaustively until the state space is covered, a violation is found, or the deadline passes.
 pub(crate) fn search(
     driver: &dyn Driver,
     bounds: &Bounds,
@@ -61,7 +61,7 @@ pub(crate) fn search(
     report.expect("the bounds are valid, and there are no checkpoints")
 }
 
-/// Returns why more time would not help a search.
+/// Returns the reason why a search could not succeed even with more time, if there is one.
 pub(crate) fn obstacle(report: &Report) -> Option<String> {
     Some(match &report.obstacle {
         Some(Obstacle::Grows(growth)) => {
@@ -94,7 +94,7 @@ fn in_words(error: &DriverError) -> String {
     }
 }
 
-/// Names fields of the solution before those that the harness adds to a view.
+/// Lists field names, with the solution's own fields before the fields that the harness adds.
 fn fields<'f>(all: impl Iterator<Item = &'f str>) -> String {
     let own_first = all.sorted_by_key(|it| !it.starts_with("rf."));
     own_first.map(|it| it.trim_start_matches("rf.")).take(MAX_FIELDS).join(", ")

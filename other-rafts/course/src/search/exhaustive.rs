@@ -1,4 +1,5 @@
-//! The exhaustive searches. Several small ones with different limits find more in a minute than a large one.
+//! The exhaustive searches. Several small searches with different bounds find more bugs in a minute than one large
+//! search.
 
 use std::fmt;
 use std::time::Duration;
@@ -18,10 +19,11 @@ use crate::search::engines;
 use crate::shared::deadline::Deadline;
 use crate::shared::stage::{Profile, Stage};
 
-/// The time that a stopped search has to replay what it has found.
+/// The extra time after the deadline in which a search may replay its counterexample.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The bytes that Raft has stored, among the fields of a view. They may have a counter or a map.
+/// The name of the view's field that holds the persisted bytes. They may contain a counter, or a map that is encoded in
+/// random order.
 const DISK: &str = "disk";
 
 /// The bounds of a search.
@@ -33,16 +35,16 @@ pub(crate) struct Plan {
     pub(crate) commands: u8,
     pub(crate) crashes: bool,
     pub(crate) snapshots: bool,
-    /// Whether all calls stay open; see `search.go`.
+    /// Whether every RPC can still get a reply, and not only the latest of its kind to each peer; see `search.go`.
     pub(crate) late_replies: bool,
-    /// No search lets calls fail by choice: random runs and the hunt do.
+    /// Always false: only random runs and the fuzzer make RPCs fail deliberately.
     failing_calls: bool,
-    /// The most heartbeats from a start to a crash; see `search.go`.
+    /// The maximum number of heartbeats between a server's start and its next crash; see `search.go`.
     pub(crate) heartbeats: Option<u64>,
 }
 
 impl Plan {
-    /// Returns the search of a stage with three servers, in which a reply arrives only for the newest call.
+    /// Returns a stage's search with three servers and without late replies.
     pub(crate) const fn of(stage: Stage, terms: u64, commands: u8) -> Plan {
         let (crashes, snapshots) =
             (matches!(stage, Stage::Crashes), matches!(stage, Stage::Snapshots));
@@ -62,7 +64,7 @@ impl Plan {
         Plan { late_replies: true, ..self }
     }
 
-    /// Returns whether it has at least the terms, commands and late replies of another.
+    /// Returns whether this search allows at least the terms, commands and late replies of `other`.
     pub(crate) fn covers(self, other: Plan) -> bool {
         self.terms >= other.terms
             && self.commands >= other.commands
@@ -78,7 +80,7 @@ impl Plan {
         }
     }
 
-    /// Returns the search without commands if they are not written, but crashes can be checked.
+    /// Adapts a search with crashes to a solution that does not accept commands yet, by searching elections only.
     pub(crate) fn fitted(self, profile: &Profile) -> Plan {
         if self.crashes && !profile.features.commands {
             Plan::of(Stage::Crashes, 2, 0)
@@ -103,16 +105,16 @@ impl fmt::Display for Plan {
     }
 }
 
-/// What searches have learned to leave out.
+/// The fields and properties that earlier searches have shown must be ignored.
 #[derive(Default)]
 pub(crate) struct LeftOut {
-    /// Fields that count without end, or are random.
+    /// Fields that grow without bound, or are random.
     pub(crate) fields: Vec<String>,
-    /// Properties that were broken without damage.
+    /// Properties that were violated without an observable failure.
     pub(crate) properties: PropertySet,
 }
 
-/// Explores until the end, a violation, or the deadline.
+/// Searches exhaustively until the state space is covered, a violation is found, or the deadline passes.
 pub(crate) fn explore(
     harness: &Harness,
     plan: Plan,
@@ -122,7 +124,7 @@ pub(crate) fn explore(
 ) -> Report {
     let mut profile = harness.profile.clone();
     profile.shows_log &= !plan.snapshots;
-    // Only a crash shows what is stored.
+    // The persisted state matters only after a crash, so a search without crashes ignores it.
     let ignored = left_out.fields.iter().map(String::as_str).chain((!plan.crashes).then_some(DISK));
     let ignored: Vec<_> = ignored.collect();
     let config = json!({"profile": profile, "late_replies": plan.late_replies, "ignored": ignored,
@@ -138,28 +140,28 @@ pub(crate) fn explore(
         recovery: Recovery::None,
         ..Bounds::default()
     };
-    // Many correct solutions let commitIndex go back, or note their leader in votedFor.
+    // Many correct solutions let `commitIndex` decrease, or store their leader in `votedFor`.
     let mut except: PropertySet = [Property::Monotonic, Property::VoteOnce].into_iter().collect();
     except.extend(left_out.properties);
     if !plan.crashes {
-        except.insert(Property::CommittedOnMajority); // it looks at the disks
+        except.insert(Property::CommittedOnMajority); // it reads the persisted state
     }
     let driver = driver(harness, &config, deadline);
     let report = engines::search(&driver, &bounds, except, threads, deadline);
     Report { obstacle: report.obstacle.filter(|_| !deadline.is_over()), ..report }
 }
 
-/// Returns the field of `Raft` that counts without end, or that differs after the same inputs.
+/// Returns the field of the `Raft` struct that blocks a search because it grows without bound or is nondeterministic.
 pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
     match obstacle {
         Obstacle::Grows(growth) if growth.field == DISK => Some(DISK),
         Obstacle::Grows(growth) => growth.field.strip_prefix("rf."),
         Obstacle::Driver(error) if error.differing_fields == [DISK] => Some(DISK),
-        // A field that is random from the first start on, such as a name for a log.
+        // A field that is already random when the server first starts, such as the name of a debug log.
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
             error.differing_fields.iter().find_map(|it| it.strip_prefix("rf."))
         }
-        // A timer under a name that `inspect.go` does not know.
+        // A timer field whose name `inspect.go` does not recognize.
         Obstacle::Forgotten(it) => {
             let [only] = &it.differences[..] else { return None };
             let is_timer = |field: &&str| {
@@ -191,8 +193,8 @@ pub(crate) fn driver<'i>(
     Until(Pipe::new(&line), deadline.renewed(deadline.left().saturating_add(GRACE)))
 }
 
-/// A driver or a connection that fails after a deadline. A stopped search finishes the state that it is at, and that
-/// takes long if a solution wakes up every microsecond.
+/// Wraps a driver or a connection so that it fails after a deadline. Otherwise a stopped search would finish expanding
+/// its current state, which takes long if the solution wakes up every microsecond.
 struct Until<'i, T>(T, Deadline<'i>);
 
 impl Driver for Until<'_, Pipe> {

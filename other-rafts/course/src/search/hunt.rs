@@ -1,4 +1,5 @@
-//! The hunt of `raft-hunt`, under labrpc's rules. It sees a broken obligation long before the damage, and pursues it.
+//! Fuzzes a solution with `raft-hunt`, under labrpc's rules. The fuzzer detects a violated obligation long before an
+//! observable failure, and then searches for that failure.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,7 +12,7 @@ use crate::search::exhaustive::driver;
 use crate::shared::deadline::Deadline;
 use crate::shared::stage::Features;
 
-/// Hunts until `does_damage` accepts a finding.
+/// Fuzzes until `does_damage` accepts a finding, or until the deadline.
 pub(crate) fn hunt(
     harness: &Harness,
     features: Features,
@@ -25,7 +26,8 @@ pub(crate) fn hunt(
     let (mut options, is_found) = (Options::default(), AtomicBool::new(false));
     (options.threads, options.servers) = (threads, vec![3, 5]);
     (options.crashes, options.repeats) = (features.crashes, false);
-    // A hunt knows no time, so only random runs can tell that a cluster is stuck.
+    // The fuzzer does not model the solution's timing, so only the harness's random runs can show that a cluster is
+    // stuck.
     options.known = vec![Property::CanRecover.name().to_owned()];
     let hunted =
         engines::hunt(&driver(harness, &config, deadline), &options, deadline, &|finding| {

@@ -1,4 +1,5 @@
-//! Random runs. They prove nothing, but reach what is too deep for a search: many terms, long logs, five servers.
+//! Random runs. They prove nothing, but reach states that are too deep for an exhaustive search: many terms, long logs,
+//! five servers.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,19 +14,19 @@ use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 use crate::shared::stage::Features;
 
-/// The time for one run. It is longer than the harness needs to notice a busy loop.
+/// The time limit for one run. It is longer than the harness needs to detect a busy loop.
 const LONGEST_RUN: Duration = Duration::from_secs(5);
 
 /// The result of random runs.
 pub(crate) struct Walked {
     pub(crate) runs: u64,
     pub(crate) found: Option<(Script, Failure)>,
-    /// The text of a violation that was seen once, and not again.
+    /// The description of a violation that occurred once but did not reproduce.
     pub(crate) not_repeated: Option<String>,
 }
 
-/// Takes random runs until one does damage, or the harness fails in it. `beginning` gives the first steps of each by
-/// its number.
+/// Executes random runs until one fails, the harness fails, or the deadline passes. `beginning` maps a run's number to
+/// the script that the run starts with.
 pub(crate) fn walk(
     like: &Harness,
     beginning: impl Fn(u64) -> Script + Sync,

@@ -1,13 +1,14 @@
-//! Turns a run over any network into a script under labrpc's rules.
+//! Converts a run of the fuzzer or of a search, whose network may duplicate messages, into a script under labrpc's
+//! rules.
 
 use raft_driver::{Input, Run, RunStep};
 
 use crate::run::script::{Script, ScriptStep, StepKind};
 
-/// Returns the script that comes closest to a run. labrpc repeats nothing, so a leader sends another heartbeat
-/// for each request that arrives again. Whether the script still does damage has to be tried.
+/// Returns the script that best approximates a run. labrpc never duplicates a message, so each duplicated request is
+/// replaced by an extra heartbeat of its sender. The caller must check that the script still fails.
 pub(crate) fn script(run: &Run) -> Script {
-    // Each step of the run leaves room for such heartbeats.
+    // Space the step numbers apart, to leave room for the extra heartbeats.
     let room = run.steps.len() + 1;
     let mut steps: Vec<ScriptStep> = Vec::new();
     let mut calls: Vec<usize> = Vec::new(); // `sent_at` for each step of the run
@@ -53,7 +54,7 @@ pub(crate) fn script(run: &Run) -> Script {
     Script::empty(run.start.len(), 1).with(steps).renumbered()
 }
 
-/// Returns the lab's number for a server of the search.
+/// Converts a driver's server id, counted from 1, to the lab's, counted from 0.
 fn index(server: u64) -> usize {
     usize::try_from(server - 1).expect("there are at most five servers")
 }

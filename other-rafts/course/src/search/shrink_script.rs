@@ -1,5 +1,4 @@
-//! Shrinks a run that does damage: leaves out kinds of steps, servers and ranges of steps, and lets messages arrive
-//! early.
+//! Shrinks a failing run: removes kinds of steps, servers and ranges of steps, and delivers messages earlier.
 
 use std::time::Duration;
 
@@ -12,21 +11,23 @@ use crate::shared::damage::Damage;
 use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 
-/// Split votes can take five seconds in a correct solution, but not with so many seeds in a row.
+/// The number of seeds with which a failure to recover must reproduce. Split votes can last five seconds in a correct
+/// solution, but not with this many seeds in a row.
 const SEEDS_OF_A_RECOVERY: u64 = 10;
 
-/// What a report says of a run whose shrinking has not come to its end.
+/// The report's warning about a run whose shrinking did not finish.
 pub(crate) const NOT_MINIMAL: &str = "Shrinking stopped early, so this run may not be minimal: some of its steps may \
     have nothing to do with the failure.";
 
 /// The result of shrinking.
 pub(crate) struct Shrunk {
     pub(crate) script: Script,
-    /// Whether steps are left that were not tried. A run into a busy loop takes seconds, so few are tried there.
+    /// Whether shrinking stopped before it tried to remove every step. That is common for a busy loop, where each
+    /// replay takes seconds.
     pub(crate) is_cut_short: bool,
 }
 
-/// Returns whether a script does this damage again and again.
+/// Returns whether a script reproduces the failure. A failure to recover must reproduce with several seeds.
 pub(crate) fn repeats(
     harness: &mut Harness,
     script: &Script,
@@ -55,7 +56,7 @@ fn does(
     Ok(true)
 }
 
-/// Leaves out steps as long as the run does the same damage, and until the deadline.
+/// Removes steps as long as the run fails in the same way, until the deadline.
 pub(crate) fn shrink(
     harness: &mut Harness,
     script: &Script,
@@ -95,7 +96,7 @@ struct Shrinking<'s> {
 }
 
 impl Shrinking<'_> {
-    /// Keeps other steps if they do the same damage.
+    /// Replays `steps`, and adopts them as the best run if they fail in the same way. Returns whether it did.
     fn attempt(&mut self, steps: Vec<ScriptStep>) -> Result<bool, Error> {
         if steps == self.best.steps {
             return Ok(false);
@@ -153,7 +154,7 @@ impl Shrinking<'_> {
     }
 
     fn leave_out_ranges(&mut self) -> Result<(), Error> {
-        // The last step does the damage, and stays.
+        // The last step triggers the failure, so it is never removed.
         let length = |script: &Script| script.steps.len().saturating_sub(1);
         for size in [64, 32, 16, 8, 4, 3, 2, 1] {
             sweep(length(&self.best), size, size.div_ceil(2), |range| {
@@ -166,7 +167,8 @@ impl Shrinking<'_> {
         Ok(())
     }
 
-    /// Two servers stay in the same term only if each loses a timeout.
+    /// Tries to remove two timeouts, or two calls of `Start`, at once. Two servers stay in the same term only if a
+    /// timeout is removed from each.
     fn leave_out_pairs(&mut self) -> Result<(), Error> {
         let is_local = |it: &ScriptStep| matches!(it.what, StepKind::Timeout | StepKind::Start);
         let pairs = self.best.steps.clone().into_iter().filter(is_local).combinations(2);
@@ -178,7 +180,7 @@ impl Shrinking<'_> {
         Ok(())
     }
 
-    /// Lets each message arrive at once, unless the damage needs it to be late.
+    /// Delivers each message right after it is sent, unless the failure needs the delay.
     fn deliver_early(&mut self) -> Result<(), Error> {
         for place in 0..self.best.steps.len() {
             let spread = |it: ScriptStep| ScriptStep { n: 2 * it.n, sent_at: 2 * it.sent_at, ..it };

@@ -1,8 +1,8 @@
-//! What can go wrong in a run, as a service on top of Raft sees it. The harness in `go/` decides that.
+//! The failures that a service on top of Raft can observe. The harness in `go/` detects them.
 
 use serde::{Deserialize, Serialize};
 
-/// A violation that a service can see. In JSON and in reports, it has the name of the property that it breaks.
+/// A failure that a service can observe. JSON and reports show it by the name of the violated property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Damage {
     #[serde(rename = "election-safety")]
@@ -21,20 +21,20 @@ pub(crate) enum Damage {
     NoRecovery,
     #[serde(rename = "comes-to-rest")]
     Deadlock,
-    /// The process ends with this one.
+    /// A goroutine loops without blocking. The harness process exits after it reports this.
     #[serde(rename = "no-busy-loop")]
     BusyLoop,
     #[serde(rename = "no-panic")]
     Panic,
-    /// No damage: a server waits for its paused service, or floods the network.
+    /// Not a failure: the run was abandoned because a server waits for its paused service, or floods the network.
     #[serde(rename = "abandoned")]
     Abandoned,
-    /// No damage, and no verdict: the harness or its virtual time has failed.
+    /// Not a failure of the solution, and so no verdict: the harness or its virtual time has failed.
     #[serde(rename = "harness")]
     HarnessFailed,
 }
 
-/// The end of a run that breaks a property.
+/// The failure that ends a run, with its description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failure {
     #[serde(rename = "property")]

@@ -1,13 +1,13 @@
-//! The end of a piece of work.
+//! Time limits that an interrupt can cut short.
 
 use std::time::{Duration, Instant};
 
 use raft_cli::interrupt::Interrupt;
 
-/// How often a wait looks at its deadline.
+/// How often a waiting thread checks its deadline.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The time that a piece of work has. An interrupt ends it early.
+/// The time limit of a task. An interrupt makes it expire early.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline<'i> {
     began: Instant,
@@ -20,7 +20,7 @@ impl<'i> Deadline<'i> {
         Deadline { began: Instant::now(), time, interrupt }
     }
 
-    /// Returns a deadline for other work, which begins now.
+    /// Returns a new deadline that is `time` from now and obeys the same interrupt.
     pub(crate) fn renewed(self, time: Duration) -> Deadline<'i> {
         Deadline::new(time, self.interrupt)
     }

@@ -8,39 +8,40 @@ use raft_cli::text::{printable, printable_line};
 /// The reason why a solution cannot be checked.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// There is no program `go`.
+    /// The `go` command cannot be run.
     #[error("Go is not installed: {0}")]
     NoGo(io::Error),
-    /// Go has no virtual time before 1.25.
+    /// Go is older than 1.25, the first version with virtual time.
     #[error("Go 1.25 or newer is required, but `go` is {0:?}")]
     OldGo(String),
-    /// A folder has no solution.
+    /// The folder contains no solution.
     #[error("{} {}", lack(.0).0, printable_line(&.0.to_string_lossy()))]
     NoSolution(PathBuf),
-    /// The compiler refuses a solution, with this text.
+    /// The solution does not compile. The string is the compiler's output.
     #[error("the solution does not build:\n{}", printable(.0))]
     Build(String),
     /// A file or a program cannot be used.
     #[error("{}: {}", printable_line(&path.to_string_lossy()), printable(&source.to_string()))]
     Io {
-        /// The file.
+        /// The path of the file or program.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The solution does not get as far as a first step.
+    /// The solution fails before its first step.
     #[error("the solution does not start: {}", printable(.0))]
     Start(String),
-    /// The user has ended the check before it began.
+    /// The user interrupted the check before the searches began.
     #[error("interrupted")]
     Interrupted,
 }
 
-/// What Go says if it cannot get a module.
+/// Fragments of the messages that Go prints when it cannot fetch a module.
 const NO_MODULE: [&str; 4] =
     ["module lookup disabled", "cannot find module", ": Get \"", ": reading "];
 
-/// Returns what a folder without a solution lacks, and what to do. A class's row has the words before the colon.
+/// Returns the error message and the advice for a folder without a solution. The results table of a class shows only
+/// the part of the message before the colon.
 fn lack(folder: &Path) -> (&'static str, &'static str) {
     let files = folder.read_dir().into_iter().flatten().flatten();
     let mut kinds = files.filter_map(|it| Some(it.path().extension()?.to_str()?.to_owned()));
@@ -58,7 +59,7 @@ fn lack(folder: &Path) -> (&'static str, &'static str) {
 }
 
 impl Error {
-    /// Returns what to do.
+    /// Returns advice on how to fix the error, if there is any.
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
             Error::NoGo(_) | Error::OldGo(_) => {
@@ -77,7 +78,7 @@ impl Error {
         })
     }
 
-    /// Returns the error of a program that cannot do its work.
+    /// Returns the error for an external program that failed.
     pub(crate) fn of(program: &str, text: impl Into<String>) -> Error {
         Error::at(program)(io::Error::other(text.into()))
     }

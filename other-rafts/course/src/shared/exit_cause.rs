@@ -1,16 +1,16 @@
-//! Finds out from its standard error why a process has exited, and whether the solution or the harness is to blame.
+//! Determines from a process's standard error why it exited, and whether the solution or the harness is to blame.
 
 use itertools::Itertools as _;
 
 use crate::shared::damage::{Damage, Failure};
 
-/// The beginnings of the lines with which Go's runtime says why it ends a program.
+/// The prefixes of the lines in which Go's runtime reports why it terminates a program.
 pub(crate) const RUNTIME_REPORTS: [&str; 3] = ["panic: ", "fatal error: ", "WARNING: DATA RACE"];
 
-/// The text of the panic that takes the place of an exit; see `instrument`.
+/// The message of the panic that `build::instrument` substitutes for a call of `os.Exit`.
 pub(crate) const EXIT: &str = "a call of os.Exit";
 
-/// The most frames of a stack that are shown.
+/// The maximum number of stack frames that are shown.
 const MAX_FRAMES: usize = 3;
 
 const OWN_TIME: &str = "Each server runs in its own testing/synctest bubble, so servers cannot share a channel, timer \
@@ -19,7 +19,8 @@ const OWN_TIME: &str = "Each server runs in its own testing/synctest bubble, so 
 const OWN_FOLDER: &str = "raftcheck runs a solution in an empty directory, with a file size limit. It runs several \
     processes at once, and starts thousands of servers in each.";
 
-/// Words of a last line that come from the conditions under which a solution is run, and those conditions.
+/// Fragments of error messages that are caused by the harness's environment and not by a bug, each with an explanation
+/// for the student.
 const CONDITIONS: [(&str, &str); 5] = [
     ("synctest", OWN_TIME),
     ("no such file or directory", OWN_FOLDER),
@@ -28,10 +29,10 @@ const CONDITIONS: [(&str, &str); 5] = [
     ("address already in use", OWN_FOLDER),
 ];
 
-/// The beginnings of the panics that the harness has in labrpc's place, at a call that labrpc refuses as well.
+/// The prefixes of the panics with which the harness rejects an RPC that the real labrpc would reject too.
 const REFUSED_CALLS: [&str; 2] = ["panic: labrpc: ", "panic: gob: "];
 
-/// Returns why a process has ended by itself, from the end of its standard error.
+/// Returns why a process exited on its own, judging by the end of its standard error.
 pub(crate) fn cause_of_exit(errors: &str) -> Failure {
     let first = errors.lines().next().unwrap_or_default();
     let (line, text, is_own) = if RUNTIME_REPORTS.iter().any(|it| first.starts_with(it)) {
@@ -50,14 +51,14 @@ pub(crate) fn cause_of_exit(errors: &str) -> Failure {
     }
 }
 
-/// Returns why a process has ended in the solution's `init`. No run is to blame for that.
+/// Returns why a process exited during the solution's `init`. No run has begun by then, so this is not a violation.
 pub(crate) fn cause_of_early_exit(errors: &str) -> Failure {
     let text = cause_of_exit(errors).text;
     let text = text.trim_end_matches(OWN_FOLDER).trim_end();
     Failure::of_harness(format!("{text}\nNo server has started yet. {OWN_FOLDER}"))
 }
 
-/// Returns the runtime's report with only the solution's frames, and whether the solution has caused it.
+/// Returns the Go runtime's crash or race report reduced to the solution's frames, and whether the solution caused it.
 fn report(first: &str, rest: &str) -> (String, bool) {
     let mut stacks = rest.split("\n\n");
     if first.contains("RACE") {
@@ -79,17 +80,18 @@ fn report(first: &str, rest: &str) -> (String, bool) {
     (if places.is_empty() { first.to_owned() } else { format!("{first}\n  in {places}") }, is_own)
 }
 
-/// The beginnings of the names of functions.
+/// The prefixes that identify the functions of the solution and of the harness in a stack trace.
 pub(crate) const SOLUTION: &str = "course/";
 const HARNESS: &str = "harness";
 
-/// Returns whether the innermost frame of either side is the solution's. Libraries, locks and the course's own
-/// packages only do what their callers say.
+/// Returns whether the solution is to blame for a stack, which is decided by the innermost frame that belongs to the
+/// solution or to the harness. Libraries, locks and the course's own packages are skipped, because they only act for
+/// their callers.
 fn is_in_solution(stack: &str) -> bool {
     let mut functions = stack.lines().map(|it| it.trim().trim_start_matches("created by "));
     let owner = functions.find_map(|function| {
         let package = function.split('.').next().filter(|_| !function.contains(".go:"))?;
-        // A generated test has the harness in the package of the solution's tests.
+        // In a generated test, the harness is part of the solution's `_test` package.
         if ["harness", "harness/kv", "raftdriver"].contains(&package) || package.ends_with("_test")
         {
             return Some(false);
@@ -102,7 +104,7 @@ fn is_in_solution(stack: &str) -> bool {
     owner == Some(true)
 }
 
-/// Names the innermost frames of one side in a stack.
+/// Formats the innermost frames of a stack whose functions begin with `side`, such as [`SOLUTION`].
 pub(crate) fn places(stack: &str, side: &str) -> String {
     let place = |(function, file): (&str, &str)| {
         let (package, name) =

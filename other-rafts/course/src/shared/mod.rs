@@ -2,7 +2,7 @@
 //!
 //! | file | content |
 //! | --- | --- |
-//! | `options`, `stage` | the options of a check, the stages of the Raft lab, and the features that a solution implements |
+//! | `options`, `stage` | the options of a check, the stages of the Raft lab, and a solution's features |
 //! | `deadline` | time limits and interrupts |
 //! | `damage` | the failures that a service can observe |
 //! | `exit_cause` | classifies a process's exit as a failure of the solution or of the harness |

@@ -10,16 +10,16 @@ use crate::shared::stage::Stage;
 pub struct Options<'o> {
     /// The stages to check.
     pub stages: &'o [Stage],
-    /// The time for searches and random runs. Building, and explaining a violation, come on top.
+    /// The time limit for searches and random runs. It excludes building, and explaining a violation.
     pub time_limit: Duration,
-    /// The memory that each process of the solution may have, in bytes.
+    /// The memory limit of each process of the solution, in bytes.
     pub memory_limit: u64,
-    /// The number of processes that explore side by side.
+    /// The number of processes that search in parallel.
     pub threads: usize,
     /// Whether Go's race detector runs as well.
     pub race: bool,
-    /// It ends the check early.
+    /// Ends the check early when it is triggered.
     pub interrupt: &'o Interrupt,
-    /// It is told what begins.
+    /// Called with a short description whenever a new phase begins.
     pub progress: &'o (dyn Fn(&str) + Sync),
 }

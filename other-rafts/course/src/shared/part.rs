@@ -13,37 +13,38 @@ use crate::shared::wrap::wrap;
 /// How far a part was checked, and what was found.
 #[derive(Debug, Serialize)]
 pub(crate) struct Part {
-    /// It has at most 15 letters.
+    /// The name, of at most 15 characters so that it fits its column.
     pub(crate) name: String,
     pub(crate) verdict: Verdict,
-    /// The bounds of what was checked, or what stands in the way.
+    /// The bounds that were checked, or the reason why the part could not be checked.
     pub(crate) lines: Vec<String>,
     pub(crate) violation: Option<Violation>,
 }
 
-/// A property that a part breaks.
+/// A violation of a property in a part.
 #[derive(Debug, Serialize)]
 pub(crate) struct Violation {
     pub(crate) property: String,
-    /// What goes wrong and where to look, on one screen. The details follow.
+    /// The explanation. It begins with the failure and where to look, which fit on one screen, and continues with
+    /// details.
     pub(crate) explanation: Vec<Block>,
     /// The run as a Go test.
     #[serde(skip)]
     pub(crate) test: Option<GoTest>,
-    /// The run as a log in the lecture's format.
+    /// The run as a log, in the format of the course's lecture on debugging.
     #[serde(skip)]
     pub(crate) log: Option<String>,
 }
 
-/// A test that takes a run.
+/// A generated Go test that replays a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GoTest {
-    /// The file.
+    /// The source of the test file.
     pub text: String,
-    /// The file of the solution beside which it belongs.
+    /// The solution's file next to which the test must be saved.
     pub beside: String,
-    /// The line for a shell that runs it there.
+    /// The shell command that runs the test in that directory.
     pub command: String,
 }
 
@@ -52,9 +53,9 @@ pub struct GoTest {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Block {
     Text(String),
-    /// Lines that are not broken. They fit into 100 columns.
+    /// Preformatted lines, which are not wrapped. They fit into 100 columns.
     Drawing(String),
-    /// A run, with a column for each name.
+    /// The table of a run, with a column for each of `names`.
     Table {
         names: Vec<String>,
         rows: Vec<Row>,
@@ -70,7 +71,7 @@ impl Part {
     }
 }
 
-/// Returns the paragraphs of an explanation, after an empty line.
+/// Formats the paragraphs of an explanation, preceded by an empty line.
 pub(crate) fn show(blocks: &[Block], width: usize) -> String {
     let shown = |block: &Block| match block {
         Block::Text(text) => wrap(text, "", width),

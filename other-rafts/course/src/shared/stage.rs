@@ -1,4 +1,4 @@
-//! The parts of the lab, and which of them a solution has.
+//! The stages of the Raft lab, and which of them a solution implements.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
-    /// 3A; until 2023, 2A.
+    /// Lab 3A, which was 2A until 2023.
     Elections,
     /// 3B.
     Replication,
@@ -33,7 +33,7 @@ impl Stage {
         }
     }
 
-    /// Returns what shows that the stage is not written.
+    /// Returns the observation that shows that the stage is not implemented.
     fn missing(self) -> &'static str {
         match self {
             Stage::Elections => "a server sends no RPC within five seconds",
@@ -61,7 +61,7 @@ impl FromStr for Stage {
     }
 }
 
-/// What a run may use beside elections.
+/// The features that a run may use in addition to elections.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Features {
@@ -72,7 +72,7 @@ pub(crate) struct Features {
     pub(crate) pauses: bool,
 }
 
-/// What a run without faults shows of a solution; see `probe.go`.
+/// The facts about a solution that the probe, a run without faults, has found; see `probe.go`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Profile {
@@ -83,21 +83,21 @@ pub(crate) struct Profile {
     pub(crate) unasked: bool,
     pub(crate) shows_log: bool,
     pub(crate) shows_snapshot: bool,
-    /// The fields that rise in a cluster which has nothing to do.
+    /// The fields that keep increasing in an idle cluster.
     #[serde(skip_serializing, default)]
     pub(crate) counters: Vec<String>,
     /// The index that `Start` returns for the first command of a cluster; 0 if it accepts none.
     #[serde(skip_serializing, default)]
     pub(crate) first_index: i64,
-    /// The place that starts a goroutine for all servers together; empty if there is none.
+    /// Where the solution starts a goroutine that all servers share, or empty if it starts none.
     #[serde(skip_serializing)]
     shared: String,
-    /// The reason why the solution's snapshots are none of the lab; empty if they are.
+    /// Why the solution's snapshots do not follow the lab's interface, or empty if they do.
     #[serde(skip_serializing)]
     other_snapshots: String,
     #[serde(skip_serializing)]
     pub(crate) obstacle: Option<Unfit>,
-    /// What only the harness reads.
+    /// The remaining fields, which are only passed back to the Go harness.
     #[serde(flatten)]
     rest: serde_json::Map<String, serde_json::Value>,
 }
@@ -124,7 +124,7 @@ impl Profile {
         }
     }
 
-    /// Returns what shows that a stage is not written.
+    /// Returns the observation that shows that a stage is not implemented.
     pub(crate) fn missing(&self, stage: Stage) -> &str {
         match stage {
             Stage::Snapshots if !self.other_snapshots.is_empty() => &self.other_snapshots,
@@ -135,7 +135,8 @@ impl Profile {
         }
     }
 
-    /// Returns why it may be the harness's doing if a cluster does not get on.
+    /// If the servers share a goroutine, returns a hint that a lack of progress may be caused by the harness's virtual
+    /// time.
     pub(crate) fn shared_goroutine(&self) -> Option<String> {
         (!self.shared.is_empty()).then(|| {
         format!(
@@ -146,7 +147,7 @@ impl Profile {
     })
     }
 
-    /// Returns what is written of a stage and of those before it.
+    /// Returns the implemented features of the stages up to and including `last`.
     pub(crate) fn up_to(&self, last: Stage) -> Features {
         let has = |stage| stage <= last && self.has(stage);
         Features {

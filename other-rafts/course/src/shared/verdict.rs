@@ -6,24 +6,25 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// A search has come to its end, and nothing is broken.
+    /// An exhaustive search finished, and no property is violated.
     Holds,
-    /// A run breaks a property.
+    /// A run violates a property.
     Violated,
-    /// A run breaks a property in the explorer, but not as a test of the unchanged solution.
+    /// A run violates a property in the instrumented copy, but the violation is not confirmed for the unchanged
+    /// solution.
     Suspected,
-    /// No search has come to its end, or there is a doubt.
+    /// No exhaustive search finished, or a suspected problem remains.
     Incomplete,
-    /// The check has ended at a violation in another stage.
+    /// The check stopped at a violation in another stage.
     Stopped,
-    /// The stage is not written, or not in the form of the lab.
+    /// The stage is not implemented, or not with the lab's interface.
     NotYet,
     /// The stage was not asked for.
     Skipped,
 }
 
 impl Verdict {
-    /// Returns the verdict as a report has it.
+    /// Returns the verdict as a report prints it.
     pub fn word(self) -> &'static str {
         match self {
             Verdict::Holds => "HOLDS",

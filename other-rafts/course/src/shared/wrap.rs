@@ -4,13 +4,13 @@ use itertools::Itertools as _;
 use raft_cli::text::printable;
 use raft_support::text_width::wrap_to;
 
-/// Breaks each line of a text by itself, and keeps its indentation.
+/// Wraps each line of a text separately, and keeps its indentation.
 pub(crate) fn wrap(text: &str, indent: &str, width: usize) -> String {
     let line = |line: &str| {
         let own = &line[..line.len() - line.trim_start().len()];
         wrap_to(line, &format!("{indent}{own}"), width)
     };
-    // A solution can put anything into the text of a panic.
+    // A solution's panic message may contain anything, including control characters.
     printable(text).replace('\t', " ").lines().map(line).join("\n")
 }
 

@@ -10,7 +10,8 @@ pub(crate) fn in_tests(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(path)
 }
 
-/// Returns a copy of it. `change` gets `raft.go`, and returns files for its package.
+/// Returns a temporary copy of the sample Raft. `change` gets the text of `raft.go`, and returns files to write into
+/// its package.
 pub(crate) fn subject(change: impl FnOnce(&str) -> Vec<(&'static str, String)>) -> TempDir {
     let (course, copy) = (in_tests("subjects/raft"), tempfile::tempdir().unwrap());
     for package in ["", "labrpc", "raft"] {

@@ -1,4 +1,4 @@
-//! Finds the first wrong step, and the statement that has made the change.
+//! Finds the first wrong step of a run, and the Go statement that made the offending change.
 
 use raft_driver::{Input, Role, RunStep};
 use raft_hunt::{Check, Finding, Harm};
@@ -10,14 +10,14 @@ use crate::run::change::{Change, one_of, unsure};
 
 /// The first wrong step.
 pub(super) struct Blame {
-    /// Its number, from 0 on.
+    /// The index of the step, counted from 0.
     pub(super) step: usize,
-    /// What is wrong there, if that is not the obligation of the finding.
+    /// A description of the error, if it differs from the obligation that the finding names.
     pub(super) wrong: Option<String>,
     pub(super) places: Vec<Change>,
 }
 
-/// Returns none for a panic or a stall without a wrong step before it.
+/// Finds the first wrong step. Returns `None` for a panic or a stall that no wrong step precedes.
 pub(super) fn blame(finding: &Finding, story: &Story<'_>) -> Option<Blame> {
     let check = &finding.cause.check;
     let step = finding.cause.step.checked_sub(1).min(story.length.checked_sub(1))?;
@@ -30,7 +30,7 @@ pub(super) fn blame(finding: &Finding, story: &Story<'_>) -> Option<Blame> {
     earlier.or_else(|| (!matches!(check.harm(), Harm::Halt | Harm::Stall)).then(own))
 }
 
-/// Returns the statement that has last written the field of a check.
+/// Returns the statement in step `at` that last wrote the field that `check` concerns.
 fn writer(story: &Story<'_>, check: &Check, at: usize) -> Vec<Change> {
     let (step, record) = &story.steps[at];
     let places = match record.change(field_of(check, step.after.role)) {
@@ -39,17 +39,17 @@ fn writer(story: &Story<'_>, check: &Check, at: usize) -> Vec<Change> {
         None => unsure(record.changes.first().map(Write::places).unwrap_or_default()),
     };
     match check {
-        // The receiver of a message has to believe some of it, so its sender may be at fault instead.
+        // A receiver has to trust parts of a message, so the sender may be at fault instead.
         Check::Obligation(O::AcknowledgementIsTrue | O::FollowerLearnsCommit) => {
             one_of([places, story.sender(at).map(Write::places).unwrap_or_default()].concat())
         }
         Check::Obligation(_) | Check::SnapshotHasItsMembers => places,
-        // A right step can do damage after a wrong one that views do not show.
+        // A correct step can cause the failure after an earlier wrong step that the server's view did not reveal.
         _ => unsure(places),
     }
 }
 
-/// Returns the field of TinyKV's Raft that a check is about. `role` is that of the server after the step.
+/// Returns the field of TinyKV's Raft that a check concerns. `role` is the server's role after the step.
 fn field_of(check: &Check, role: Role) -> &'static str {
     match check {
         Check::Obligation(O::TermNeverFalls) => "Term",
@@ -75,7 +75,8 @@ fn restart() -> Vec<Change> {
     Change::part_of("the code that reads from storage in ", "newRaft and newLog")
 }
 
-/// Only a `Ready` reaches the storage. Finds a change that none has had, and that a crash has then undone.
+/// Finds a change that was never included in a `Ready`, and that a crash then lost. State reaches the storage only
+/// through a `Ready`.
 fn unsaved(story: &Story<'_>, cause: usize) -> Option<Blame> {
     let steps = &story.steps[..=cause];
     let (crash, server, field) = steps.iter().enumerate().find_map(|(at, (step, _))| {
@@ -88,7 +89,7 @@ fn unsaved(story: &Story<'_>, cause: usize) -> Option<Blame> {
     })?;
     let own = steps[..crash].iter().enumerate().filter(|it| it.1.0.action.server == server);
     let (step, (_, record)) = own.rev().take_while(|it| it.1.1.unsaved.is_some()).last()?;
-    // Whoever replaces entries has to lower `stabled` too.
+    // Code that replaces entries must also lower `stabled`, or no `Ready` includes the new entries.
     let writer = record.change(field).filter(|_| field == "entries").map(Write::places);
     let places = one_of([writer.unwrap_or_default(), Change::at("Ready and HasReady")].concat());
     let wrong = format!(
@@ -98,7 +99,7 @@ fn unsaved(story: &Story<'_>, cause: usize) -> Option<Blame> {
     Some(Blame { step, wrong: Some(wrong), places })
 }
 
-/// A second vote in a term shows that the first was lost. Finds the step that has lost it.
+/// Given a second vote in one term, finds the step at which the server forgot, or did not record, its first vote.
 fn forgotten_vote(story: &Story<'_>, cause: usize) -> Option<Blame> {
     let (second, steps) = (story.steps[cause].0, story.steps[..=cause].iter());
     let (server, term) = (second.action.server, second.after.term);
@@ -122,7 +123,8 @@ fn forgotten_vote(story: &Story<'_>, cause: usize) -> Option<Blame> {
     })
 }
 
-/// A voter has to believe a request. Finds the step of a candidate that has named more than its log has.
+/// Finds the step at which a candidate claimed a more recent log than it has. The voter is not at fault then, because
+/// it must trust the request.
 fn overstated_log(story: &Story<'_>, vote: usize) -> Option<Blame> {
     let (step, sent) = (story.origin(vote)?, story.sender(vote)?);
     let RunStep { action, after, .. } = story.steps[step].0;

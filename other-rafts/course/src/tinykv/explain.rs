@@ -1,4 +1,4 @@
-//! A finding in the words of TinyKV: what is broken and where to look, and then the run.
+//! Explains a finding in TinyKV's terms: the violated property, where to look, and then the run.
 
 use itertools::Itertools as _;
 use raft_driver::Input;
@@ -11,13 +11,13 @@ use super::record::{MAX_HEALING, Record, Story};
 use crate::run::change::sentences;
 use crate::shared::part::Block;
 
-/// The most steps of an exchange that are shown.
+/// The maximum number of steps that are shown of a repeating exchange.
 const MAX_REPEATED: usize = 6;
 
 const LEGEND: &str = "A region begins at index 5 in term 5. Entries are shown as index@term; in the text, a6 is \
     command a of term 6. Message fields that are 0 are omitted. A message is lost if no step delivers it.";
 
-/// Returns the name of what a run breaks in the end.
+/// Returns the name of the property that the run finally violates.
 pub(super) fn property(finding: &Finding, story: &Story<'_>) -> String {
     match story.panic() {
         Some(panic) if panic.field.is_empty() => "no-panic",
@@ -31,7 +31,7 @@ fn effect(finding: &Finding) -> &Breach {
     finding.effect.as_ref().unwrap_or(&finding.cause)
 }
 
-/// Returns what goes wrong in the end, in a sentence or two.
+/// Describes the final failure in a sentence or two.
 pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
     let server = story.steps.last().map_or(1, |it| it.0.action.server);
     match (story.panic(), &finding.run.stuck) {
@@ -59,7 +59,7 @@ pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
     }
 }
 
-/// Returns the sentences about the first wrong step and its function, and the place of that step.
+/// Returns the sentences about the first wrong step and its source location, and the index of that step.
 fn cause(finding: &Finding, story: &Story<'_>) -> Option<(String, usize)> {
     let (blame, Breach { check, detail, .. }) = (blame(finding, story)?, &finding.cause);
     let obligation = (check.harm() == Harm::Danger)
@@ -68,7 +68,7 @@ fn cause(finding: &Finding, story: &Story<'_>) -> Option<(String, usize)> {
     Some((lines.join("\n"), blame.step))
 }
 
-/// Returns the note about a broken obligation that has led to no damage.
+/// Returns the note about a violated obligation that led to no observable failure.
 pub(super) fn remark(finding: &Finding, story: &Story<'_>) -> String {
     let (cause, step) =
         cause(finding, story).map(|it| (it.0, action(story, it.1))).unwrap_or_default();
@@ -80,7 +80,7 @@ pub(super) fn remark(finding: &Finding, story: &Story<'_>) -> String {
     format!("Note: no failure was found after this step of a random run: {step}\n{cause}{advice}")
 }
 
-/// Returns the explanation. `verdict` is its first word, and `remarks` say how sure that is.
+/// Returns the explanation of a finding. It begins with `verdict`, and `remarks` say whether the run was confirmed.
 pub(super) fn explanation(
     verdict: &str,
     finding: &Finding,
@@ -125,8 +125,8 @@ pub(super) fn explanation(
     blocks
 }
 
-/// Returns the places of the last whole round of an attempt to recover: a timer, and the messages that follow from it.
-/// Under a leader, it has only the messages to and from the server that lags most.
+/// Returns the step indexes of the last complete round of a failed recovery: a timer, and the messages that it
+/// triggers. For a heartbeat round, only the messages to and from the most lagging server are included.
 fn last_round(story: &Story<'_>) -> Vec<usize> {
     let input = |place: usize| &story.steps[place].0.action.input;
     let all = story.length..story.steps.len();
@@ -162,7 +162,7 @@ fn legend(story: &Story<'_>) -> String {
     LEGEND.to_owned() + &(1..).zip(&story.starts).filter_map(start).join("")
 }
 
-/// Returns what a run needs beyond lost and late messages, and crashes.
+/// Returns a caveat if the run needs more than lost messages, delays and crashes.
 fn needs(finding: &Finding) -> Option<&'static str> {
     if has_two_changes(finding) {
         Some(
@@ -212,7 +212,8 @@ fn row(story: &Story<'_>, at: usize) -> Row {
     Row { mark: None, number: at + 1, action: action(story, at), servers }
 }
 
-/// Only a leader uses its Progress, and a new one resets all of it.
+/// Lists the fields that changed. `Progress` is mostly hidden unless the server already was the leader, because only a
+/// leader uses it, and a new leader resets all of it.
 fn changes(before: &Record, after: &Record) -> Vec<String> {
     let leads = |it: &Record| it.field("State") == Some("Leader");
     let has_progress = leads(after) && (leads(before) || before.fields.is_empty());

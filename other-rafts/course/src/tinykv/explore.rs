@@ -1,4 +1,4 @@
-//! Hunts and searches with the driver, and decides which findings count against a solution.
+//! Runs the fuzzer and the exhaustive searches on the driver, and decides which findings count against a solution.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -11,14 +11,15 @@ use super::plan::Plan;
 use crate::search::engines::{self, Hunted};
 use crate::shared::deadline::Deadline;
 
-/// The most time in which a run is shortened. Only a long run to a stall needs it.
+/// The time limit for shrinking a run. Only a long run that ends in a stall needs all of it.
 const TIME_TO_SHORTEN: Duration = Duration::from_secs(12);
 
-/// The time in which other runs are looked for, if the first has more steps than are read at a glance.
+/// The time for finding a shorter run, if the best run so far has more than [`FEW_STEPS`] steps.
 const TIME_FOR_RIVALS: Duration = Duration::from_secs(3);
 const FEW_STEPS: usize = 12;
 
-/// Rules that many safe solutions break. A search goes on from there to the damage, if there is any.
+/// Properties that many safe solutions violate. A search ignores them, and so continues to the resulting failure, if
+/// there is one.
 const HARMLESS: [Property; 4] = [
     Property::Monotonic,
     Property::VoteOnce,
@@ -26,21 +27,22 @@ const HARMLESS: [Property; 4] = [
     Property::CommittedOnMajority,
 ];
 
-/// What a finding says about a solution. The worst comes first.
+/// The severity of a finding, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Weight {
-    /// Damage, a panic or a stall that raftstore can bring about.
+    /// A safety violation, a panic or a stall that can happen under TinyKV's raftstore.
     Violation,
-    /// The same, but it needs a repeated message, or two changes of the members at once.
+    /// Like `Violation`, but the run needs a duplicated message, or two overlapping membership changes.
     Suspicion,
-    /// A broken obligation without damage.
+    /// A violated obligation without an observable failure.
     Remark,
 }
 
-/// Returns the weight of a finding; none if it is a slip, or not the doing of the package.
+/// Returns the severity of a finding. Returns `None` if it is harmless, or not caused by the package `raft`.
 pub(super) fn weight(finding: &Finding) -> Option<Weight> {
     let last = finding.effect.as_ref().unwrap_or(&finding.cause);
-    // The scheduler asks again for a transfer or a change, and raftstore refuses some by itself.
+    // A stalled leadership transfer or membership change is not a bug: TinyKV's scheduler retries both, and raftstore
+    // itself rejects some.
     let is_request =
         matches!(last.check, Check::MembersCanChange | Check::Property(Property::TransferEnds));
     match finding.harm() {
@@ -53,7 +55,8 @@ pub(super) fn weight(finding: &Finding) -> Option<Weight> {
     }
 }
 
-/// A peer that has applied its removal is gone, although others may still need its vote. No Raft can mend that.
+/// Returns whether a stall involves a destroyed peer. Raftstore destroys a peer that applies its own removal, although
+/// others may still need its vote. No Raft implementation can prevent that.
 fn needs_destroyed_peer(finding: &Finding) -> bool {
     let is_gone = |step: &RunStep| step.after.more.contains_key("destroyed");
     finding.run.stuck.as_ref().is_some_and(|stuck| {
@@ -62,15 +65,16 @@ fn needs_destroyed_peer(finding: &Finding) -> bool {
     })
 }
 
-/// Returns the last views of the servers that are up in a stall. One that never took a step is left out.
+/// Returns the last view of each server that is up during a stall. Servers that never took a step are omitted.
 fn stuck_servers(run: &Run) -> BTreeMap<u64, &View> {
     let Some(stuck) = &run.stuck else { return BTreeMap::new() };
     let steps = run.steps.iter().chain(&stuck.steps);
     steps.map(|it| (it.action.server, &it.after)).filter(|(id, _)| stuck.up.contains(id)).collect()
 }
 
-/// Raftstore drops the leader's messages at a follower that has applied the leader's removal. That follower's timer would
-/// start an election, but the fair schedule fires none while there is a leader. So the stall proves nothing.
+/// Returns whether a stall is an artefact of the fair schedule. Raftstore drops the leader's messages at a follower
+/// that has applied the leader's removal. That follower's timer would start an election, but the fair schedule fires no
+/// election timer while there is a leader.
 fn follower_would_time_out(servers: &BTreeMap<u64, &View>) -> bool {
     let leaders = servers.iter().filter(|(_, it)| it.role == Role::Leader);
     let Some((id, leader)) = leaders.max_by_key(|(_, it)| it.term) else { return false };
@@ -83,7 +87,7 @@ fn follower_would_time_out(servers: &BTreeMap<u64, &View>) -> bool {
     })
 }
 
-/// Returns whether a leader takes a change of the members while it has not applied the one before.
+/// Returns whether a leader accepts a membership change before it has applied the previous one.
 pub(super) fn has_two_changes(finding: &Finding) -> bool {
     finding.run.steps.iter().any(|RunStep { action, after, .. }| {
         let entries = (after.snapshot.index + 1..).zip(&after.log);
@@ -92,10 +96,10 @@ pub(super) fn has_two_changes(finding: &Finding) -> bool {
     })
 }
 
-/// The finding that weighs most, in its shortest run.
+/// The most severe finding so far, with its shortest run.
 type Best = Option<(Weight, Finding)>;
 
-/// Takes random runs until the first violation or the deadline. They begin with a script, if there is one.
+/// Fuzzes until the first violation or the deadline. It starts from the scripts in `options.stored`, if there are any.
 pub(super) fn hunt(
     driver: &Pipe,
     options: &raft_hunt::Options,
@@ -116,7 +120,7 @@ pub(super) fn hunt(
             false
         });
     };
-    // A shorter run may do without its repeated message.
+    // Shrink a mere suspicion too: the shorter run may no longer need a duplicated message.
     let first = best().clone();
     if let Some((Weight::Violation | Weight::Suspicion, finding)) = first {
         (options.stored, options.until_first) = (vec![finding.script], true);
@@ -134,7 +138,7 @@ pub(super) fn hunt(
     (hunted, best)
 }
 
-/// Of two findings, the lesser is shown.
+/// Returns the sort key of a finding. The finding with the smallest key is reported.
 fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, bool, usize) {
     (*weight, finding.disorder.is_needed(), finding.harm() == Harm::Stall, finding.script.steps())
 }
@@ -143,15 +147,16 @@ fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, bool, usize) {
 pub(super) enum End {
     Complete,
     Unfinished,
-    /// This run breaks this property.
+    /// The search found this run, which violates this property.
     Run(Script, Property),
-    /// This field gets new values without end.
+    /// This field takes an unbounded number of values.
     Grows(String),
-    /// More time would not help, for this reason.
+    /// The search could not succeed even with more time, for this reason.
     GivenUp(String),
 }
 
-/// Explores until the end, a violation, or the deadline. Returns the number of states too.
+/// Searches exhaustively until the state space is covered, a violation is found, or the deadline passes. Also returns
+/// the number of distinct states.
 pub(super) fn search(
     driver: &Pipe,
     plan: Plan,

@@ -1,12 +1,12 @@
 //! Checks the package `raft` of a solution of PingCAP's TinyKV: projects 2A, 2C and 3A.
 //!
-//! The driver in `go/tinykv` stands in for raftstore. Random runs by [`raft_hunt`] look for damage, panics and stalls.
-//! Exhaustive searches by [`raft_driver`] are what HOLDS rests on.
+//! The driver in `go/tinykv` simulates raftstore, the layer that hosts Raft in TinyKV. Random runs by [`raft_hunt`]
+//! look for safety violations, panics and stalls. The verdict HOLDS requires exhaustive searches by [`raft_driver`].
 //!
 //! | job | files |
 //! | --- | --- |
 //! | build and run the driver | `program` |
-//! | look for damage | `plan`, `explore` |
+//! | search for failures | `plan`, `explore` |
 //! | explain a run | `record`, `blame`, `explain`, `test_file` |
 
 mod blame;
@@ -35,7 +35,7 @@ use plan::{Plan, Project, TASKS, Task, Theme};
 use program::{Program, Setup, Written};
 use record::Story;
 
-/// The most fields that searches learn to ignore.
+/// The maximum number of unbounded fields that the searches ignore.
 const MAX_IGNORED: usize = 8;
 
 const LEFT_OUT: &str = "raftstore (2B, 3B) is not checked: raftcheck simulates it.";
@@ -55,7 +55,7 @@ const NOT_CONFIRMED: &str = "As a Go test, this run does not fail on your unchan
 const NO_TEST: &str =
     "This run was replayed on fresh servers, which had at least 80 rounds to recover.";
 
-/// Checks the projects that are written, until the first violation.
+/// Checks the implemented projects, until the first violation.
 pub(crate) fn check(go: &Go, package: &Path, options: &Options<'_>) -> Result<Vec<Part>, Error> {
     let deadline = Deadline::new(options.time_limit, options.interrupt);
     let program = Program::new(go, package, options.memory_limit)?;
@@ -105,14 +105,14 @@ fn cannot_check(cause: &str) -> Vec<Part> {
 /// How far a project has been checked.
 #[derive(Default)]
 struct Progress {
-    /// What searches that have come to their end show.
+    /// The coverage of the searches that have finished; see [`Plan::shows`].
     complete: Vec<(Theme, bool)>,
-    /// A line for each search.
+    /// A line of the report for each search.
     searches: Vec<String>,
     runs: u64,
-    /// What keeps it from holding.
+    /// A suspected problem that prevents the verdict `HOLDS`.
     doubt: Option<String>,
-    /// A broken obligation without damage.
+    /// The note about a violated obligation without an observable failure.
     remark: Option<String>,
     finding: Option<(Verdict, Violation)>,
 }
@@ -123,9 +123,9 @@ struct Check<'c> {
     written: Written,
     deadline: Deadline<'c>,
     projects: [Progress; 3],
-    /// The fields that count without end.
+    /// The fields that grow without bound, which the searches ignore.
     ignored: Vec<String>,
-    /// The runs of searches and of earlier findings, from which later hunts go on.
+    /// Runs from searches and from earlier findings, which later fuzzing uses as seeds.
     leads: Vec<(Theme, Script)>,
     seed: u64,
 }
@@ -144,7 +144,8 @@ impl Check<'_> {
                     (self.options.progress)(&format!("{name}: random runs"));
                     let leads = self.leads.len();
                     self.hunt(theme, &setup, servers, steps, deadline)?;
-                    // A first hunt may end just after it has seen a wrong step.
+                    // The short first round of fuzzing may stop just after it finds a wrong step, so give it a second
+                    // round.
                     if steps.is_some() && self.leads.len() > leads && !self.has(Verdict::Violated) {
                         self.hunt(
                             theme,
@@ -194,7 +195,7 @@ impl Check<'_> {
         self.consider(weight, &finding, setup)
     }
 
-    /// Explores, and begins again whenever there is a field to ignore.
+    /// Runs an exhaustive search, and restarts it whenever it finds another field to ignore.
     fn search(&mut self, plan: Plan, setup: &Setup, deadline: Deadline<'_>) -> Result<(), Error> {
         let began = Instant::now();
         let (end, states) = loop {
@@ -232,7 +233,8 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Explains a finding, unless one that weighs as much is known.
+    /// Explains and confirms a finding. A suspicion or a remark is skipped if one of the same severity is already
+    /// known.
     fn consider(&mut self, weight: Weight, finding: &Finding, setup: &Setup) -> Result<(), Error> {
         let project = project_of(finding, setup) as usize;
         let is_known = match weight {
@@ -263,7 +265,7 @@ impl Check<'_> {
         }
         if weight == Weight::Remark {
             self.projects[project].remark = Some(explain::remark(finding, &story));
-            // The solution's raftstore may refuse a second change.
+            // Overlapping membership changes do not count, because the solution's own raftstore may reject the second.
             if !explore::has_two_changes(finding) {
                 self.projects[project]
                     .doubt
@@ -286,7 +288,8 @@ impl Check<'_> {
         };
         let explanation = explain::explanation(verdict.word(), finding, &story, &[remark]);
         let property = explain::property(finding, &story);
-        // A report has one run. An earlier suspect still keeps its project from holding.
+        // A report shows only one run. An earlier suspected run becomes a doubt, which still prevents `HOLDS` for its
+        // project.
         for progress in &mut self.projects {
             if let Some((_, earlier)) = progress.finding.take() {
                 progress.doubt = Some(format!("Another run may violate {}.", earlier.property));
@@ -309,7 +312,7 @@ impl Check<'_> {
         let (name, missing) = (project.name().to_owned(), project.missing(&self.written));
         let (verdict, violation) = progress.finding.unzip();
         let verdict = verdict.unwrap_or(match missing {
-            // A solution that fails early cannot show whether the rest is written.
+            // After a violation, it is unknown whether the remaining projects are implemented.
             _ if is_stopped => Verdict::Stopped,
             Some(_) if progress.doubt.is_none() => Verdict::NotYet,
             None if holds => Verdict::Holds,
@@ -332,10 +335,10 @@ impl Check<'_> {
     }
 }
 
-/// Returns the last project that a run needs.
+/// Returns the latest project whose features the run uses.
 fn project_of(finding: &Finding, setup: &Setup) -> Project {
     let healing = finding.run.stuck.iter().flat_map(|it| &it.steps);
-    // A panic or a stall may be about a snapshot that is never sent.
+    // A panic or a stall may be caused by a snapshot that was due but never sent.
     let may_be_compaction =
         setup.lagging && matches!(finding.cause.check.harm(), Harm::Halt | Harm::Stall);
     let has_snapshot =

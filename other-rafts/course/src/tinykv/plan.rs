@@ -7,7 +7,7 @@ use raft_support::quantity::counted;
 
 use super::program::{Setup, Written};
 
-/// A project of the course that is about the package `raft`.
+/// A project of the course that concerns the package `raft`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Project {
     Replication,
@@ -27,7 +27,7 @@ impl Project {
         }
     }
 
-    /// Returns what shows that it is not written, or not wholly.
+    /// Returns the observation that shows that the project is not implemented, or only partly.
     pub(super) fn missing(self, written: &Written) -> Option<&'static str> {
         match (self, written.transfers, written.members) {
             (Project::Replication, ..) if !written.node => Some(
@@ -47,21 +47,21 @@ impl Project {
     }
 }
 
-/// What happens in some runs beside elections, commands and crashes.
+/// The scenario of a group of runs: what happens in addition to elections, commands and crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Theme {
     Plain,
     Compactions,
     /// The last server lacks entries that the others have compacted.
     Lagging,
-    /// The same, and each heartbeat compacts the log if it can.
+    /// Like `Lagging`, and each heartbeat compacts the log if it can.
     ShortLogs,
     Transfers,
     Removals,
     Additions,
-    /// All that is written.
+    /// All implemented features together.
     Mixed,
-    /// Changes of the members that do not wait for each other.
+    /// Membership changes that are proposed before the previous change is applied.
     HastyChanges,
 }
 
@@ -74,11 +74,11 @@ impl Theme {
         }
     }
 
-    /// Returns the driver's setup for it; none if it needs something that is not written.
+    /// Returns the driver's setup for this theme, or `None` if it needs a feature that is not implemented.
     pub(super) fn setup(self, written: &Written) -> Option<Setup> {
         let Written { node, snapshots, transfers, members, .. } = *written;
         let plain = Setup::default();
-        // A new peer begins with a snapshot.
+        // A new peer starts from a snapshot, so servers can be added only if snapshots are implemented.
         let founders = if snapshots { 3 } else { 0 };
         let (is_written, setup) = match self {
             Theme::Plain => (node, plain),
@@ -97,7 +97,7 @@ impl Theme {
     }
 }
 
-/// The bounds of a search. It has any network.
+/// The bounds of a search. Its network may lose, reorder and duplicate messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) theme: Theme,
@@ -108,7 +108,9 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Returns what a complete search with these bounds shows to work. A project holds only if all of it is shown.
+    /// Returns the coverage that this search gives once it finishes: its theme, and whether it includes plain
+    /// replication of commands. A project gets `HOLDS` only if each of its searches has finished, or another with the
+    /// same coverage has.
     pub(super) fn shows(self) -> (Theme, bool) {
         let theme = if self.theme == Theme::Lagging { Theme::Compactions } else { self.theme };
         (theme, theme == Theme::Plain && self.commands > 0)
@@ -159,7 +161,7 @@ impl fmt::Display for Plan {
 
 #[derive(Clone, Copy)]
 pub(super) enum Task {
-    /// Random runs with these numbers of servers, and with at most so many steps in each thread.
+    /// Random runs with these cluster sizes, and with an optional limit on the steps of each thread.
     Hunt(Theme, &'static [u64], Option<u64>),
     Search(Plan),
 }
@@ -172,7 +174,7 @@ impl Task {
     }
 }
 
-/// A long time limit does not make the first look at each project longer.
+/// Returns a first round of fuzzing. Its steps are limited, so that it stays short even under a long time limit.
 const fn first_hunt(theme: Theme, servers: &'static [u64]) -> Task {
     Task::Hunt(theme, servers, Some(15_000))
 }
@@ -189,8 +191,8 @@ const fn with_crashes(theme: Theme, servers: u64, terms: u64, commands: u8) -> T
     Task::Search(Plan { theme, servers, terms, commands, crashes: true })
 }
 
-/// What a check does, each with the most that it takes of the time limit, in percent. Most mistakes show in the first
-/// random runs. Then come small searches, which HOLDS needs. Larger ones do not end for every solution.
+/// The tasks of a check in order, each with its maximum share of the time limit, in percent. The first random runs find
+/// most bugs. The small searches that HOLDS requires come next. The larger searches do not finish for every solution.
 pub(super) const TASKS: [(Task, u32); 23] = [
     (first_hunt(Theme::Plain, &[3]), 6),
     (with_crashes(Theme::Plain, 3, 1, 0), 10),

@@ -1,7 +1,8 @@
 //! Builds the driver in `go/tinykv` with a solution, and runs it.
 //!
-//! Go builds in the solution's own module, with an overlay: other texts for the files of its package, and further
-//! packages for the driver. So nothing is copied that does not change, and nothing is written there.
+//! Go builds in the solution's own module with an overlay, which substitutes instrumented files for the package's own
+//! and adds the driver's packages. So unchanged files are not copied, and nothing is written into the solution's
+//! folder.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,7 +26,7 @@ use crate::build::solution::go_files;
 use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 
-/// The files that stand in for raftstore. A generated test has them too.
+/// The Go files that simulate raftstore. They are also copied into every generated test.
 pub(super) const HOST: &[(&str, &str)] = embedded!("../../go/tinykv/"; "peer.go" "storage.go");
 
 const REST_OF_DRIVER: &[(&str, &str)] = embedded!("../../go/tinykv/";
@@ -34,18 +35,19 @@ const REST_OF_DRIVER: &[(&str, &str)] = embedded!("../../go/tinykv/";
 /// The module that the embedded files import.
 const USUAL_MODULE: &str = "github.com/pingcap-incubator/tinykv";
 
-/// The folder of the module that only the overlay has.
+/// The driver's folder within the module. It exists only in the overlay.
 const OWN: &str = "raftcheck_driver";
 
-/// The first build fetches modules, and compiles Go's standard library.
+/// The time limit for a build. It is generous because the first build fetches modules and compiles Go's standard
+/// library.
 const LONGEST_BUILD: Duration = Duration::from_mins(5);
 
 const LONGEST_RUN: Duration = Duration::from_secs(20);
 
-/// The most lines of the compiler that are shown.
+/// The maximum number of lines of compiler errors that are shown.
 const MAX_ERRORS: usize = 12;
 
-/// What a process of the driver does; see `setup` in `main.go`.
+/// The configuration of a driver process; see `setup` in `main.go`.
 #[derive(Clone, Debug, Default, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Setup {
@@ -62,7 +64,7 @@ pub(super) struct Setup {
     pub(super) trace: bool,
 }
 
-/// The parts of a solution that do anything; see `probe.go`.
+/// The features that a solution implements; see `probe.go`.
 #[derive(Debug, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Written {
@@ -120,7 +122,7 @@ impl<'p> Program<'p> {
         format!("{}/{}", self.module, below.display()).trim_end_matches('/').to_owned()
     }
 
-    /// Returns an embedded file with the imports that it needs in the solution's module.
+    /// Returns an embedded file with its imports rewritten for the solution's module.
     pub(super) fn fitted(&self, text: &str) -> String {
         let messages = || {
             let mut imports = self.files.iter().flat_map(|(_, text)| GoHeader::of(text).imports());
@@ -135,14 +137,14 @@ impl<'p> Program<'p> {
         })
     }
 
-    /// Returns a file of the solution as it is explored. Every line keeps its number.
+    /// Returns the instrumented version of a file of the solution. Line numbers are preserved.
     fn instrumented(&self, text: &str) -> String {
         let own = |name| format!("{}/{OWN}/{name}", self.module);
         let noted = with_notes(text);
         let has_notes = noted != text;
         let line = |line: &str| {
             let is_head = has_notes && line.starts_with("func ") && line.trim_end().ends_with('{');
-            // A panic has a stack, and needs no new process.
+            // Unlike an exit, a panic has a stack trace, and the process survives it.
             line.replace("log.Fatal", "log.Panic")
                 + if is_head { "raftcheck.Note(\"\")" } else { "" }
         };
@@ -217,7 +219,7 @@ impl<'p> Program<'p> {
         Pipe::new(&self.command(setup))
     }
 
-    /// Returns what is written; none if the solution hangs or ends its process.
+    /// Returns the implemented features, or `None` if the solution hangs or exits.
     pub(super) fn probe(&self, deadline: Deadline<'_>) -> Option<Written> {
         let mut command = shell(&self.command(&Setup { probe: true, ..Setup::default() }));
         serde_json::from_reader(output(&mut command, deadline.renewed(LONGEST_RUN))?).ok()

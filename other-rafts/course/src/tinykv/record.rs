@@ -1,4 +1,4 @@
-//! What each step of a run has done in the solution, in its own names; see `trace.go`.
+//! The trace of each step of a run, with the solution's own field names; see `trace.go`.
 
 use std::sync::Arc;
 
@@ -8,38 +8,38 @@ use serde::Deserialize;
 
 use crate::run::change::Change;
 
-/// The most frames of a stack that are shown.
+/// The maximum number of stack frames that are shown.
 const MAX_FRAMES: usize = 3;
 
-/// The most steps of an attempt to recover that are recorded.
+/// The maximum number of steps that are recorded of a recovery after the network heals.
 pub(super) const MAX_HEALING: usize = 400;
 
-/// What one input has done.
+/// The effects of one input on a server.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Record {
     pub(super) fields: Vec<(String, String)>,
     pub(super) changes: Vec<Write>,
-    /// The receivers and texts of its messages, in their order.
+    /// The receiver and the text of each sent message, in order.
     pub(super) sent: Vec<(u64, String)>,
     pub(super) unsaved: Option<String>,
     pub(super) panic: Option<Write>,
 }
 
-/// A new value of a field, or a message if the field is `msgs`.
+/// A write to a field of the solution. A write to `msgs` is a sent message.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Write {
     pub(super) field: String,
     pub(super) value: String,
     pub(super) statement: String,
-    /// The innermost frame comes first.
+    /// The call stack, innermost frame first.
     stack: Vec<Frame>,
     /// `LogTerm` and `Index` of a message.
     pub(super) position: Option<(u64, u64)>,
 }
 
-/// A place in the solution.
+/// A stack frame in the solution.
 #[derive(Clone, Debug, Deserialize)]
 struct Frame {
     function: String,
@@ -48,7 +48,7 @@ struct Frame {
 }
 
 impl Write {
-    /// Returns its function with the callers.
+    /// Formats the function that made the write, followed by its callers.
     pub(super) fn place(&self) -> String {
         let shown = |Frame { function, file, line }: &Frame| format!("{function} ({file}:{line})");
         self.stack.iter().take(MAX_FRAMES).map(shown).join(", from ")
@@ -59,7 +59,8 @@ impl Write {
         Change::at(&self.place()).into_iter().map(with_statement).collect()
     }
 
-    /// Returns whether the solution is to blame for a panic. Its field is a property if the Ready was wrong.
+    /// Returns whether the solution is to blame for this panic. If the driver panicked over an invalid `Ready`, `field`
+    /// names the violated property.
     pub(super) fn is_of_the_solution(&self) -> bool {
         let is_about_files =
             ["no such file", "permission denied"].iter().any(|it| self.value.contains(it));
@@ -72,24 +73,24 @@ impl Record {
         self.fields.iter().find(|it| it.0 == name).map(|it| it.1.as_str())
     }
 
-    /// Returns the last change of a field whose name ends like this.
+    /// Returns the last write to a field whose name ends with `name`.
     pub(super) fn change(&self, name: &str) -> Option<&Write> {
         self.changes.iter().rfind(|it| it.field.ends_with(name))
     }
 }
 
-/// A run with its records. It ends at a panic.
+/// A run with the record of each step. It stops at the first panic.
 pub(super) struct Story<'r> {
-    /// The first start of each server.
+    /// The record of each server's initial start.
     pub(super) starts: Vec<Record>,
-    /// The steps, and after them those of an attempt to recover.
+    /// The steps of the run, followed by the steps of the attempted recovery.
     pub(super) steps: Vec<(&'r RunStep, Record)>,
-    /// The number of steps before that attempt.
+    /// The number of steps before the attempted recovery.
     pub(super) length: usize,
 }
 
 impl<'r> Story<'r> {
-    /// Lets a driver that traces take a run. Returns none if it fails.
+    /// Replays a run on a driver that has tracing enabled. Returns `None` if the driver fails.
     pub(super) fn of(driver: &Pipe, run: &'r Run) -> Option<Story<'r>> {
         let servers: Vec<u64> = (1..=run.start.len() as u64).collect();
         let mut story = Story { starts: Vec::new(), steps: Vec::new(), length: run.steps.len() };
@@ -121,13 +122,13 @@ impl<'r> Story<'r> {
         records.find_map(|it| it.panic.as_ref())
     }
 
-    /// Returns the last record of a server before a place.
+    /// Returns a server's last record before the step index `end`.
     pub(super) fn before(&self, end: usize, server: u64) -> &Record {
         let last = self.steps[..end].iter().rfind(|(step, _)| step.action.server == server);
         last.map_or(&self.starts[place(server)], |it| &it.1)
     }
 
-    /// Returns the place of the step that has sent the message which arrives at a place.
+    /// Returns the index of the step that sent the message that step `arrival` delivers.
     pub(super) fn origin(&self, arrival: usize) -> Option<usize> {
         let Input::Receive { from, message, .. } = &self.steps[arrival].0.action.input else {
             return None;
@@ -137,7 +138,7 @@ impl<'r> Story<'r> {
         })
     }
 
-    /// Returns the statement that has sent that message.
+    /// Returns the statement that sent the message that step `arrival` delivers.
     pub(super) fn sender(&self, arrival: usize) -> Option<&Write> {
         let message = self.steps[arrival].0.message.as_ref()?;
         self.steps[self.origin(arrival)?].1.changes.iter().find(|it| it.value == message.text)
@@ -151,7 +152,7 @@ fn place(server: u64) -> usize {
 fn record(answer: Answer) -> Option<Record> {
     match answer {
         Answer::Done(_, view) => serde_json::from_str(view.more.get("trace")?).ok(),
-        // The solution has ended its process, or has failed when it was asked for its last index.
+        // The solution exited, or panicked when the driver asked for its last index.
         Answer::Panicked(value) => {
             Some(Record { panic: Some(Write { value, ..Write::default() }), ..Record::default() })
         }

@@ -15,7 +15,8 @@ const REPLAY: &str = include_str!("../../go/tinykv/replay_test.go");
 
 const COMMAND: &str = "go test -run TestRaftcheck";
 
-/// Returns the test. It has a package of its own, so no name can clash. `failure` is what goes wrong.
+/// Returns the Go test for a run. The test is in a separate package, so its names cannot clash with the solution's.
+/// `failure` describes the failure.
 pub(super) fn test(
     program: &Program<'_>,
     setup: &Setup,
@@ -64,7 +65,7 @@ func TestRaftcheck(t *testing.T) {{
     GoTest { text, beside: "rawnode.go".to_owned(), command: COMMAND.to_owned() }
 }
 
-/// Returns the statement of Go for a step.
+/// Returns the Go statement that executes a step.
 fn call(story: &Story<'_>, place: usize, setup: &Setup) -> String {
     match &story.steps[place].0.action.input {
         Input::Receive { .. } => delivery(story, place).unwrap_or_default(),
@@ -82,7 +83,8 @@ fn call(story: &Story<'_>, place: usize, setup: &Setup) -> String {
     }
 }
 
-/// A message is named by its step and its type, so the test goes on if a repair changes its fields.
+/// Returns the Go statement that delivers a message. The message is identified by the step that sent it and by its
+/// type, so the test still works if a fix changes the message's fields.
 fn delivery(story: &Story<'_>, place: usize) -> Option<String> {
     let (origin, message) = (story.origin(place)?, story.steps[place].0.message.as_ref()?);
     let (kind, _) = message.text.split_once(' ')?;
