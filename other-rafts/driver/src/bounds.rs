@@ -5,8 +5,8 @@ pub use raft_view::bounds::ANY;
 use raft_view::bounds::number_or_any;
 use serde::{Deserialize, Serialize};
 
-/// The most terms, commands, reads and changes of the members. No search ends with so many.
-const MOST: u64 = 20;
+/// The maximum bound on terms, commands, reads and membership changes. No search finishes with so many.
+const MAX_BOUND: u64 = 20;
 
 /// The most sets of members. Five servers have fewer different ones.
 const MAX_MEMBERS: u64 = 256;
@@ -31,7 +31,7 @@ pub struct Bounds {
     /// How many reads clients begin.
     #[serde(deserialize_with = "number_or_any::number")]
     pub reads: u8,
-    /// How often an operator asks a leader to hand over, or [`ANY`].
+    /// How often an operator asks a leader to transfer leadership, or [`ANY`].
     #[serde(with = "number_or_any")]
     pub transfers: u8,
     /// How often an operator asks a leader to replace the members of the cluster.
@@ -107,10 +107,10 @@ impl Bounds {
     pub fn validate(&self) -> Result<(), String> {
         let ranges = [
             ("servers", self.servers, 1, raft_explore::MAX_SERVERS as u64),
-            ("terms", self.terms, 1, MOST),
-            ("commands", self.commands.into(), 0, MOST),
-            ("reads", self.reads.into(), 0, MOST),
-            ("changes", self.changes.into(), 0, MOST),
+            ("terms", self.terms, 1, MAX_BOUND),
+            ("commands", self.commands.into(), 0, MAX_BOUND),
+            ("reads", self.reads.into(), 0, MAX_BOUND),
+            ("changes", self.changes.into(), 0, MAX_BOUND),
             ("the number of member sets", self.members.len() as u64, 0, MAX_MEMBERS),
         ];
         for (name, bound, least, most) in ranges {

@@ -3,7 +3,7 @@
 //! The schedule is that of raft-checker's `can_recover`, in the inputs of a driver. A majority is up, and all earlier
 //! messages are lost. In each round, open calls fail, leaders send heartbeats, and every message arrives. While nobody
 //! leads the newest term, the servers take turns at election timeouts. A leader gets a new command, which all members
-//! that are up have to apply. Then, where transfers are explored, the leader has to hand over to each voter.
+//! that are up have to apply. Then, where transfers are explored, the leader has to transfer leadership to each voter.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::learning::event::{LAST_COMMAND, command};
 use crate::stall::{MAX_TIMEOUTS, Stall};
 
 /// A Raft gets this many times as many rounds as raft-core. Many Rafts repair one entry for each heartbeat.
-const PATIENCE: usize = 3;
+const RECOVERY_ROUNDS_FACTOR: usize = 3;
 
 /// What the schedule does to a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum Prompt {
     ElectionTimeout,
     /// It gets the new command, `z`.
     Propose,
-    /// It is asked to hand over to this server.
+    /// It is asked to transfer leadership to this server.
     Transfer(u64),
     /// The time for its transfer is over.
     EndTransfer,
@@ -74,13 +74,13 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
     /// Returns the schedule for a majority of a cluster of so many servers. It gives up after a round that changes no
     /// view.
     pub fn new(up: &'m mut M, servers: usize) -> Self {
-        let rounds = PATIENCE * liveness::rounds_to_recover(servers);
+        let rounds = RECOVERY_ROUNDS_FACTOR * liveness::rounds_to_recover(servers);
         FairSchedule { up, rounds, trusts_views: true, is_quiet: false }
     }
 
     /// Returns a schedule with more rounds, which takes them all: a server may count where its view does not show it.
     pub fn patient(self) -> Self {
-        FairSchedule { rounds: PATIENCE * self.rounds, trusts_views: false, ..self }
+        FairSchedule { rounds: RECOVERY_ROUNDS_FACTOR * self.rounds, trusts_views: false, ..self }
     }
 
     /// Returns a schedule in which heartbeats alone have to bring a leader's last entry to all members, before it gets
@@ -139,7 +139,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
                 self.give_to(|view| view.role != Role::Leader, Prompt::LeaderSilent)?;
                 let (cycle, place) = (turn / self.places().len(), turn % self.places().len());
                 // Later turns of a patient schedule come in other orders, as those of random timers would.
-                let is_late = !self.trusts_views && turn > self.rounds / PATIENCE;
+                let is_late = !self.trusts_views && turn > self.rounds / RECOVERY_ROUNDS_FACTOR;
                 let place =
                     if is_late { (turn * turn / 7 + cycle) % self.places().len() } else { place };
                 self.campaign(place, 1 + cycle % MAX_TIMEOUTS)?;
@@ -239,7 +239,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
         members
     }
 
-    /// Asks a leader that has recovered to hand over. Returns the reason if the target does not come to lead.
+    /// Asks a leader that has recovered to transfer leadership. Returns the reason if the target does not come to lead.
     ///
     /// # Errors
     ///

@@ -17,14 +17,14 @@ use crate::bounds::Bounds;
 use crate::check::{CheckError, check_with};
 use crate::interface::driver::{About, Answer, Connection, Driver, DriverError, Request};
 use crate::interface::host::{HostOutput, Offers};
-use crate::interface::wire::{AnswerLine, Greeting, VERSION};
+use crate::interface::wire::{AnswerLine, Handshake, VERSION};
 use crate::report::{Obstacle, Report};
 use crate::search::Options;
 use line_io::{GRACE, NoLine, Process};
 use protocol_error::{ProtocolError, STOPPED, quote};
 use stderr_tail::StderrTail;
 
-/// A command that builds its program first may take so many timeouts until it greets.
+/// A command that builds its program first may take this many timeouts to send its handshake.
 const TIMEOUTS_OF_A_BUILD: u32 = 60;
 
 /// A command that runs servers, and speaks in lines of JSON on its standard input and output.
@@ -35,7 +35,7 @@ const TIMEOUTS_OF_A_BUILD: u32 = 60;
 pub struct Pipe {
     command: String,
     timeout: Duration,
-    /// Is set when a process has greeted late, and with its input open. So the command is slow, and does flush.
+    /// Set when a process sends its handshake late, but with its input open. So the command is slow, and does flush.
     starts_slowly: Arc<OnceLock<()>>,
 }
 
@@ -106,10 +106,10 @@ impl<'p> Launcher<'p> {
         let process = self.start();
         let mut process =
             process.map_err(|it| it.into_driver_error(None, &StderrTail::default()))?;
-        match self.await_greeting(&mut process).and_then(|()| greeting(process.line())) {
-            Ok(greeting) => {
+        match self.await_handshake(&mut process).and_then(|()| handshake(process.line())) {
+            Ok(handshake) => {
                 let host = HostOutput::default();
-                Ok(Link { launcher: self, process, greeting, starts: 0, runs: true, host })
+                Ok(Link { launcher: self, process, handshake, starts: 0, runs: true, host })
             }
             Err(error) => Err(error.into_driver_error(None, &process.kill())),
         }
@@ -120,8 +120,8 @@ impl<'p> Launcher<'p> {
     }
 
     /// Reads the first line. A command that is silent for long either builds its program or does not flush.
-    /// Both greet once their input is closed, but only the first is quick when it is started again.
-    fn await_greeting(self, process: &mut Process<'p>) -> Result<(), ProtocolError> {
+    /// Both send the handshake once their input is closed, but only the first is quick when it is started again.
+    fn await_handshake(self, process: &mut Process<'p>) -> Result<(), ProtocolError> {
         let timeout = self.pipe.timeout;
         let build = timeout.saturating_mul(TIMEOUTS_OF_A_BUILD);
         if self.pipe.starts_slowly.get().is_some() {
@@ -137,19 +137,21 @@ impl<'p> Launcher<'p> {
         let read = process.read(build);
         progress.inspect(|progress| progress.begin());
         read.map_err(|no_line| explain(no_line, process, build))?;
-        let patience = timeout + 2 * closed.elapsed() + GRACE;
+        let restart_timeout = timeout + 2 * closed.elapsed() + GRACE;
         *process = self.start()?;
-        process.read(patience).map_err(|no_line| explain(no_line, process, patience))?;
+        process
+            .read(restart_timeout)
+            .map_err(|no_line| explain(no_line, process, restart_timeout))?;
         self.pipe.starts_slowly.get_or_init(|| ());
         Ok(())
     }
 }
 
-/// A connection to a process that has greeted.
+/// A connection to a process that has sent its handshake.
 struct Link<'p> {
     launcher: Launcher<'p>,
     process: Process<'p>,
-    greeting: Greeting,
+    handshake: Handshake,
     /// The number of servers that the process has started.
     starts: u64,
     runs: bool,
@@ -159,15 +161,15 @@ struct Link<'p> {
 
 impl Connection for Link<'_> {
     fn about(&self) -> About {
-        About { name: self.greeting.name.clone(), limits: self.greeting.limits.clone() }
+        About { name: self.handshake.name.clone(), limits: self.handshake.limits.clone() }
     }
 
     fn needs_order(&self) -> bool {
-        self.greeting.ordered
+        self.handshake.ordered
     }
 
     fn offers(&self) -> Offers {
-        self.greeting.host.clone()
+        self.handshake.host.clone()
     }
 
     fn host_output(&mut self) -> HostOutput {
@@ -176,14 +178,14 @@ impl Connection for Link<'_> {
 
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
         if request.start.is_some() {
-            let is_worn = self.greeting.most_starts.is_some_and(|most| self.starts >= most.get());
+            let is_worn = self.handshake.most_starts.is_some_and(|most| self.starts >= most.get());
             if is_worn || !self.runs {
                 *self = self.launcher.launch()?;
             }
             self.starts += 1;
         }
         self.exchange(request).or_else(|error| {
-            let may_panic = std::mem::take(&mut self.runs) && self.greeting.exit_is_panic;
+            let may_panic = std::mem::take(&mut self.runs) && self.handshake.exit_is_panic;
             let tail = self.process.kill();
             match error {
                 ProtocolError::Ended(Some(status)) if may_panic && !was_killed(status) => {
@@ -240,8 +242,8 @@ fn explain(no_line: NoLine, process: &mut Process<'_>, waited: Duration) -> Prot
     }
 }
 
-/// Reads a greeting. The version comes first, because another version may have other fields.
-fn greeting(line: &[u8]) -> Result<Greeting, ProtocolError> {
+/// Reads a handshake. The version comes first, because another version may have other fields.
+fn handshake(line: &[u8]) -> Result<Handshake, ProtocolError> {
     match parse::<serde_json::Value>(line)?.get("protocol") {
         Some(version) if *version == VERSION => parse(line),
         Some(version) => Err(ProtocolError::Version(version.to_string())),

@@ -44,7 +44,7 @@ pub(crate) struct BuildFolder<'w> {
     pub(crate) sources: Sources,
     folder: TempDir,
     /// The memory limit of each process.
-    most_bytes: u64,
+    max_bytes: u64,
     /// The Go source of the explorer's imports and `main` function.
     main: String,
 }
@@ -54,7 +54,7 @@ impl<'w> BuildFolder<'w> {
     pub(crate) fn new(
         go: &Go,
         solution: &'w Solution,
-        most_bytes: u64,
+        max_bytes: u64,
         deadline: Deadline<'_>,
     ) -> Result<BuildFolder<'w>, Error> {
         let sources = Sources::read(solution, go, deadline.renewed(LONGEST_BUILD))?;
@@ -62,7 +62,7 @@ impl<'w> BuildFolder<'w> {
             format!("import \"harness\"\nimport underTest \"course/{}\"", solution.name());
         let main =
             format!("{imports}\nfunc main() {{ harness.Main({}) }}\n", sources.make("harness."));
-        BuildFolder::of(solution, sources, main, most_bytes)
+        BuildFolder::of(solution, sources, main, max_bytes)
     }
 
     /// Creates the folder for any package. `main` is the source of `main.go` after its `package main` line.
@@ -70,11 +70,11 @@ impl<'w> BuildFolder<'w> {
         solution: &'w Solution,
         sources: Sources,
         main: String,
-        most_bytes: u64,
+        max_bytes: u64,
     ) -> Result<BuildFolder<'w>, Error> {
         let folder =
             TempDir::with_prefix("raftcheck-lab-").map_err(Error::at(std::env::temp_dir()))?;
-        let folder = BuildFolder { solution, sources, folder, most_bytes, main };
+        let folder = BuildFolder { solution, sources, folder, max_bytes, main };
         for (module, files) in
             [("harness", IN_TESTS), ("harness", REST_OF_HARNESS), ("raftdriver", RAFTDRIVER)]
         {
@@ -167,7 +167,7 @@ impl<'w> BuildFolder<'w> {
             self.write_copy("instrumented", &instrumented(files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
                 Err(Error::Build(text)) => errors = text,
-                built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),
+                built => return Ok(Built::Program(confined(&built?, self.max_bytes), note)),
             }
         }
         let Sources { go, layout, .. } = &self.sources;
@@ -195,7 +195,7 @@ impl<'w> BuildFolder<'w> {
             built => built,
         }?;
         // The race detector reserves several times as much memory as the program itself.
-        let line = confined(&program, self.most_bytes.saturating_mul(4));
+        let line = confined(&program, self.max_bytes.saturating_mul(4));
         Ok(format!("export GORACE=halt_on_error=1; {line}"))
     }
 
@@ -217,7 +217,7 @@ impl<'w> BuildFolder<'w> {
         program: &Path,
         deadline: Deadline<'_>,
     ) -> Result<Option<String>, Error> {
-        let mut command = shell(&confined(program, self.most_bytes));
+        let mut command = shell(&confined(program, self.max_bytes));
         let (passed, errors) = finish(command.stdout(Stdio::null()), deadline)?;
         Ok((passed == Some(false)).then_some(errors))
     }

@@ -130,10 +130,10 @@ pub(crate) fn output(command: &mut Command, deadline: Deadline<'_>) -> Option<im
 /// Returns the shell command that runs a program in an empty folder next to it, with limits on file size and memory.
 /// The program's standard output is redirected to standard error, and descriptor 3 carries the harness's replies
 /// instead.
-pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
+pub(crate) fn confined(program: &Path, max_bytes: u64) -> String {
     let word = |path: &Path| shell_word(&path.to_string_lossy());
     let limits =
-        format!("{{ ulimit -d {}; ulimit -f {LARGEST_FILE}; }} 2>/dev/null", most_bytes >> 10);
+        format!("{{ ulimit -d {}; ulimit -f {LARGEST_FILE}; }} 2>/dev/null", max_bytes >> 10);
     let folder = word(program.parent().unwrap_or(program));
     // Each process works in a folder named after its process id, and first removes the folders of dead processes.
     let own = "{ for it in [0-9]*; do kill -0 \"$it\" || rm -rf \"$it\"; done; } 2>/dev/null; mkdir -p $$ && cd $$";

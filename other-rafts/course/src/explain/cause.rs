@@ -125,7 +125,7 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     if matches!(damage, Damage::Deadlock | Damage::BusyLoop) || !can_observe(played) {
         return causes;
     }
-    let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
+    let initial_members = &Membership::of_voters((0..played.start.len()).map(id).collect());
     let (mut observer, mut past) = (Observer::new(&played.start), Vec::new());
     for (number, (step, record)) in (1..=played.folded().count() + MAX_HEALING).zip(&played.steps) {
         let Some(record) = record.as_ref().filter(|_| step.server < observer.servers.len()) else {
@@ -133,8 +133,17 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
         };
         let (committed, seen) = (observer.committed.clone(), observer.observe(step, record));
         let sees_logs = !observer.is_blind && damage != Damage::TwoLeaders;
-        let now =
-            Judged { played, number, step, record, seen, founders, committed, sees_logs, damage };
+        let now = Judged {
+            played,
+            number,
+            step,
+            record,
+            seen,
+            initial_members,
+            committed,
+            sees_logs,
+            damage,
+        };
         let cause = match step.what {
             StepKind::Crash => now.lost(&past),
             _ => now.cause(&past),
@@ -154,7 +163,7 @@ struct Judged<'j> {
     step: &'j ScriptStep,
     record: &'j StepRecord,
     seen: Observed,
-    founders: &'j Membership,
+    initial_members: &'j Membership,
     /// The entries that were committed before the step.
     committed: Vec<Entry>,
     sees_logs: bool,
@@ -223,7 +232,7 @@ impl Judged<'_> {
     fn broken(&self, sends: &[Outgoing<'_>]) -> Option<Cause> {
         let (before, after) = self.forgiven();
         let disk = [before.stored()];
-        let mut step = ServerStep::new(self.founders, &before, &after);
+        let mut step = ServerStep::new(self.initial_members, &before, &after);
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
         JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, fields))| {
             let is_apart = obligation == O::OneVotePerTerm && !self.minds_votes();

@@ -49,8 +49,8 @@ impl Evidence<'_> {
             Property::NoPanic => with_snapshot(self.run.events.len()),
             Property::CallsEnd => self.standstill(),
             Property::LogIsTrimmed => TRIM.to_owned(),
-            Property::Linearizable | Property::Harness => match self.mistake_of_service() {
-                Some(mistake) => format!("{RAFT_IS_RIGHT} {mistake}"),
+            Property::Linearizable | Property::Harness => match self.bug_of_service() {
+                Some(bug) => format!("{RAFT_IS_RIGHT} {bug}"),
                 None => with_snapshot(self.run.conflict.last().map_or(0, Call::end)),
             },
         }
@@ -192,7 +192,7 @@ impl Evidence<'_> {
     }
 
     /// Looks for a known service bug, between `Start` and the reply, that explains the wrong result.
-    fn mistake_of_service(&self) -> Option<String> {
+    fn bug_of_service(&self) -> Option<String> {
         let last = self.run.conflict.last().filter(|_| self.run.has(Kind::Started))?;
         let mut calls =
             self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());

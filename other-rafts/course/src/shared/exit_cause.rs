@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_of_virtual_time_or_of_the_folder_is_no_mistake_of_the_solution() {
+    fn a_rule_of_virtual_time_or_of_the_folder_is_no_bug_of_the_solution() {
         assert!(!is_own("fatal error: send on synctest channel from outside bubble", &[RAFT]));
         assert!(!is_own("panic: open logs/0: no such file or directory", &[RAFT]));
         assert_eq!(
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_labrpc_refuses_is_a_mistake_of_the_solution() {
+    fn a_call_that_labrpc_refuses_is_a_bug_of_the_solution() {
         assert!(is_own("panic: gob: type A has no exported fields", &["harness.must", RAFT]));
         assert!(is_own("panic: labrpc: unknown method Vote", &["harness.(*server).handler"]));
         assert!(!is_own("panic: gob: type mismatch", &["harness.must"]));

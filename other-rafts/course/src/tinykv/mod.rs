@@ -175,7 +175,7 @@ impl Check<'_> {
         theme: Theme,
         setup: &Setup,
         servers: &[u64],
-        most_steps: Option<u64>,
+        max_steps: Option<u64>,
         deadline: Deadline<'_>,
     ) -> Result<(), Error> {
         self.seed += 1;
@@ -183,7 +183,7 @@ impl Check<'_> {
         (options.seed, options.threads) = (self.seed, self.options.threads);
         let leads = self.leads.iter().filter(|it| it.0 == theme).map(|it| it.1.clone());
         (options.servers, options.stored) = (servers.to_vec(), leads.collect());
-        options.most_steps = most_steps;
+        options.most_steps = max_steps;
         let (hunted, best) = explore::hunt(&self.program.driver(setup), &options, deadline);
         let progress = &mut self.projects[theme.project() as usize];
         progress.runs += hunted.runs;

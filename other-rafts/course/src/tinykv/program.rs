@@ -86,11 +86,11 @@ pub(super) struct Program<'p> {
     root: PathBuf,
     module: String,
     folder: TempDir,
-    most_bytes: u64,
+    max_bytes: u64,
 }
 
 impl<'p> Program<'p> {
-    pub(super) fn new(go: &'p Go, package: &'p Path, most_bytes: u64) -> Result<Self, Error> {
+    pub(super) fn new(go: &'p Go, package: &'p Path, max_bytes: u64) -> Result<Self, Error> {
         let lacks = |what| Error::Build(format!("{}: {what}", package.display()));
         let root = package.ancestors().find(|it| it.join("go.mod").is_file());
         let root =
@@ -105,7 +105,7 @@ impl<'p> Program<'p> {
         let folder =
             TempDir::with_prefix("raftcheck-lab-").map_err(Error::at(std::env::temp_dir()))?;
         let (files, root) = (go_files(package)?, root.to_owned());
-        let program = Program { go, package, files, root, module, folder, most_bytes };
+        let program = Program { go, package, files, root, module, folder, max_bytes };
         program.write("go.mod", go_mod.as_bytes())?;
         program.write("go.sum", &fs::read(program.root.join("go.sum")).unwrap_or_default())?;
         Ok(program)
@@ -211,7 +211,7 @@ impl<'p> Program<'p> {
 
     fn command(&self, setup: &Setup) -> String {
         let setup = shell_word(&json!(setup).to_string());
-        let line = confined(&self.executable("driver"), self.most_bytes);
+        let line = confined(&self.executable("driver"), self.max_bytes);
         format!("export LOG_LEVEL=fatal RAFTCHECK_TINYKV={setup}; {line}")
     }
 
@@ -233,7 +233,7 @@ impl<'p> Program<'p> {
             Err(Error::Build(_)) => return Ok(false),
             built => built?,
         }
-        let mut command = shell(&confined(&self.executable("test"), self.most_bytes));
+        let mut command = shell(&confined(&self.executable("test"), self.max_bytes));
         let (passed, _) = finish(command.stdout(Stdio::null()), deadline.renewed(LONGEST_RUN))?;
         Ok(passed != Some(true) && !deadline.is_interrupted())
     }

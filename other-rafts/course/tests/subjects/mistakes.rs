@@ -1,4 +1,4 @@
-//! The mistakes of `mistakes.toml`, for the tests of this crate and for those of `raftcheck lab`.
+//! The injected bugs of `mistakes.toml`, for the tests of this crate and for those of `raftcheck lab`.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// The file's first lines describe the fields.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Mistake {
+pub(crate) struct Bug {
     like: Option<String>,
     edits: Vec<[String; 2]>,
     file: Option<String>,
@@ -17,12 +17,12 @@ pub(crate) struct Mistake {
     says: Option<String>,
 }
 
-pub(crate) fn mistakes() -> BTreeMap<String, Mistake> {
+pub(crate) fn mistakes() -> BTreeMap<String, Bug> {
     toml::from_str(include_str!("mistakes.toml")).expect("the mistakes are well-formed")
 }
 
-impl Mistake {
-    /// Returns the files of the package that have the mistake, from the right `raft.go`.
+impl Bug {
+    /// Returns the files of the package that have the bug, from the right `raft.go`.
     pub(crate) fn files(&self, right: &str) -> Vec<(&'static str, String)> {
         let earlier = self.like.iter().flat_map(|name| mistakes().remove(name).unwrap().edits);
         let text = earlier.chain(self.edits.clone()).fold(right.to_owned(), |text, [old, new]| {
@@ -33,7 +33,7 @@ impl Mistake {
         more.chain([("raft.go", text)]).collect()
     }
 
-    /// Returns what is wrong with a report of the mistake.
+    /// Returns what is wrong with a report of the bug.
     pub(crate) fn complaint(&self, report: &str) -> Option<String> {
         let report = itertools::join(report.split_whitespace(), " ");
         if let Some(words) = self.says.as_ref().filter(|it| !report.contains(*it)) {

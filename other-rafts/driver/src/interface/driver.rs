@@ -74,7 +74,7 @@ pub struct Request {
 pub struct Start {
     /// The server, from 1 on.
     pub id: u64,
-    /// The founders of the cluster. All of them vote. A server that [joins](Offers::joining) is not among them.
+    /// The initial members of the cluster. All of them vote. A server that [joins](Offers::joining) is not among them.
     pub servers: Vec<u64>,
 }
 

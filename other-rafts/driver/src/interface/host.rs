@@ -1,4 +1,4 @@
-//! What a driver may offer of the host around its Raft: jobs, errors, joiners, clients and time.
+//! What a driver may offer of the host around its Raft: jobs, errors, new members, clients and time.
 //! `docs/driver-host.md` describes it.
 
 use std::fmt;

@@ -46,7 +46,7 @@ pub enum Input {
         /// The number of the read, from 1 on.
         id: u64,
     },
-    /// An operator asks a leader to hand over.
+    /// An operator asks a leader to transfer leadership.
     Transfer {
         /// The server that should lead.
         to: u64,

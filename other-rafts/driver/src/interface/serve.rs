@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::interface::driver::About;
 use crate::interface::in_process::{InProcess, Raft};
-use crate::interface::wire::{AnswerLine, Greeting, VERSION};
+use crate::interface::wire::{AnswerLine, Handshake, VERSION};
 
 /// Answers requests on standard input until it ends. A `main` that calls this is a driver for
 /// `raftcheck check --driver`. Nothing else may write to standard output.
@@ -17,7 +17,7 @@ use crate::interface::wire::{AnswerLine, Greeting, VERSION};
 pub fn serve(raft: &impl Raft) -> io::Result<()> {
     let About { name, limits } = raft.about();
     let (ordered, host) = (raft.needs_order(), raft.offers());
-    say(&Greeting { protocol: VERSION, name, limits, ordered, host, ..Greeting::default() })?;
+    say(&Handshake { protocol: VERSION, name, limits, ordered, host, ..Handshake::default() })?;
     let mut servers = InProcess::new(raft);
     for line in io::stdin().lines() {
         let answer = servers.answer(&serde_json::from_str(&line?)?).map_err(io::Error::other)?;

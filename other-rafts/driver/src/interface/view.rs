@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// Everything that decides what a server does later, in the paper's words.
 ///
 /// Two servers with the same view must behave the same. What the paper has no name for, such as the votes that a
-/// candidate has received or the messages that a leader keeps under way, belongs into [`more`](View::more).
+/// candidate has received or the messages that a leader keeps in flight, belongs into [`more`](View::more).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct View {
@@ -62,7 +62,7 @@ pub struct Position {
     pub term: u64,
 }
 
-/// An entry of a log: a client's command, a change of the members, or a leader's blank entry.
+/// An entry of a log: a client's command, a change of the members, or a leader's no-op entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Entry {
@@ -144,7 +144,7 @@ impl View {
 }
 
 impl Entry {
-    /// Returns a leader's blank entry.
+    /// Returns a leader's no-op entry.
     pub fn blank(term: u64) -> Entry {
         Entry { term, ..Entry::default() }
     }

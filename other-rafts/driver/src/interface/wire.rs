@@ -19,7 +19,7 @@ pub(crate) const VERSION: u64 = 1;
 /// The first line of a driver.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Greeting {
+pub(crate) struct Handshake {
     pub(crate) protocol: u64,
     pub(crate) name: String,
     pub(crate) limits: Vec<String>,

@@ -133,8 +133,8 @@ fn share(mut counts: Vec<usize>, mut most: usize) -> usize {
 /// Returns the junctions of the states that represent their orbits.
 fn junctions(table: &Table) -> BTreeMap<StateId, Junction> {
     let mut junctions: BTreeMap<StateId, Junction> = BTreeMap::new();
-    let sound = table.explored().filter(|row| row.transition.broken().is_none());
-    for row in sound.filter(|row| table.reaches(row.from, row.event.cause)) {
+    let intact = table.explored().filter(|row| row.transition.broken().is_none());
+    for row in intact.filter(|row| table.reaches(row.from, row.event.cause)) {
         let (kind, to) = (kind(table, row), row.transition.to);
         for by in table.to_least(row.from) {
             let (from, event) = table.rename(by, row.from, row.event);

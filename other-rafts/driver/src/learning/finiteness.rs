@@ -80,7 +80,7 @@ pub(crate) fn index_out_of_reach(
 ) -> Option<&'static str> {
     let (view, bounds) = (&automaton.table.state(state).view, automaton.pool.bounds);
     let first = automaton.table.state(start).view.last_index();
-    // A leader may begin with a blank entry and one with the members. A change takes up to one for each server and two.
+    // A leader may begin with a no-op entry and one with the members. A change takes up to one for each server and two.
     let changes = u64::from(bounds.changes) * (bounds.servers + 2);
     let most = first + 2 * bounds.terms + u64::from(bounds.commands) + changes + 2;
     let known = view.followers.values().map(|it| ("followers", it.match_index.max(it.next_index)));

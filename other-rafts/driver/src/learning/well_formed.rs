@@ -1,4 +1,4 @@
-//! Checks that an answer is well-formed. A driver's mistake must never become a verdict about the Raft.
+//! Checks that an answer is well-formed. A bug in a driver must never become a verdict about the Raft.
 
 use crate::interface::driver::DriverError;
 use crate::interface::host::{HostOutput, Offers};
@@ -11,7 +11,7 @@ const HIGHEST: u64 = 1 << 20;
 const COUNT_FROM_1: &str =
     "number servers and log indexes from 1, and omit fields that have no value";
 
-const BLANK: &str = "a no-op entry has no `command` and adds nothing to `commands`; other entries \
+const NO_OP: &str = "a no-op entry has no `command` and adds nothing to `commands`; other entries \
     carry the text from `propose`";
 
 const NAMES: &str = "a name has at most 100 ASCII characters, in words separated by single spaces. \
@@ -52,7 +52,7 @@ pub fn normalise(
         (check_servers(output, view, servers), COUNT_FROM_1),
         (check_numbers(output, view), COUNT_FROM_1),
         (check_writes(output), "count the writes of each input from 0"),
-        (check_entries(view), BLANK),
+        (check_entries(view), NO_OP),
         (check_applied(view, age), "`applied` is the index of the last entry that was applied"),
         (
             check_first_start(view, age),
@@ -172,7 +172,7 @@ fn check_writes(Output { sent, writes, .. }: &Output) -> Result<(), String> {
     }
 }
 
-/// Finds what a language writes for nothing, in the place of a blank entry: `""`, `[]`, `"None"`.
+/// Finds what a language writes for nothing, in the place of a no-op entry: `""`, `[]`, `"None"`.
 fn check_entries(view: &View) -> Result<(), String> {
     for (index, Entry { command, voters, .. }) in (view.snapshot.index + 1..).zip(&view.log) {
         let wrong = match command {
@@ -202,7 +202,7 @@ fn is_command(text: &str) -> bool {
     matches!(text.as_bytes(), [b'a'..=b'z'])
 }
 
-/// After a restart, this is a mistake of the Raft: it keeps its state machine, and will apply everything again.
+/// After a restart, this is a bug in the Raft: it keeps its state machine, and will apply everything again.
 fn check_applied(view: &View, age: Age) -> Result<(), String> {
     if view.applied == 0 && !view.commands.is_empty() && age != Age::Restarted {
         return Err("`commands` has a command, but `applied` is 0 or missing".to_owned());

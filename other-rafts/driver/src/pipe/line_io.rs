@@ -65,7 +65,7 @@ impl<'c> Process<'c> {
         Ok(Process { group, has_ended: false, input, output, errors, control, line })
     }
 
-    pub(super) fn write(&mut self, mut bytes: &[u8], patience: Duration) -> Result<(), NoLine> {
+    pub(super) fn write(&mut self, mut bytes: &[u8], timeout: Duration) -> Result<(), NoLine> {
         let began = Instant::now();
         loop {
             match self.input.write(bytes) {
@@ -73,12 +73,12 @@ impl<'c> Process<'c> {
                 Ok(written) => bytes = &bytes[written..],
                 Err(error) => self.survives(&error)?,
             }
-            self.may_wait(began, patience)?;
+            self.may_wait(began, timeout)?;
         }
     }
 
     /// Reads the next [`line`](Process::line), or the rest of one that was late.
-    pub(super) fn read(&mut self, patience: Duration) -> Result<(), NoLine> {
+    pub(super) fn read(&mut self, timeout: Duration) -> Result<(), NoLine> {
         if self.line.ends_with(b"\n") {
             self.line.clear();
         }
@@ -98,7 +98,7 @@ impl<'c> Process<'c> {
             if self.line.ends_with(b"\n") {
                 return Ok(());
             }
-            self.may_wait(began, patience)?;
+            self.may_wait(began, timeout)?;
         }
     }
 
@@ -127,10 +127,10 @@ impl<'c> Process<'c> {
         if is_slow && !had_ended { Ok(()) } else { Err(NoLine::Ended) }
     }
 
-    fn may_wait(&self, began: Instant, patience: Duration) -> Result<(), NoLine> {
+    fn may_wait(&self, began: Instant, timeout: Duration) -> Result<(), NoLine> {
         let is_stopped = self.control.and_then(Control::stopped).is_some();
         match began.elapsed() {
-            waited if waited >= patience => Err(NoLine::Late),
+            waited if waited >= timeout => Err(NoLine::Late),
             waited if waited >= GRACE && is_stopped => Err(NoLine::Stopped),
             _ => Ok(()),
         }

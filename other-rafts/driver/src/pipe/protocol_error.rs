@@ -62,7 +62,7 @@ impl ProtocolError {
         ProtocolError::Malformed { reason, quoted: quote(line, error.column()) }
     }
 
-    /// Returns the error for the answer to a request, or for the greeting.
+    /// Returns the error for the answer to a request, or for the handshake.
     pub(super) fn into_driver_error(
         self,
         request: Option<&Request>,
@@ -83,8 +83,8 @@ impl ProtocolError {
         }
     }
 
-    fn problem_and_advice(self, is_greeting: bool) -> (String, &'static str) {
-        let (line, if_ended, if_late) = if is_greeting {
+    fn problem_and_advice(self, is_handshake: bool) -> (String, &'static str) {
+        let (line, if_ended, if_late) = if is_handshake {
             let advice =
                 "run the command by hand: it must print {\"protocol\":1} before it reads anything";
             ("handshake", advice, advice)

@@ -274,7 +274,7 @@ impl System for Cluster<'_, '_, '_> {
             Input::Receive(message) => Act::Take(Cause::Receive(*message)),
             Input::Act(act) => act,
         })?;
-        // An index that grows is a mistake of the Raft. The other servers go on, and may show what it breaks.
+        // An index that grows is a bug in the Raft. The other servers go on, and may show what it breaks.
         if finiteness::index_out_of_reach(self.automaton, self.start[0], server.state).is_some() {
             return None;
         }

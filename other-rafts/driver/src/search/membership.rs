@@ -24,9 +24,9 @@ pub(crate) fn shows(view: &View, asked: &Members) -> bool {
 /// Returns the voters that a leader counts alone, although they are not committed.
 pub(crate) fn uncommitted_voters(
     leader: &raft_view::View<'_>,
-    founders: &Membership,
+    initial_members: &Membership,
 ) -> Option<BTreeSet<NodeId>> {
-    let committed = leader.log.membership_at(leader.commit).map_or(founders, |it| it);
+    let committed = leader.log.membership_at(leader.commit).map_or(initial_members, |it| it);
     let latest = &**leader.log.membership_at(leader.log.last().index)?;
     (latest != committed && !latest.is_joint() && !common_view::counts_when_applied(latest))
         .then(|| latest.voters.clone())
@@ -38,7 +38,7 @@ pub(crate) fn allows(shortfall: &Shortfall, servers: u64, history: &History) -> 
     let mut latest_first = committed.filter_map(|it| it.entry.membership()).rev();
     let latest = latest_first.next();
     let former =
-        latest_first.next().map_or_else(|| founders(servers).voters, |it| it.voters.clone());
+        latest_first.next().map_or_else(|| initial_members(servers).voters, |it| it.voters.clone());
     let by_former = latest.is_some_and(|latest| {
         if common_view::counts_when_applied(latest) {
             shortfall.is_on_majority_of(&former)
@@ -65,7 +65,10 @@ impl KnownMembers {
         }
         let at = |index: u64| {
             let latest = history.decided(index)?.iter().rev().find_map(|it| it.entry.membership());
-            Some((index, latest.map_or_else(|| founders(bounds.servers), |it| (**it).clone())))
+            Some((
+                index,
+                latest.map_or_else(|| initial_members(bounds.servers), |it| (**it).clone()),
+            ))
         };
         let snapshots = servers.iter().map(|state| once_up(state).snapshot.index);
         KnownMembers {
@@ -101,7 +104,9 @@ impl KnownMembers {
         let mut all = match self.at_snapshots.get(&view.snapshot.index) {
             Some(members) => vec![members.clone()],
             // The server has taken this snapshot during the recovery, or the members never change.
-            None => bounds.members.iter().map(asked).chain([founders(bounds.servers)]).collect(),
+            None => {
+                bounds.members.iter().map(asked).chain([initial_members(bounds.servers)]).collect()
+            }
         };
         let entries = (view.snapshot.index + 1..).zip(&view.log);
         for (at, members) in entries.filter_map(|(at, it)| Some((at, common_view::membership(it)?)))
@@ -122,7 +127,7 @@ fn once_up(state: &State) -> &View {
 }
 
 /// Returns the members with which a cluster of so many servers begins.
-pub(crate) fn founders(servers: u64) -> Membership {
+pub(crate) fn initial_members(servers: u64) -> Membership {
     Membership::of_voters((1..=servers).map(NodeId).collect())
 }
 

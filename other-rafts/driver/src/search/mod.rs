@@ -276,7 +276,7 @@ impl Search<'_, '_, '_> {
             let most = if is_stuck(&run) { SMALL[1] } else { FURTHER };
             (property, run) = further(damage, true, most).unwrap_or((property, run));
         }
-        // A mistake often leads both to a panic and to wrong data. Which is found first depends on the threads.
+        // A bug often leads both to a panic and to wrong data. Which is found first depends on the threads.
         if property == Property::NobodyHalts {
             let wrong_data = damage.without(PropertySet::from_iter([property]));
             (property, run) = further(wrong_data, true, SMALL[1]).unwrap_or((property, run));

@@ -171,8 +171,8 @@ impl CheckedStep {
         self.broken.extend(broken);
         self.witnessed.extend(witnessed);
         self.detail = self.detail.take().or_else(|| monotonic::violation(was, is));
-        let (last, founders) = (is.log.last().index, membership::founders(servers));
-        let members = is.log.membership_at(last).map_or(&founders, |it| it);
+        let (last, initial_members) = (is.log.last().index, membership::initial_members(servers));
+        let members = is.log.membership_at(last).map_or(&initial_members, |it| it);
         self.witnessed
             .insert_if(Witness::OlderTermHeldBack, own_term_commit::witnessed(is, members, last));
         if let Cause::Local(Local::Propose(_)) = event.cause {
@@ -186,7 +186,8 @@ impl CheckedStep {
             let entries =
                 (first.0..=is.commit.0).map_while(|index| entry(was, is, Index(index))).collect();
             self.note(CommonFact::Committed { term: is.term, first, entries });
-            self.facts.extend(membership::uncommitted_voters(is, &founders).map(Fact::Counted));
+            self.facts
+                .extend(membership::uncommitted_voters(is, &initial_members).map(Fact::Counted));
         }
         // A follower's old entries are not those of a snapshot that it gets.
         let leads = is.leads().or(was.leads()) == Some(is.term);

@@ -166,9 +166,9 @@ fn mutants_break_the_properties_that_the_registry_names() {
         let mut bounds = bounds(&config);
         match mutant.id.as_str() {
             // Three break rules of raft-core that other Rafts need not have: next_index stays above match_index, and a
-            // leader that hands over first brings its target up to date, and takes no proposal. SN-04 needs the
-            // nightly tier in the checker's own cluster as well. LV-01 resets a timer too often, and the fair schedule
-            // fires the timers of a driver itself.
+            // leader that transfers leadership first brings its target up to date, and takes no proposal. SN-04
+            // needs the nightly tier in the checker's own cluster as well. LV-01 resets a timer too often, and the fair
+            // schedule fires the timers of a driver itself.
             "RE-08" | "P-13" | "P-13b" | "SN-04" | "LV-01" => continue,
             // From outside, a transfer that never ends shows when the others have to recover without its target.
             "LV-14" => {

@@ -101,7 +101,7 @@ fn a_server_that_does_not_exist_is_refused() {
 }
 
 #[test]
-fn a_mistake_that_needs_one_particular_server_is_found() {
+fn a_bug_that_needs_one_particular_server_is_found() {
     run_to(Property::ElectionSafety, Flaw::ForgetsVoteForTwo, &bounds());
 }
 

@@ -14,13 +14,13 @@ pub(crate) enum Habit {
     WhenCommitted {
         says_so: bool,
     },
-    /// The view shows a change of the members as a blank entry.
+    /// The view shows a change of the members as a no-op entry.
     HidesMembers,
     /// A leader sends the last entry that a follower has again.
     RepeatsMatch,
     /// A follower ignores candidates until its leader is silent, and no leader checks its quorum.
     StaysLoyal,
-    // Mistakes of the Raft.
+    // Bugs in the Raft.
     /// A snapshot has the latest members of the log, committed or not.
     SnapshotHasLatestMembers,
     /// A follower does not answer a snapshot whose entries it has committed.
@@ -31,7 +31,7 @@ pub(crate) enum Habit {
     ChangesMany,
     /// A leader commits what half of the voters have.
     CommitsByHalf,
-    /// This change of the view is a mistake of the driver, or none.
+    /// This change of the view is a bug in the driver, or none.
     Shows(Distortion),
 }
 
@@ -39,9 +39,9 @@ pub(crate) enum Habit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Distortion {
     Placeholder,
-    /// The log begins with a blank entry, and all indexes count it.
+    /// The log begins with a no-op entry, and all indexes count it.
     CountedFirstEntry,
-    BlankAs(&'static str),
+    NoOpAs(&'static str),
     EmptyVoters,
     NoApplied,
 }
@@ -137,10 +137,10 @@ impl Server for Node {
 
 impl Distortion {
     fn apply(self, view: &mut View) {
-        let blanks = view.log.iter_mut().filter(|entry| entry.command.is_none());
+        let no_ops = view.log.iter_mut().filter(|entry| entry.command.is_none());
         match self {
-            Distortion::BlankAs(text) => blanks.for_each(|it| it.command = Some(text.to_owned())),
-            Distortion::EmptyVoters => blanks.for_each(|it| it.voters = Some(Vec::new())),
+            Distortion::NoOpAs(text) => no_ops.for_each(|it| it.command = Some(text.to_owned())),
+            Distortion::EmptyVoters => no_ops.for_each(|it| it.voters = Some(Vec::new())),
             Distortion::NoApplied => view.applied = 0,
             Distortion::Placeholder => view.log.insert(0, Entry::blank(0)),
             Distortion::CountedFirstEntry => {

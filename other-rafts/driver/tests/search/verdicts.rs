@@ -144,11 +144,11 @@ fn members_that_the_driver_ignores_are_not_claimed() {
 }
 
 #[test]
-fn a_view_that_is_not_well_formed_is_the_mistake_of_its_driver() {
+fn a_view_that_is_not_well_formed_is_a_bug_in_its_driver() {
     for (distortion, cause) in [
         (Distortion::Placeholder, "placeholder at index 0"),
-        (Distortion::BlankAs(""), "index 1 has an empty `command`"),
-        (Distortion::BlankAs("None"), "\"None\", which was never proposed"),
+        (Distortion::NoOpAs(""), "index 1 has an empty `command`"),
+        (Distortion::NoOpAs("None"), "\"None\", which was never proposed"),
         (Distortion::EmptyVoters, "an empty list of `voters`"),
         (Distortion::NoApplied, "`applied` is 0"),
     ] {

@@ -1,4 +1,4 @@
-//! Raft-core in a host that offers everything, with a switch for a mistake of each kind.
+//! Raft-core in a host that offers everything, with a switch for a bug of each kind.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(crate) enum Flaw {
     /// Not a flaw of raft-core, but of a driver that does not say so.
     LearnersCampaign,
     EndlessLease,
-    /// The leader trusts its lease after it has handed over, until any time passes.
+    /// The leader trusts its lease after it has transferred leadership, until any time passes.
     LeaseDuringTransfer,
     LearnersNeverCampaign,
     EqualTimeouts,
@@ -73,8 +73,8 @@ pub(crate) struct Embedded {
     waiting: Option<Input>,
     fails_next: bool,
     is_stopped: bool,
-    /// The term in which it has handed over, if no time has passed since.
-    handed_over: Option<u64>,
+    /// The term in which it has transferred leadership, if no time has passed since.
+    transferred_in: Option<u64>,
     proposed: Vec<String>,
     /// The time since its timer was set, and the number of its timeouts.
     elapsed: u64,
@@ -110,7 +110,7 @@ impl Embedded {
             waiting: None,
             fails_next: false,
             is_stopped: false,
-            handed_over: None,
+            transferred_in: None,
             proposed: Vec::new(),
             elapsed: 0,
             timeouts: 0,
@@ -200,11 +200,11 @@ impl Server for Embedded {
             Input::Read { id } if self.has(Flaw::EndlessLease) && before.commit > 0 => {
                 return out.answer_read(*id, before.applied);
             }
-            Input::Read { id } if self.handed_over == Some(before.term) => {
+            Input::Read { id } if self.transferred_in == Some(before.term) => {
                 return out.answer_read(*id, before.applied);
             }
             Input::Transfer { .. } if self.has(Flaw::LeaseDuringTransfer) => {
-                self.handed_over = (before.commit == before.last_index()).then_some(before.term);
+                self.transferred_in = (before.commit == before.last_index()).then_some(before.term);
             }
             Input::ElectionTimeout
                 if self.has(Flaw::LearnersNeverCampaign) && self.is_learner() =>
@@ -250,7 +250,7 @@ impl Server for Embedded {
             }
             HostInput::Wait { ms } => {
                 let mut left = *ms;
-                self.handed_over = None;
+                self.transferred_in = None;
                 while left >= self.timer() && !self.is_stopped {
                     (left, self.elapsed) = (left - self.timer(), self.elapsed + self.timer());
                     self.fire(out);

@@ -1,4 +1,4 @@
-//! Drivers of other styles, and drivers with mistakes.
+//! Drivers of other styles, and drivers with bugs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -99,7 +99,7 @@ fn an_input_that_the_driver_ignores_is_named() {
 }
 
 #[test]
-fn two_mistakes_are_two_findings() {
+fn two_bugs_are_two_findings() {
     let input = |it: &mut Hosted, input: &Input, out: &mut Output| {
         let view = it.server.view();
         assert!(*input != Input::Heartbeat || view.term < 3, "a late heartbeat");

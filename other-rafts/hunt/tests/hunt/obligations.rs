@@ -23,7 +23,7 @@ use crate::subjects::{hunt, of_protocol, steps};
 /// believe the view.
 const VOTE_ONLY_IN_THE_VIEW: (&str, Obligation) = ("AT-02", Obligation::VoteNeedsUpToDateLog);
 
-/// A mutant whose steps are held to the theorem's conditions while it takes them.
+/// A mutant whose steps are checked against the theorem's conditions while it takes them.
 struct Watched {
     mutant: Mutant,
     faults: Arc<Mutex<Vec<Fault>>>,

@@ -1,4 +1,4 @@
-//! What a driver offers of its host: each check finds its mistake, and leaves a right host alone.
+//! What a driver offers of its host: each check finds its bug, and leaves a right host alone.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -63,7 +63,7 @@ fn a_retry_that_is_applied_again_is_found() {
 
 #[test]
 #[ignore = "sweep: a long hunt"]
-fn a_joiner_that_leads_without_a_vote_is_found() {
+fn a_new_member_that_leads_without_a_vote_is_found() {
     assert!(
         finds(Flaw::LearnersCampaign, "only-voters-lead").script.to_string().contains("founders")
     );
@@ -170,7 +170,7 @@ fn runs_that_threads_do_not_repeat_are_dropped_and_counted() {
 }
 
 #[test]
-fn a_mistake_is_found_in_spite_of_threads() {
+fn a_bug_is_found_in_spite_of_threads() {
     let host = Host { raft: mutant("EL-04"), input: unsteady, ..Host::plain() };
     let report = hunt(&Offering(host, |it| it.threads = true), &until_first());
     assert_eq!(names(&report), ["vote-needs-up-to-date-log"]);

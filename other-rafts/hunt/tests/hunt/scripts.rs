@@ -31,7 +31,7 @@ n2 releases its jobs
 n4 waits 150 ms
 ";
 
-/// n1 leads, and n2 has its blank entry.
+/// n1 leads, and n2 has its no-op entry.
 const LEADS: &str = "n1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\nn2 <- n1 append\n";
 
 #[test]

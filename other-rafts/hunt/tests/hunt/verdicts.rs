@@ -70,7 +70,7 @@ fn a_hunt_from_a_script_that_voids_the_lease_says_so_in_its_result() {
     );
 }
 
-/// A driver whose greeting and answers are changed.
+/// A driver whose handshake and answers are changed.
 #[derive(Clone)]
 struct Changed<T> {
     inner: T,

@@ -1,4 +1,4 @@
-//! Explanations of the runs in `tests/recorded`: one for each mistake that is planted in our own Raft. They need no Go.
+//! Explanations of the runs in `tests/recorded`: one for each bug that is planted in our own Raft. They need no Go.
 //!
 //! `BLESS=1 cargo test-crate raft-course recorded` records the runs that are missing, with Go.
 
@@ -12,7 +12,7 @@ use itertools::Itertools as _;
 use raft_cli::interrupt::Interrupt;
 use serde_json::{Value, json};
 
-use self::mistakes::{Mistake, mistakes};
+use self::mistakes::{Bug, mistakes};
 use super::{Counterexample, Damage, Failure, RunRecord};
 use crate::build::go::Go;
 use crate::build::solution::find;
@@ -25,9 +25,9 @@ use crate::tests::subject::{in_tests, subject};
 const MAX_HEALING: usize = 30;
 
 /// Finds a run, and returns it with a line for each step.
-fn record(mistake: &Mistake) -> String {
-    let copy = subject(|right| mistake.files(right));
-    let is_named = |stage: &Stage| stage.to_string().starts_with(&mistake.stage);
+fn record(bug: &Bug) -> String {
+    let copy = subject(|right| bug.files(right));
+    let is_named = |stage: &Stage| stage.to_string().starts_with(&bug.stage);
     let options = Options {
         stages: &Stage::ALL.into_iter().filter(is_named).collect_vec(),
         time_limit: Duration::from_mins(5),
@@ -77,15 +77,15 @@ fn report_of(name: &str) -> String {
 
 #[test]
 fn every_recorded_run_is_explained_and_no_look_at_is_on_right_code() {
-    let complaint = |(name, mistake): (String, Mistake)| {
+    let complaint = |(name, bug): (String, Bug)| {
         let path = in_tests(&format!("recorded/{name}.json"));
         if std::env::var_os("BLESS").is_some() && !path.exists() {
-            fs::write(&path, record(&mistake)).unwrap();
+            fs::write(&path, record(&bug)).unwrap();
         }
         let Ok(text) = fs::read_to_string(path) else {
             return Some(format!("{name} has no run: see the top of this file"));
         };
-        Some(format!("{name}: {}", mistake.complaint(&explained(&text))?))
+        Some(format!("{name}: {}", bug.complaint(&explained(&text))?))
     };
     let complaints = mistakes().into_iter().filter_map(complaint).join("\n\n");
     assert!(complaints.is_empty(), "{complaints}");
