@@ -124,7 +124,7 @@ pub(crate) struct Limits {
 impl Limits {
     pub(crate) fn draw(random: &mut SmallRng) -> Limits {
         let mut tiny =
-            |least: u16, most| random.random::<bool>().then(|| random.random_range(least..=most));
+            |min: u16, max| random.random::<bool>().then(|| random.random_range(min..=max));
         Limits {
             batch: tiny(1, 4).map(usize::from),
             window: tiny(4, 16).map(usize::from),
@@ -194,7 +194,7 @@ pub(crate) enum Request {
         operation: Operation,
         idempotency_key: Option<IdempotencyKey>,
     },
-    /// Fills the room for request bodies with uploads that trickle, and writes beside them.
+    /// Fills the capacity for request bodies with uploads that trickle, and writes beside them.
     WriteBesideTrickles,
     /// An append with a chunked body. A follower of raftd forwards it, instead of redirecting the client.
     StreamedAppend {

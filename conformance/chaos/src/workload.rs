@@ -43,7 +43,7 @@ pub(crate) struct Shared {
     pub(crate) hosts: Mutex<Vec<Host>>,
     /// The number of writes that were answered.
     pub(crate) writes: AtomicU64,
-    pub(crate) operator_awaits_comparison: AtomicBool,
+    pub(crate) operator_awaits_consistency_check: AtomicBool,
 }
 
 impl Shared {
@@ -434,7 +434,7 @@ impl Worker {
     #[expect(clippy::unnecessary_wraps, reason = "it is a `Step`")]
     fn compare_states(&mut self) -> Checked {
         self.pause(150);
-        if !self.shared.operator_awaits_comparison.load(Relaxed) {
+        if !self.shared.operator_awaits_consistency_check.load(Relaxed) {
             let _ = self.send(&Request::CompareStates);
         }
         Ok(())

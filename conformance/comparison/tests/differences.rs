@@ -1,4 +1,4 @@
-//! Mistakes that show only in a far state are found, shrunk and explained. The right core stands in for the model.
+//! Bugs that show only in a far state are found, shrunk and explained. The right core stands in for the model.
 
 use raft_comparison::{
     Amount, Case, Difference, Functions, Source, answer, is_presumed, shrink, suspects,
@@ -11,7 +11,7 @@ use raft_testing::repository;
 use raft_view::protocol::{Memory, Protocol};
 
 /// Raft-core with another answer to one rule, in the steps for which the function has one.
-struct Mistake(Rule, fn(&Node, &Input) -> Option<bool>);
+struct Bug(Rule, fn(&Node, &Input) -> Option<bool>);
 
 struct Answers(Rule, Option<bool>);
 
@@ -25,7 +25,7 @@ impl Rules for Answers {
     }
 }
 
-impl Protocol for Mistake {
+impl Protocol for Bug {
     fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
         Answers(self.0, self.1(node, &input)).step(node, memory, input, effects);
     }
@@ -40,20 +40,20 @@ impl Protocol for Mistake {
     }
 }
 
-const VOTES_BY_ONE_BYTE: Mistake = Mistake(Rule::CandidateUpToDate, |node, input| {
+const VOTES_BY_ONE_BYTE: Bug = Bug(Rule::CandidateUpToDate, |node, input| {
     let Input::Receive { message: Message::RequestVote(request), .. } = input else { return None };
     let [theirs, own] = [request.last_log, node.log.last()].map(|it| (it.term, it.index.0 % 256));
     Some(theirs >= own)
 });
 
-const FORGETS_MANY_READS: Mistake = Mistake(Rule::ReadsEndWithLeadership, |node, _| {
+const FORGETS_MANY_READS: Bug = Bug(Rule::ReadsEndWithLeadership, |node, _| {
     matches!(&node.role, Role::Leader(it) if it.reads.len() > 16).then_some(false)
 });
 
-const COMMITS_IN_A_LONG_LOG: Mistake =
-    Mistake(Rule::CommitOwnTermOnly, |node, _| (node.log.entries().len() > 100).then_some(true));
+const COMMITS_IN_A_LONG_LOG: Bug =
+    Bug(Rule::CommitOwnTermOnly, |node, _| (node.log.entries().len() > 100).then_some(true));
 
-impl Mistake {
+impl Bug {
     fn difference(&self, case: &Case) -> Option<Difference> {
         Difference::of(case, self, answer(&Paper, case).unwrap())
     }
@@ -136,7 +136,7 @@ fn a_changed_function_comes_first_if_the_step_can_use_it() {
 
 #[test]
 fn a_panic_is_a_difference() {
-    let panics = Mistake(Rule::PersistTerm, |_, _| panic!("on purpose"));
+    let panics = Bug(Rule::PersistTerm, |_, _| panic!("on purpose"));
     let node = Node::boot(&Paper, node(&VOTES_BY_ONE_BYTE.smallest()).config.clone()).unwrap();
     let difference = panics.difference(&Case::Step { node, input: Input::Heartbeat }).unwrap();
     assert_eq!(difference.rust, Err("panics"));

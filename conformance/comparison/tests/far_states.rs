@@ -60,14 +60,14 @@ fn far_cases_have_every_refusal_and_most_pass_validation() {
 
 #[test]
 fn a_step_of_the_sample_applies_megabytes_at_once() {
-    let mut most = 0;
+    let mut max = 0;
     Source::Far.parts(Amount::Sample).last().unwrap().each_case(&mut |case| {
         assert!(is_presumed(case));
         if let Answer::Step { effects, .. } = answer(&Paper, case).unwrap() {
             let applies = effects.iter().filter(|it| matches!(it, Effect::Apply { .. }));
-            most = applies.map(|it| postcard::to_stdvec(it).unwrap().len()).fold(most, usize::max);
+            max = applies.map(|it| postcard::to_stdvec(it).unwrap().len()).fold(max, usize::max);
         }
         true
     });
-    assert!(most > 3 << 20, "{most}");
+    assert!(max > 3 << 20, "{max}");
 }

@@ -319,11 +319,11 @@ impl<'a> Transfer<'a> {
         let (disk, both) = (Disk::default(), [self, &other]);
         let mut random = SmallRng::seed_from_u64(seed);
         let mut stored = [false; 2];
-        let mut under_way = [None, None];
-        while stored.iter().zip(&under_way).any(|(stored, way)| !stored || way.is_some()) {
+        let mut in_progress = [None, None];
+        while stored.iter().zip(&in_progress).any(|(stored, way)| !stored || way.is_some()) {
             let which = usize::from(random.random::<bool>());
             let transfer = both[which];
-            let (receiving, parts) = match under_way[which].take() {
+            let (receiving, parts) = match in_progress[which].take() {
                 None if stored[which] => continue,
                 None => {
                     tried.connections += 1;
@@ -336,7 +336,7 @@ impl<'a> Transfer<'a> {
                 Some(way) => way,
             };
             match goes_on((receiving, parts)) {
-                Ok(Some(way)) => under_way[which] = Some(way),
+                Ok(Some(way)) => in_progress[which] = Some(way),
                 Ok(None) => stored[which] = true,
                 // The other connection has removed or renamed the file. This transfer gives up, and
                 // is not tried again here.

@@ -106,6 +106,6 @@ fn burst(tester: &mut Tester) -> Result<bool, Stop> {
 /// Returns a random pause for the two tests named after the paper's Figure 8. Most pauses are
 /// short.
 pub(super) fn figure_8_pause(tester: &mut Tester) -> Duration {
-    let most = if tester.chance(10) { 500 } else { 13 };
-    Duration::from_millis(tester.random.random_range(0..most))
+    let max = if tester.chance(10) { 500 } else { 13 };
+    Duration::from_millis(tester.random.random_range(0..max))
 }

@@ -20,7 +20,7 @@ const MAX_RAFT_STATE: usize = 8000;
 const MAX_SNAPSHOT: u64 = 500;
 
 /// The longest time until clients are answered once crashes and partitions have ended.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The mix of operations. Gets are as frequent as all writes together, as in the course. The writes
 /// are puts, appends and compare-and-sets.
@@ -142,7 +142,7 @@ impl Serving<'_> {
         self.clients.stop_at = self.tester.cluster.now();
         self.tester.note("clients begin nothing new");
         let demanded = "every request is answered within 10 s after the faults end";
-        self.until(PATIENCE, demanded, Clients::are_idle)?;
+        self.until(RECOVERY_TIMEOUT, demanded, Clients::are_idle)?;
         let Serving { tester, clients } = self;
         // Over an unreliable network, agreement in time is not guaranteed.
         tester.set_unreliable(false);
@@ -178,7 +178,7 @@ pub(super) fn generic(tester: &mut Tester, service: Service) -> Result<(), Stop>
         }
         let before = serving.clients.answered;
         let demanded = "the service makes progress within 10 s";
-        serving.until(PATIENCE, demanded, |clients| clients.answered > before)?;
+        serving.until(RECOVERY_TIMEOUT, demanded, |clients| clients.answered > before)?;
         serving.sizes_are_right()?;
     }
     serving.end()
@@ -259,7 +259,7 @@ pub(super) fn one_partition(tester: &mut Tester) -> Result<(), Stop> {
         format!("client 2 or 3 was answered: {before:?} became {after:?}")
     })?;
     let demanded = "the majority serves within 10 s of the partition";
-    serving.until(PATIENCE, demanded, move |clients| {
+    serving.until(RECOVERY_TIMEOUT, demanded, move |clients| {
         clients.answered_to(0) > before[0] && clients.answered_to(1) > before[1]
     })?;
     serving.tester.heal();
@@ -304,7 +304,7 @@ pub(super) fn snapshot_rpc(tester: &mut Tester) -> Result<(), Stop> {
     serving.tester.partition(&others);
     serving.serve(5 * ELECTION)?;
     let before = serving.clients.answered;
-    serving.until(PATIENCE, "the majority serves requests", |clients| {
+    serving.until(RECOVERY_TIMEOUT, "the majority serves requests", |clients| {
         clients.answered > before + 50
     })?;
     serving.sizes_are_right()?;
@@ -313,7 +313,7 @@ pub(super) fn snapshot_rpc(tester: &mut Tester) -> Result<(), Stop> {
     serving.tester.partition(&[others[0], last]);
     let before = serving.clients.answered;
     let demanded = "the majority serves requests although one member needs a snapshot";
-    serving.until(PATIENCE, demanded, |clients| clients.answered > before + 50)?;
+    serving.until(RECOVERY_TIMEOUT, demanded, |clients| clients.answered > before + 50)?;
     let now = serving.tester.cluster.counters.snapshots;
     demand(now > installed, "the lagging server is sent a snapshot", || {
         format!("the number of snapshots sent stayed at {now}")

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raft_node::internal::discovery::{find_seat, operations, seat_file};
+use raft_node::internal::discovery::{find_identity, identity_file, operations};
 use raft_node::internal::large_stack;
-use raft_node::internal::lifecycle::Seat;
+use raft_node::internal::lifecycle::MemberIdentity;
 use raft_node::internal::storage::directory::{Directory, OsDirectory};
 use raft_node::{NodeError, Options, RunningNode};
 
@@ -31,17 +31,18 @@ pub(crate) fn for_start(
     }
     let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
     // On another thread, because this one may belong to a runtime.
-    let found = large_stack::run(|| find_seat(&options, &gives_up));
+    let found = large_stack::run(|| find_identity(&options, &gives_up));
     let found = found.map_err(|error| NodeError::File { path: "thread".into(), error })?;
-    Ok(with_seat(options, Some(found?)))
+    Ok(with_identity(options, Some(found?)))
 }
 
 /// Returns the options of a server that has data.
 pub(crate) fn stored(config: &Config) -> Result<Options, NodeError> {
     let options = config.options()?;
-    let has_seat = options.seeds.is_some() && options.data.is_dir();
-    let seat = has_seat.then(|| seat_file::taken(&*directory(&options.data)?)).transpose()?;
-    let options = with_seat(options, seat);
+    let has_identity = options.seeds.is_some() && options.data.is_dir();
+    let member_identity =
+        has_identity.then(|| identity_file::taken(&*directory(&options.data)?)).transpose()?;
+    let options = with_identity(options, member_identity);
     RunningNode::check_identity(&options).map(|()| options)
 }
 
@@ -53,15 +54,16 @@ pub(crate) fn for_restore(config: &Config) -> Result<Options, NodeError> {
              initial member, and let the others join";
         return Err(NodeError::Config(why.to_owned()));
     }
-    let seat = options.seeds.as_ref().map(|_| seat_file::sole_founder(&options.address));
-    Ok(with_seat(options, seat))
+    let member_identity =
+        options.seeds.as_ref().map(|_| identity_file::sole_founder(&options.address));
+    Ok(with_identity(options, member_identity))
 }
 
-fn with_seat(mut options: Options, seat: Option<Seat>) -> Options {
-    if let Some(seat) = &seat {
-        (options.id, options.founders) = (seat.id, seat.founders.clone());
+fn with_identity(mut options: Options, member_identity: Option<MemberIdentity>) -> Options {
+    if let Some(member_identity) = &member_identity {
+        (options.id, options.founders) = (member_identity.id, member_identity.founders.clone());
     }
-    options.seat = seat;
+    options.member_identity = member_identity;
     options
 }
 

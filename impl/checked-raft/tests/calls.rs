@@ -83,7 +83,7 @@ fn of_a_client_with_numbers_only_the_latest_command_is_answered_again() {
 }
 
 #[test]
-fn commands_under_way_count_once_when_their_leader_stops() {
+fn commands_in_flight_count_once_when_their_leader_stops() {
     let site = Site::of(3);
     let servers = site.start_all::<Sum>();
     let first = leader(&servers);

@@ -40,7 +40,7 @@ fn clients_see_a_linearizable_state_whose_disk_is_ahead_of_its_sessions() {
 }
 
 #[test]
-fn a_cluster_finds_a_mistake_on_the_disk_without_the_runs_alone() {
+fn a_cluster_finds_a_bug_on_the_disk_without_the_runs_alone() {
     let finding = clusters::<Ledger<{ on_disk::APPLIED_AHEAD }>>(100).run().unwrap_err();
     assert!(finding.cause == Cause::Cluster && finding.commands <= 3, "{finding}");
 }

@@ -82,7 +82,7 @@ fn snapshots_do_not_pile_up_while_a_follower_is_down() {
 #[derive(Debug, Default, Serialize, Deserialize)]
 enum Fragile {
     #[default]
-    Sound,
+    Intact,
     #[serde(skip)]
     Broken,
 }
@@ -94,7 +94,7 @@ impl State for Fragile {
     type Reply = ();
 
     fn apply(&mut self, text: String) {
-        *self = if text.is_empty() { Fragile::Sound } else { Fragile::Broken };
+        *self = if text.is_empty() { Fragile::Intact } else { Fragile::Broken };
     }
 
     fn query(&self, (): ()) {}

@@ -20,8 +20,9 @@ fn a_server_votes_when_its_join_returns_also_under_a_leader_that_is_no_founder()
         assert_eq!(new.query_stale(()), Ok(7));
         assert_eq!(block_on(new.submit_as("early", 7)), Ok(7));
         servers.insert(id, new);
-        let hand_over = || block_on(servers[&leader(&servers)].node().transfer(Some(NodeId(3))));
-        wait_for("the new leader", || hand_over().ok());
+        let transfer_leadership =
+            || block_on(servers[&leader(&servers)].node().transfer(Some(NodeId(3))));
+        wait_for("the new leader", || transfer_leadership().ok());
     }
 }
 
@@ -86,7 +87,7 @@ fn a_founder_has_its_state_again_when_its_join_returns() {
 }
 
 #[test]
-fn a_join_without_a_majority_ends_with_its_patience() {
+fn a_join_without_a_majority_times_out() {
     let site = Site::of(3);
     assert_eq!(block_on(site.start::<Sum>(1).join(Duration::ZERO)), Err(CallError::Unavailable));
 }

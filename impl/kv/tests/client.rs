@@ -46,11 +46,11 @@ fn client(servers: &[&Server]) -> Client {
 
 /// Returns a client that gives up after a short time.
 fn impatient(server: &Server) -> Client {
-    let options = Options { deadline: PATIENCE, ..options() };
+    let options = Options { deadline: SHORT_DEADLINE, ..options() };
     Client::new(vec![server.address.clone()], options).expect("a client")
 }
 
-const PATIENCE: Duration = Duration::from_millis(300);
+const SHORT_DEADLINE: Duration = Duration::from_millis(300);
 
 #[tokio::test]
 async fn follows_a_redirection_and_stays_with_the_leader() {
@@ -94,7 +94,7 @@ async fn gives_up_and_says_that_nothing_was_done() {
     let error = impatient(&server).put(b"k", "abc").await.expect_err("no leader");
     // The client gives up at its deadline and not earlier, although the server has asked for a
     // longer pause. Before that, it makes another attempt.
-    assert!(started.elapsed() >= PATIENCE);
+    assert!(started.elapsed() >= SHORT_DEADLINE);
     assert_eq!(server.count(), 2);
     assert!(matches!(error, Error::Unavailable { .. }), "{error}");
     assert_eq!(error.outcome(), Outcome::NotDone);
@@ -185,7 +185,7 @@ async fn a_change_of_a_member_in_doubt_stays_unknown_whatever_later_servers_say(
     for first in [Act::Drop, Act::Hang, busy(0, LOST)] {
         let server = Server::start([first.clone()]);
         server.then([busy(60, NO_LEADER), busy(60, NO_LEADER)]);
-        let options = Options { deadline: 2 * PATIENCE, ..options() };
+        let options = Options { deadline: 2 * SHORT_DEADLINE, ..options() };
         let servers = vec![server.address.clone(), nobody().await];
         let mut client = Client::new(servers, options).expect("a client");
         let error = client.remove_member(3).await.expect_err("no leader");
@@ -313,7 +313,7 @@ async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
     simulate_time();
     let server = Server::start([busy(60, NO_LEADER), Act::Hang]);
     let down = Server::start([Act::Drop, Act::Hang]);
-    let options = Options { deadline: PATIENCE, ..options() };
+    let options = Options { deadline: SHORT_DEADLINE, ..options() };
     let mut client = Client::new(vec![server.address, down.address], options).expect("a client");
     let error = client.get(b"k").await.expect_err("no leader");
     assert!(error.to_string().contains("there is no leader"), "{error}");
@@ -334,12 +334,15 @@ async fn the_deadline_covers_all_attempts_and_pauses() {
     let leaderless = Server::start(vec![busy(60, NO_LEADER); 4]).address;
     let all = vec![nobody().await, leaderless.clone(), silent.clone()];
     for servers in [vec![silent], vec![leaderless], all] {
-        let options = Options { deadline: PATIENCE, ..options() };
+        let options = Options { deadline: SHORT_DEADLINE, ..options() };
         let mut client = Client::new(servers, options).expect("a client");
         let started = Instant::now();
         let error = client.get(b"k").await.expect_err("no leader");
         let took = started.elapsed();
-        assert!((PATIENCE..PATIENCE + PATIENCE / 10).contains(&took), "{took:?}: {error}");
+        assert!(
+            (SHORT_DEADLINE..SHORT_DEADLINE + SHORT_DEADLINE / 10).contains(&took),
+            "{took:?}: {error}"
+        );
     }
 }
 
@@ -351,7 +354,7 @@ async fn an_answer_that_keeps_arriving_outlasts_the_timeout_and_the_deadline() {
     let started = Instant::now();
     let part = impatient(&server).part_of_snapshot("name", 0).await.expect("a part");
     assert_eq!((&part[..], server.count()), (&b"part"[..], 1));
-    assert!(started.elapsed() > 2 * PATIENCE);
+    assert!(started.elapsed() > 2 * SHORT_DEADLINE);
 }
 
 #[tokio::test]
@@ -380,7 +383,7 @@ async fn a_slow_upload_outlasts_the_timeout_and_the_deadline_also_after_a_redire
 #[test]
 fn no_error_after_an_attempt_in_doubt_says_that_nothing_was_done() {
     let server: Address = "https://127.0.0.1:1".parse().expect("an address");
-    let unavailable = Error::Unavailable { waited: PATIENCE, reason: String::new() };
+    let unavailable = Error::Unavailable { waited: SHORT_DEADLINE, reason: String::new() };
     for error in [Error::NotTls(server), unavailable, Error::Unknown { reason: String::new() }] {
         assert_eq!(error.in_doubt().outcome(), Outcome::Unknown);
     }

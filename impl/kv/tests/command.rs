@@ -73,14 +73,14 @@ fn put(key: usize, value: usize) -> Command {
 
 #[test]
 fn every_answer_survives_its_encoding() {
-    let most = u64::MAX;
+    let max = u64::MAX;
     let answers = [
-        Answer::Written { version: most, length: most },
+        Answer::Written { version: max, length: max },
         Answer::Deleted { existed: true },
         Answer::Deleted { existed: false },
-        Answer::Conflict { present: Some(most) },
+        Answer::Conflict { present: Some(max) },
         Answer::Conflict { present: None },
-        Answer::SessionOpened { client: ClientId(most) },
+        Answer::SessionOpened { client: ClientId(max) },
         Answer::UnknownSession,
         Answer::StaleSerial,
         Answer::TooLarge,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
 use raft_node::internal::AddressBook;
 use raft_node::internal::lifecycle::handshake::Mismatch;
-use raft_node::internal::lifecycle::{Member, NodeView, Seat, Settings, drawn_id};
+use raft_node::internal::lifecycle::{Member, MemberIdentity, NodeView, Settings, drawn_id};
 use raft_node::{Address, Members};
 
 /// The smallest distance between the indexes before and after a restore.
@@ -51,8 +51,8 @@ fn server(history: History, has_drawn_ids: bool, place: u64) -> (Member, NodeVie
         ..NodeView::default()
     };
     let settings = Settings::with_fixed_ids(&address(place), &founders, BTreeSet::new());
-    let seat = Seat::with_fixed_id(id(place), &address(place), &founders);
-    (Member::new(Arc::new(settings), Arc::new(seat), None, &view), view)
+    let identity = MemberIdentity::with_fixed_id(id(place), &address(place), &founders);
+    (Member::new(Arc::new(settings), Arc::new(identity), None, &view), view)
 }
 
 fn recognize(own: History, other: History, has_drawn_ids: bool) -> Result<(), Mismatch> {

@@ -24,7 +24,7 @@ fn sync(stepper: &mut NodeStepper) -> usize {
     writes.len()
 }
 
-/// Returns a leader of term 1 whose blank entry is on its disk and on that of server 2.
+/// Returns a leader of term 1 whose no-op entry is on its disk and on that of server 2.
 fn leader() -> NodeStepper {
     let mut stepper = stepper();
     stepper.input(Input::ElectionTimeout, None);
@@ -188,7 +188,7 @@ fn who_does_not_lead_says_so_and_appends_nothing() {
     assert_eq!(stepper.node().log.last_index(), Index::ZERO);
 }
 
-fn blank(term: u64) -> Entry {
+fn noop(term: u64) -> Entry {
     Entry { term: Term(term), payload: Payload::Noop }
 }
 
@@ -198,7 +198,7 @@ fn a_command_that_another_leader_overwrites_may_still_be_committed_and_its_clien
     let mut stepper = leader();
     propose(&mut stepper, 1, "x");
     sync(&mut stepper);
-    receive(&mut stepper, THREE, append(2, vec![blank(1), blank(2)], 1));
+    receive(&mut stepper, THREE, append(2, vec![noop(1), noop(2)], 1));
     assert_eq!(stepper.take_answers(), [Answer::Unknown(ProposalId(1))]);
     assert_eq!(stepper.unanswered(), 0);
 }
@@ -209,7 +209,7 @@ fn a_command_is_superseded_when_another_entry_is_committed_in_its_place_or_befor
     propose(&mut stepper, 1, "x");
     propose(&mut stepper, 2, "y");
     sync(&mut stepper);
-    receive(&mut stepper, THREE, append(2, vec![blank(1), blank(2)], 2));
+    receive(&mut stepper, THREE, append(2, vec![noop(1), noop(2)], 2));
     let superseded = [1, 2].map(|id| Answer::Superseded(ProposalId(id)));
     assert_eq!(stepper.take_answers(), superseded);
 }
@@ -221,10 +221,10 @@ fn commands_behind_an_overwritten_entry_are_answered_and_not_taken_for_later_one
         propose(&mut stepper, id, command);
     }
     sync(&mut stepper);
-    // The blank entry of another leader gets index 2, which the first of the three commands had.
-    receive(&mut stepper, THREE, append(2, vec![blank(1), blank(2)], 1));
+    // The no-op entry of another leader gets index 2, which the first of the three commands had.
+    receive(&mut stepper, THREE, append(2, vec![noop(1), noop(2)], 1));
     assert_eq!(stepper.take_answers(), [1, 2, 3].map(|id| Answer::Unknown(ProposalId(id))));
-    // This server leads again. Its own blank entry has index 3. A new command has index 4, which an
+    // This server leads again. Its own no-op entry has index 3. A new command has index 4, which an
     // old command had.
     stepper.input(Input::ElectionTimeout, None);
     sync(&mut stepper);
@@ -244,7 +244,7 @@ fn a_command_that_a_deposed_leader_appended_is_answered_when_the_next_one_commit
     let mut stepper = leader();
     propose(&mut stepper, 1, "x");
     sync(&mut stepper);
-    let entries = vec![blank(1), entry(1, "x"), entry(2, "y")];
+    let entries = vec![noop(1), entry(1, "x"), entry(2, "y")];
     receive(&mut stepper, THREE, append(2, entries, 3));
     sync(&mut stepper);
     apply_all(&mut stepper);

@@ -242,8 +242,8 @@ fn a_handle_of_another_position_is_refused() {
 }
 
 /// Returns a server that was started with a snapshot of this length and 100 kB of entries after the snapshot. It
-/// refuses commands when the log takes `most` bytes.
-fn restarted(length: u64, most: u64) -> Replica {
+/// refuses commands when the log takes `max` bytes.
+fn restarted(length: u64, max: u64) -> Replica {
     let last_included = LogPosition { term: Term(1), index: Index(7) };
     let name = SnapshotName { last_included, length, checksum: 1 };
     let snapshot = Snapshot {
@@ -269,7 +269,7 @@ fn restarted(length: u64, most: u64) -> Replica {
         stability: LeaderStability::off(),
     };
     let node = Node::restart(&Paper, config, state, Index(107)).unwrap();
-    let bounds = Bounds { snapshot_log_bytes: 10_000, log_bytes: most, ..Bounds::default() };
+    let bounds = Bounds { snapshot_log_bytes: 10_000, log_bytes: max, ..Bounds::default() };
     Replica::new(node, Timing::default(), bounds, Duration::ZERO, 1, None)
 }
 
@@ -279,8 +279,8 @@ fn begins_snapshot(replica: &mut Replica, now: Duration) -> bool {
     effects.iter().any(|effect| matches!(effect, ReplicaEffect::TakeView))
 }
 
-fn takes_another(length: u64, most: u64) -> bool {
-    begins_snapshot(&mut restarted(length, most), HOUSEKEEPING)
+fn takes_another(length: u64, max: u64) -> bool {
+    begins_snapshot(&mut restarted(length, max), HOUSEKEEPING)
 }
 
 #[test]

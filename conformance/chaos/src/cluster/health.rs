@@ -1,4 +1,4 @@
-//! The way back to a healthy cluster, and the checks of one.
+//! The return to a healthy cluster, and the checks of one.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -176,13 +176,13 @@ impl Cluster<'_> {
     ///
     /// A request abandons the running check, and a lagging member never completes one. So each check gets twice as long as the
     /// one before, and the clients request none meanwhile.
-    pub(crate) fn wait_for_comparison<T>(
+    pub(crate) fn wait_for_consistency_check<T>(
         &mut self,
         what: &str,
         mut poll: impl FnMut(&mut Self, &Status) -> Checked<Option<T>>,
     ) -> Checked<T> {
         let mut polls = 0_u32;
-        self.shared.operator_awaits_comparison.store(true, Relaxed);
+        self.shared.operator_awaits_consistency_check.store(true, Relaxed);
         let result = self.wait_for(what, |it| {
             let Some((leader, status)) = it.find_leader() else { return Ok(None) };
             if polls.is_multiple_of(16) && (polls / 16 + 1).is_power_of_two() {
@@ -191,14 +191,14 @@ impl Cluster<'_> {
             polls += 1;
             poll(it, &status)
         });
-        self.shared.operator_awaits_comparison.store(false, Relaxed);
+        self.shared.operator_awaits_consistency_check.store(false, Relaxed);
         result
     }
 
     /// Waits for a consistency check that finds all members equal.
     pub(crate) fn await_equal_states(&mut self) -> Checked {
         let due = self.shared.ledger.locked().acknowledged();
-        self.wait_for_comparison("a consistency check with equal states", |it, status| {
+        self.wait_for_consistency_check("a consistency check with equal states", |it, status| {
             it.check_alarms(status)?;
             Ok(status.equal_at.filter(|it| *it >= due).map(drop))
         })?;

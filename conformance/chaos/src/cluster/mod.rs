@@ -94,7 +94,7 @@ impl<'r> Cluster<'r> {
             ledger: Mutex::default(),
             hosts: Mutex::default(),
             writes: AtomicU64::new(0),
-            operator_awaits_comparison: false.into(),
+            operator_awaits_consistency_check: false.into(),
         };
         let mut cluster = Cluster {
             target: plan.target,

@@ -81,7 +81,7 @@ enum Verdict {
 fn await_verdict(cluster: &mut Cluster, at: usize) -> Checked<Verdict> {
     let (due, mut disputed) = (cluster.leader()?.1.applied, 0);
     let what = "a consistency check to find the diverged server";
-    let verdict = cluster.wait_for_comparison(what, |it, status| {
+    let verdict = cluster.wait_for_consistency_check(what, |it, status| {
         disputed += u32::from(status.alarms.iter().any(|it| it.1.is_divergence()));
         let server = &mut it.servers[at];
         let has_alarm =

@@ -49,10 +49,10 @@ impl Dice {
         // Every step carries the bytes of the state.
         dice.bytes = dice.weighted(&BYTES[..4]);
         dice.belongs = dice.weighted(&[(100, 45), (75, 40), (20, 15)]);
-        let most = dice.weighted(&[(3, 25), (5, 25), (12, 38), (dice.scale.min(300), 12)]);
+        let limit = dice.weighted(&[(3, 25), (5, 25), (12, 38), (dice.scale.min(300), 12)]);
         // A leader may send its whole log to each of them.
-        let most = most.min(2 * HUGE / (dice.scale + dice.bytes / 16)).max(3);
-        let count = dice.uniform(most.div_ceil(2), most);
+        let limit = limit.min(2 * HUGE / (dice.scale + dice.bytes / 16)).max(3);
+        let count = dice.uniform(limit.div_ceil(2), limit);
         let style = dice.uniform(0, 3);
         let mut servers = BTreeSet::new();
         for number in 1..=count {
@@ -101,48 +101,48 @@ impl Dice {
         items.iter().find(reaches).unwrap_or(&items[0]).0
     }
 
-    /// Returns a number up to `most`. All orders of magnitude are equally likely.
-    fn spread(&mut self, most: u64) -> u64 {
-        let bits = self.random.u32(0..=most.max(1).ilog2());
-        self.uniform((1 << bits) - 1, (u64::MAX >> (63 - bits)).min(most)).min(most)
+    /// Returns a number up to `limit`. All orders of magnitude are equally likely.
+    fn spread(&mut self, limit: u64) -> u64 {
+        let bits = self.random.u32(0..=limit.max(1).ilog2());
+        self.uniform((1 << bits) - 1, (u64::MAX >> (63 - bits)).min(limit)).min(limit)
     }
 
-    /// Returns a number up to `most` that is a power of two or a round decimal one, or is next to one.
-    pub(super) fn edge(&mut self, most: u64) -> u64 {
-        let (two, ten) = (most.max(1).ilog2(), most.max(1).ilog10());
+    /// Returns a number up to `limit` that is a power of two or a round decimal one, or is next to one.
+    pub(super) fn edge(&mut self, limit: u64) -> u64 {
+        let (two, ten) = (limit.max(1).ilog2(), limit.max(1).ilog10());
         let round = match self.uniform(0, 5) {
             0 => 10_u64.pow(self.random.u32(0..=ten)).saturating_mul(self.pick(&[1, 1, 2, 5])),
             1 => 1 << self.pick(&[7, 8, 15, 16, 31, 32]).min(two),
             2 => 1 << two,
             _ => 1 << self.random.u32(0..=two),
         };
-        round.saturating_add_signed(self.pick(&[-1, 0, 0, 1])).min(most)
+        round.saturating_add_signed(self.pick(&[-1, 0, 0, 1])).min(limit)
     }
 
-    /// Returns a distance between two numbers, up to `most`.
-    pub(super) fn distance(&mut self, most: u64) -> u64 {
+    /// Returns a distance between two numbers, up to `limit`.
+    pub(super) fn distance(&mut self, limit: u64) -> u64 {
         match self.uniform(0, 9) {
-            0..=3 => self.uniform(0, most.min(3)),
-            4..=6 => self.edge(most),
-            _ => self.spread(most),
+            0..=3 => self.uniform(0, limit.min(3)),
+            4..=6 => self.edge(limit),
+            _ => self.spread(limit),
         }
     }
 
-    /// Returns the size of a list. It is tiny, or anything up to the scale of the walk and `most`.
-    pub(super) fn size(&mut self, most: u64) -> u64 {
-        let most = most.min(self.scale);
+    /// Returns the size of a list. It is tiny, or anything up to the scale of the walk and `limit`.
+    pub(super) fn size(&mut self, limit: u64) -> u64 {
+        let limit = limit.min(self.scale);
         match self.uniform(0, 9) {
-            0..=2 => self.uniform(0, most.min(3)),
-            3 => self.spread(most),
-            4 | 5 => self.edge(most),
-            _ => self.large(most),
+            0..=2 => self.uniform(0, limit.min(3)),
+            3 => self.spread(limit),
+            4 | 5 => self.edge(limit),
+            _ => self.large(limit),
         }
     }
 
-    /// Returns a size that is mostly above the round numbers near `most`.
-    pub(super) fn large(&mut self, most: u64) -> u64 {
-        let lowest = if self.percent(60) { most - most / 16 } else { most / 4 };
-        self.uniform(lowest, most)
+    /// Returns a size that is mostly above the round numbers near `limit`.
+    pub(super) fn large(&mut self, limit: u64) -> u64 {
+        let lowest = if self.percent(60) { limit - limit / 16 } else { limit / 4 };
+        self.uniform(lowest, limit)
     }
 
     /// Returns the beginning of a range of `length` numbers. Most of these ranges lie across an edge.
@@ -238,12 +238,12 @@ impl Dice {
 
     /// Returns one of `count` commands, contexts or handles that share the bytes of the walk.
     pub(super) fn bytes(&mut self, count: u64) -> Bytes {
-        let most = match self.uniform(0, count.max(2)) {
+        let limit = match self.uniform(0, count.max(2)) {
             0 => self.bytes,
             _ if self.percent(30) => self.bytes / count.max(1),
             _ => 0,
         };
-        let mut bytes = vec![0; length(self.within(0, most.max(2)))];
+        let mut bytes = vec![0; length(self.within(0, limit.max(2)))];
         self.random.fill(&mut bytes);
         bytes.into()
     }

@@ -63,8 +63,8 @@ pub(super) fn append_entries(dice: &mut Dice, node: &Node, term: Term) -> Append
         _ => dice.within(newest, term.0).min(u64::MAX / 2),
     };
     // Entries of the term that the log has there are looked up too.
-    let most = if replaced == Some(first_term) { lookups(dice, node) } else { u64::MAX };
-    let count = if dice.percent(25) { 0 } else { dice.size(most).max(1) };
+    let max = if replaced == Some(first_term) { lookups(dice, node) } else { u64::MAX };
+    let count = if dice.percent(25) { 0 } else { dice.size(max).max(1) };
     let rises = dice.distance(count);
     entries.extend(self::entries(dice, count, first_term, rises, term.0));
     if !entries.is_empty() && dice.percent(10) {
@@ -90,9 +90,9 @@ fn lookups(dice: &mut Dice, node: &Node) -> u64 {
 fn known_entries(dice: &mut Dice, node: &Node, prev: u64) -> Vec<Entry> {
     let (log, base) = (&node.log, node.log.base());
     let compacted = base.index.since(Index(prev));
-    let blank = Entry { term: base.term, payload: Payload::Noop };
+    let noop = Entry { term: base.term, payload: Payload::Noop };
     if compacted > dice.scale {
-        return vec![blank; length(dice.size(u64::MAX))];
+        return vec![noop; length(dice.size(u64::MAX))];
     }
     let (all, committed) =
         (log.last_index().since(Index(prev)), node.commit_index.since(Index(prev)));
@@ -103,7 +103,7 @@ fn known_entries(dice: &mut Dice, node: &Node, prev: u64) -> Vec<Entry> {
     };
     let from_log = count.saturating_sub(compacted).min(lookups(dice, node));
     let from_log = log.entries_from(Index(prev).max(base.index).next(), length(from_log));
-    [&vec![blank; length(compacted.min(count))], from_log].concat()
+    [&vec![noop; length(compacted.min(count))], from_log].concat()
 }
 
 /// Makes entries wrong at any one place.

@@ -39,7 +39,7 @@ pub(super) fn node(dice: &mut Dice) -> Node {
     let (base, last) = (log.base().index.0, log.last_index().0);
     let commit_index = Index(match dice.uniform(0, 9) {
         0 => last,
-        // Much of what a leader does needs a committed entry of its term, and no change under way.
+        // Much of what a leader does needs a committed entry of its term, and no change in progress.
         3..=5 if kind == Kind::Leader => dice.within(first_of_last_term(&log), last),
         6..=9 if kind == Kind::Leader => {
             dice.within(first_of_last_term(&log).max(last_change(&log)), last)
@@ -105,12 +105,12 @@ pub(super) fn entries(
     rises: u64,
     highest: u64,
 ) -> Vec<Entry> {
-    let most_changes = 3000 / dice.servers.len() as u64;
+    let max_changes = 3000 / dice.servers.len() as u64;
     let changes = match dice.uniform(0, 9) {
         0..=3 => 0,
         4..=7 => dice.uniform(1, 3),
         8 => dice.uniform(4, 20),
-        _ => dice.size(most_changes),
+        _ => dice.size(max_changes),
     };
     let mut places = |number| dice.ascending(number, 1, count).into_iter().peekable();
     let (mut rises, mut changing) = (places(rises), places(changes));

@@ -101,7 +101,7 @@ impl Lockstep<'_> {
             &timer_input(node),
             &self.copy(running).timer_input(),
         )?;
-        if running.replica.is_handing_over() {
+        if running.replica.is_transferring_leadership() {
             // Commands and reads wait until the outcome of the transfer is known.
             return Ok(());
         }

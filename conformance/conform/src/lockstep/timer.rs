@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft_checker::cluster::server::Server;
 use raft_core::Role;
-use raft_node::internal::replica::{APPLY_DELAY, HOUSEKEEPING, PASSED_OVER, Replica};
+use raft_node::internal::replica::{APPLY_DELAY, HOUSEKEEPING, MAX_SKIPPED_ELECTIONS, Replica};
 use raft_trace::Action;
 
 use super::divergence::Divergence;
@@ -65,7 +65,7 @@ pub(super) fn is_in_contact(server: &Server) -> bool {
 pub(super) fn run_out(replica: &mut Replica, watcher: &Mutex<Watcher>) -> Duration {
     let node = replica.stepper().node();
     let waits = replica.restores() || !node.membership.is_voter(node.id());
-    let max_expiries = if waits { 1 + PASSED_OVER } else { 1 };
+    let max_expiries = if waits { 1 + MAX_SKIPPED_ELECTIONS } else { 1 };
     let seen = || watcher.lock().unwrap_or_else(PoisonError::into_inner);
     seen().timer = None;
     let mut now = Duration::ZERO;

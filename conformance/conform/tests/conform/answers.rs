@@ -14,20 +14,20 @@ use crate::support::{conforms, settings};
 fn a_command_is_not_done_although_a_snapshot_has_an_equal_entry_at_another_index() {
     let (server, command, read_round) = (NodeId(1), Bytes::from("a"), ReadRound::default());
     let from = |id, message| Action::Deliver(Envelope { from: NodeId(id), to: server, message });
-    let blank = |term| Entry { term: Term(term), payload: Payload::Noop };
+    let noop = |term| Entry { term: Term(term), payload: Payload::Noop };
     let equal = Entry { term: Term(2), payload: Payload::Command(command.clone()) };
     let term = Term(3);
     let overwrites = AppendEntries {
         term,
         prev_log: LogPosition::default(),
-        entries: vec![blank(1)],
+        entries: vec![noop(1)],
         leader_commit: Index(2),
         read_round,
     };
     let snapshot = Snapshot {
         last_included_index: Index(4),
         last_included_term: term,
-        handle: encode(&[blank(1), blank(2), equal, blank(3)]),
+        handle: encode(&[noop(1), noop(2), equal, noop(3)]),
         membership: None,
     };
     let actions = vec![

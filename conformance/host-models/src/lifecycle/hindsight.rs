@@ -40,7 +40,7 @@ impl World {
         let is_heard = |it| runs(it) && self.reaches(place, it) && is_in_earshot(it);
         // A bootstrap needs only a majority, so a cluster that never had this initial member must not stop it.
         let knows_id =
-            |it: &Data| own.log.cluster != 0 || it.seat.founders.contains_key(&own.seat.id);
+            |it: &Data| own.log.cluster != 0 || it.identity.founders.contains_key(&own.identity.id);
         let is_heeded = |it| is_heard(it) && self.pods[it].data().is_none_or(knows_id);
         let causes: [(_, &dyn Fn(usize) -> bool); 3] =
             [(Cause::Down, &runs), (Cause::CutOff, &is_heard), (Cause::Stranger, &is_heeded)];
@@ -107,7 +107,7 @@ impl World {
             let is_member = |id| {
                 self.places()
                     .filter_map(|it| self.unfenced(it))
-                    .any(|it| (it.seat.id, it.log.cluster) == (id, other.log.cluster))
+                    .any(|it| (it.identity.id, it.log.cluster) == (id, other.log.cluster))
             };
             self.unfenced(place).is_some_and(|own| own.log.gaps == 0)
                 || other.log.membership.has_majority(is_member)
@@ -168,7 +168,7 @@ impl World {
         // A cluster without a quorum looks like the remains of a lost one.
         let shows_quorum = servers.clone().any(|it| hears(it) && self.leader_of(it).is_some());
         let was_removed = own.log.ancestors.contains(&other.log.cluster)
-            && other.members().have_removed(own.seat.id);
+            && other.members().have_removed(own.identity.id);
         if own.log.gaps == 0 || was_removed || other.log.ancestors.contains(&own.log.cluster) {
             !servers.clone().any(hears)
         } else if own.log.ancestors.contains(&other.log.cluster) {
@@ -200,8 +200,8 @@ impl World {
         let both = self.pods[place].data().zip(self.pods[seed].data());
         let objects = both.is_some_and(|(own, other)| {
             own.log.cluster == 0
-                && own.seat.founders.keys().eq(other.seat.founders.keys())
-                && other.known_disks.get(&own.seat.id).is_some_and(|it| *it != own.disk)
+                && own.identity.founders.keys().eq(other.identity.founders.keys())
+                && other.known_disks.get(&own.identity.id).is_some_and(|it| *it != own.disk)
         });
         if objects && self.pods[seed].runs() && self.reaches(place, seed) {
             self.note(Fact::Warned(place));
@@ -217,7 +217,7 @@ impl World {
             let answers =
                 self.pods[other].runs() && self.reaches(place, other) && faulty != Some(other);
             // After a blind admission, it is too late.
-            if id == data.seat.id
+            if id == data.identity.id
                 && answers
                 && self.knows(Fact::Copy(place))
                 && !self.knows(Fact::BlindTwin)

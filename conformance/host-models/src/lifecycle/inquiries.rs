@@ -54,7 +54,7 @@ impl World {
     fn heal(&mut self, place: usize) -> Option<()> {
         let pod = self.pods[place].clone();
         let Disk::Damaged(data, _) = &pod.disk else { return None };
-        let founders = data.seat.founders.keys().copied().collect();
+        let founders = data.identity.founders.keys().copied().collect();
         offline::heal(&pod.settings, pod.healings, Some(&founders), |it| self.ask(place, it))
             .ok()?;
         if !self.has_running_quorum() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_node::internal::lifecycle::{Guard, Mode, Seat, Settings};
+use raft_node::internal::lifecycle::{Guard, MemberIdentity, Mode, Settings};
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -232,7 +232,7 @@ fn applies(world: &World, action: Action) -> bool {
         }
         Action::ReuseId(pod) => pod < SEEDS && !world.knows(Fact::ReusedId(pod)),
         Action::Unmount(pod) => {
-            let is_founder = |it: &Seat| it.founders.contains_key(&it.id);
+            let is_founder = |it: &MemberIdentity| it.founders.contains_key(&it.id);
             world.assigned(pod).is_some_and(is_founder) && !world.knows(Fact::ReusedId(pod))
         }
         // A new request after a cluster has existed is `BootstrapAgain`.

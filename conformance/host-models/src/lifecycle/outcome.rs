@@ -63,7 +63,7 @@ impl World {
             // Only the last bits of a drawn id differ.
             let short = |id: &NodeId| NodeId(id.0 & 0xffff);
             let (id, writes, members) =
-                (short(&data.seat.id), data.log.writes.count_ones(), &data.log.membership);
+                (short(&data.identity.id), data.log.writes.count_ones(), &data.log.membership);
             let [voters, learners] =
                 [&members.voters, &members.learners].map(|it| it.iter().map(short).join(" "));
             format!(

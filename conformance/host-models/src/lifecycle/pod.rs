@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
 use raft_node::Members;
 use raft_node::internal::lifecycle::{
-    Fence, Member, Newcomer, NodeView, Participation, Record, Seat, Settings, drawn_id,
+    Fence, Member, MemberIdentity, Newcomer, NodeView, Participation, Record, Settings, drawn_id,
 };
 use raft_node::internal::protocol::inquiry::{Addresses, Answer, Disks};
 
@@ -39,7 +39,7 @@ pub(super) fn address_of(place: usize) -> String {
 pub(super) struct Pod {
     pub(super) settings: Arc<Settings>,
     /// With fixed ids, what the configuration says.
-    pub(super) assigned: Option<Arc<Seat>>,
+    pub(super) assigned: Option<Arc<MemberIdentity>>,
     /// Whether the operator wants a server to run here.
     pub(super) is_deployed: bool,
     pub(super) disk: Disk,
@@ -70,14 +70,14 @@ pub enum Loss {
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Data {
-    pub(super) seat: Arc<Seat>,
+    pub(super) identity: Arc<MemberIdentity>,
     /// The name of the disk.
     pub(super) disk: u64,
     /// The disks of the servers whose handshakes it has accepted. Drawn ids need none, so the model leaves those out.
     pub(super) known_disks: Disks,
     /// The addresses in those handshakes, behind NAT or gateways.
     pub(super) advertised: Addresses,
-    /// Those of the seat. Only a server that is no member uses them, so the model then forgets them.
+    /// The contacts from its identity. Only a server that is no member uses them, so the model then forgets them.
     pub(super) contacts: Addresses,
     pub(super) record: Option<Record>,
     pub(super) log: Shared<Log>,
@@ -139,25 +139,29 @@ impl Log {
 }
 
 /// Returns the configuration of an empty log.
-pub(super) fn initial_membership(seat: &Seat) -> Arc<Membership> {
-    let voters = seat.founders.keys().filter(|_| seat.founders.contains_key(&seat.id));
+pub(super) fn initial_membership(identity: &MemberIdentity) -> Arc<Membership> {
+    let voters = identity.founders.keys().filter(|_| identity.founders.contains_key(&identity.id));
     Arc::new(Membership::of_voters(voters.copied().collect()))
 }
 
 impl Data {
     /// Returns the data of a server that has just found its cluster.
-    pub(super) fn discovered(seat: Seat) -> Data {
-        let first = seat.founders.keys().next().filter(|_| seat.founders.contains_key(&seat.id));
-        let (cluster, disk) = (first.map_or(0, |id| id.0), seat.id.0);
-        let data = Data::new(seat, disk);
+    pub(super) fn discovered(identity: MemberIdentity) -> Data {
+        let first = identity
+            .founders
+            .keys()
+            .next()
+            .filter(|_| identity.founders.contains_key(&identity.id));
+        let (cluster, disk) = (first.map_or(0, |id| id.0), identity.id.0);
+        let data = Data::new(identity, disk);
         Data { log: data.log.with(|it| it.cluster = cluster), ..data }
     }
 
-    pub(super) fn new(mut seat: Seat, disk: u64) -> Data {
+    pub(super) fn new(mut identity: MemberIdentity, disk: u64) -> Data {
         Data {
-            contacts: std::mem::take(&mut seat.contacts),
-            log: Shared::new(Log { membership: initial_membership(&seat), ..Log::default() }),
-            seat: Arc::new(seat),
+            contacts: std::mem::take(&mut identity.contacts),
+            log: Shared::new(Log { membership: initial_membership(&identity), ..Log::default() }),
+            identity: Arc::new(identity),
             disk,
             known_disks: Disks::new(),
             advertised: Addresses::new(),
@@ -171,11 +175,11 @@ impl Data {
     }
 
     pub(super) fn addresses(&self) -> Addresses {
-        self.members().addresses(&self.seat.founders)
+        self.members().addresses(&self.identity.founders)
     }
 
     pub(super) fn is_voter(&self) -> bool {
-        self.log.membership.is_voter(self.seat.id)
+        self.log.membership.is_voter(self.identity.id)
     }
 }
 
@@ -189,7 +193,7 @@ impl Pod {
             Disk::Blank => self.assigned.as_ref().filter(|_| self.is_deployed).map(|it| it.id),
             Disk::Damaged(..) => None,
             Disk::Id(id) => Some(*id),
-            Disk::Data(data) => Some(data.seat.id),
+            Disk::Data(data) => Some(data.identity.id),
         }
     }
 
@@ -229,8 +233,8 @@ impl Pod {
 
     /// Returns the lifecycle with which the data on the disk would start.
     pub(super) fn open(&self) -> Option<Member> {
-        let Data { seat, record, .. } = self.data()?.clone();
-        Some(Member::new(self.settings.clone(), seat, record, &self.node(false)))
+        let Data { identity, record, .. } = self.data()?.clone();
+        Some(Member::new(self.settings.clone(), identity, record, &self.node(false)))
     }
 
     pub(super) fn answer(&self, has_leader: bool, asker: Option<NodeId>) -> Answer {
@@ -287,8 +291,8 @@ impl Pod {
                 it.confirm();
             }
             (Process::Newcomer(it), Input::EndRound) => {
-                if let Ok(seat) = it.end_round(true) {
-                    self.disk = Disk::Data(Data::discovered(seat));
+                if let Ok(identity) = it.end_round(true) {
+                    self.disk = Disk::Data(Data::discovered(identity));
                     self.start();
                 }
             }
@@ -325,15 +329,18 @@ impl Pod {
     /// Gives it a configuration with fixed ids.
     pub(super) fn assign(&mut self, id: NodeId, founders: &Addresses) {
         let Settings { address, without, .. } = Settings::clone(&self.settings);
-        self.assigned = Some(Arc::new(Seat::with_fixed_id(id, &address, founders)));
+        self.assigned = Some(Arc::new(MemberIdentity::with_fixed_id(id, &address, founders)));
         self.settings = Arc::new(Settings::with_fixed_ids(&address, founders, without));
     }
 
     /// Creates the data of a server with a fixed id: as `raftd init` does, or as a `Service` does that finds none.
     pub(super) fn create_data(&mut self, is_requested: bool) {
-        if let (Disk::Blank, Some(seat)) = (&self.disk, self.assigned.clone()) {
-            let record = (!is_requested).then(|| Record::of_empty_directory(&seat));
-            self.disk = Disk::Data(Data { record, ..Data::new(Seat::clone(&seat), self.draw()) });
+        if let (Disk::Blank, Some(identity)) = (&self.disk, self.assigned.clone()) {
+            let record = (!is_requested).then(|| Record::of_empty_directory(&identity));
+            self.disk = Disk::Data(Data {
+                record,
+                ..Data::new(MemberIdentity::clone(&identity), self.draw())
+            });
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::internal::lifecycle::{Participation, Seat, Settings, offline};
+use raft_node::internal::lifecycle::{MemberIdentity, Participation, Settings, offline};
 use raft_node::internal::protocol::inquiry::Addresses;
 
 use super::action::Action;
@@ -137,8 +137,9 @@ impl World {
                 vec![Stop(pod), Operation::Recover(pod)]
             }
             Action::RestoreOnly(pod) => {
-                let alone =
-                    |it: &Seat| Operation::Assign(pod, it.id, [(it.id, address_of(pod))].into());
+                let alone = |it: &MemberIdentity| {
+                    Operation::Assign(pod, it.id, [(it.id, address_of(pod))].into())
+                };
                 let assign = self.assigned(pod).map(alone);
                 wipe(pod).into_iter().chain(assign).chain([Operation::Restore(pod)]).collect()
             }
@@ -158,7 +159,7 @@ impl World {
     /// Returns the operations that wipe a pod and give it another address. A fixed id stays.
     fn respell(&self, pod: usize) -> Vec<Operation> {
         let address = format!("other-name-{pod}");
-        let assign = self.assigned(pod).map(|Seat { id, founders, .. }| {
+        let assign = self.assigned(pod).map(|MemberIdentity { id, founders, .. }| {
             let founders = founders.clone().into_iter().chain([(*id, address.clone())]);
             [Operation::Assign(pod, *id, founders.collect()), Operation::Init(pod)]
         });
@@ -171,13 +172,13 @@ impl World {
 
     /// Returns the operations that give a pod an unused fixed id. The server at pod `founder` becomes the only initial member.
     fn new_id(&self, pod: usize, founder: Option<usize>) -> Vec<Operation> {
-        let Some(seat) = self.assigned(pod) else { return Vec::new() };
-        let next = |seat: &Seat| NodeId(seat.id.0 + 10);
+        let Some(identity) = self.assigned(pod) else { return Vec::new() };
+        let next = |identity: &MemberIdentity| NodeId(identity.id.0 + 10);
         let sole = |it| Some([(next(self.assigned(it)?), self.network.public(it))].into());
-        let founders = founder.and_then(sole).unwrap_or_else(|| seat.founders.clone());
+        let founders = founder.and_then(sole).unwrap_or_else(|| identity.founders.clone());
         let public = Settings { address: self.network.public(pod), ..self.settings(pod).clone() };
         let advertise = (public != *self.settings(pod)).then_some(Operation::Deploy(pod, public));
-        advertise.into_iter().chain([Operation::Assign(pod, next(seat), founders)]).collect()
+        advertise.into_iter().chain([Operation::Assign(pod, next(identity), founders)]).collect()
     }
 
     /// Performs an operation. Returns none if it is refused.
@@ -278,7 +279,7 @@ impl World {
         };
         let whole = pod.data()?.clone();
         if loss == Some(Loss::Log) {
-            let log = whole.log.with(|it| it.membership = initial_membership(&whole.seat));
+            let log = whole.log.with(|it| it.membership = initial_membership(&whole.identity));
             pod = pod.with(|it| it.disk = Disk::Data(Data { log, ..whole.clone() }));
         }
         let (member, node, data) = (pod.open()?, pod.node(false), pod.data()?.clone());
@@ -294,7 +295,8 @@ impl World {
             let log = data.log.with(|log| {
                 let remembered = loss.and(record.cluster.membership.as_deref());
                 let (known, name) = ([&*log.membership].into_iter().chain(remembered), pod.draw());
-                log.membership = offline::recovered_membership(data.seat.id, known, name).into();
+                log.membership =
+                    offline::recovered_membership(data.identity.id, known, name).into();
                 log.ancestors.push(log.cluster);
                 (log.cluster, log.gaps, log.entries) = (name, log.gaps + 1, 0);
             });
@@ -305,7 +307,7 @@ impl World {
 
     /// Returns whether a cluster commits, and has a server at a seed or at an address in the undamaged log.
     fn could_find_quorum(&self, place: usize, data: &Data) -> bool {
-        let founders = data.seat.founders.values().filter(|_| self.has_fixed_ids()).cloned();
+        let founders = data.identity.founders.values().filter(|_| self.has_fixed_ids()).cloned();
         let seeds = self.settings(place).seeds.iter().cloned().chain(founders);
         let mut known = seeds.chain(data.addresses().into_values()).map(|it| place_of(&it));
         known.any(|it| self.reaches(place, it) && self.leader_of(it).is_some())
@@ -323,7 +325,8 @@ impl World {
         offline::restore(self.settings(place), |it| self.ask_patiently(place, it)).ok()?;
         self.edit(place, |pod| {
             let id = pod.assigned.clone().map_or_else(|| pod.draw_id(), |it| it.id);
-            let data = Data::new(Seat::of_sole_founder(id, &pod.settings.address), pod.draw());
+            let data =
+                Data::new(MemberIdentity::of_sole_founder(id, &pod.settings.address), pod.draw());
             let log = data.log.with(|it| (it.cluster, it.gaps, it.writes) = (data.disk, 1, writes));
             pod.disk = Disk::Data(Data { log, is_restored: true, ..data });
         });

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use raft_core::NodeId;
-use raft_node::internal::lifecycle::{JoinStep, Participation, Seat, handshake};
+use raft_node::internal::lifecycle::{JoinStep, MemberIdentity, Participation, handshake};
 use raft_node::internal::protocol::wire::{Hello, Purpose};
 use raft_node::internal::storage::log_store::Identity;
 use raft_node::{Address, MemberChange};
@@ -32,10 +32,10 @@ pub(super) enum Route {
 /// Returns whether a handshake of `from` with `to` succeeds.
 fn accepts(from: &Pod, to: &Pod) -> bool {
     let (Some(sender), Some(receiver)) = (from.data(), to.data()) else { return false };
-    let identity = |data: &Data| Identity {
+    let disk_identity = |data: &Data| Identity {
         cluster: String::new(),
-        node: data.seat.id,
-        founders: data.seat.founders.keys().copied().collect(),
+        node: data.identity.id,
+        founders: data.identity.founders.keys().copied().collect(),
         backup: None,
         disk: data.disk,
     };
@@ -45,19 +45,19 @@ fn accepts(from: &Pod, to: &Pod) -> bool {
             own.recognize(&one.node(false), &it.profile(&other.node(false))).is_ok()
         })
     };
-    let Identity { cluster, node, founders, backup, disk } = identity(sender);
+    let Identity { cluster, node, founders, backup, disk } = disk_identity(sender);
     let (address, purpose) = (String::new(), Purpose::Messages);
     let hello = Hello {
         cluster,
         from: node,
-        to: receiver.seat.id,
+        to: receiver.identity.id,
         address,
         founders,
         backup,
         disk,
         purpose,
     };
-    handshake::verdict(&identity(receiver), &hello).is_ok()
+    handshake::verdict(&disk_identity(receiver), &hello).is_ok()
         && !receiver.members().have_removed(node)
         && recognizes(from, to)
         && recognizes(to, from)
@@ -73,7 +73,8 @@ fn are_peers(one: &Pod, other: &Pod) -> bool {
 
 /// Returns the next change that `join` asks for. It leaves the removal of a dead member to the operator.
 pub(super) fn join_with_fixed_id(data: &Data) -> Option<MemberChange> {
-    let Seat { id: server, first_address, founders, .. } = Seat::clone(&data.seat);
+    let MemberIdentity { id: server, first_address, founders, .. } =
+        MemberIdentity::clone(&data.identity);
     if founders.contains_key(&server) || data.is_voter() {
         None
     } else if data.log.membership.learners.contains(&server) {
@@ -129,7 +130,7 @@ impl World {
         for (from, to) in itertools::iproduct!(self.places(), self.places()) {
             let (one, other) = (&self.pods[from], &self.pods[to]);
             let (Some(sender), Some(receiver)) = (one.data(), other.data()) else { continue };
-            if !receiver.known_disks.contains_key(&sender.seat.id)
+            if !receiver.known_disks.contains_key(&sender.identity.id)
                 && self.can_connect(from, to)
                 && (self.route(from, to).is_some()
                     || cached(("greets", one, other, &self.detours, self.network), || {
@@ -137,9 +138,9 @@ impl World {
                     }))
             {
                 let mut data = receiver.clone();
-                data.known_disks.insert(sender.seat.id, sender.disk);
+                data.known_disks.insert(sender.identity.id, sender.disk);
                 if self.network != Network::Flat {
-                    data.advertised.insert(sender.seat.id, one.settings.address.clone());
+                    data.advertised.insert(sender.identity.id, one.settings.address.clone());
                 }
                 self.edit(to, |it| it.disk = Disk::Data(data));
             }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use raft_core::NodeId;
 use raft_node::MemberChange;
-use raft_node::internal::lifecycle::{Seat, Settings};
+use raft_node::internal::lifecycle::{MemberIdentity, Settings};
 use raft_node::internal::protocol::inquiry::Answer;
 
 use super::network::Network;
@@ -164,7 +164,7 @@ impl World {
     }
 
     /// Returns the id and the initial members in the configuration of a pod with fixed ids.
-    pub fn assigned(&self, place: usize) -> Option<&Seat> {
+    pub fn assigned(&self, place: usize) -> Option<&MemberIdentity> {
         self.pods[place].assigned.as_deref()
     }
 

@@ -30,7 +30,7 @@ pub const COLUMN_LOG_VERSION: u64 = 1;
 
 /// The number of times that growing logs are read again before a receipt is shown without its
 /// sending.
-const PATIENCE: u32 = 10;
+const MAX_REREADS: u32 = 10;
 
 /// The number of bytes in which the kind of a file shows that is no log.
 const HEAD: u64 = 1 << 16;
@@ -228,7 +228,7 @@ fn show_logs(
     printer.begin(&paths, None, merge.servers(), &mut out)?;
     let (mut step, mut waited) = (0, 0);
     loop {
-        match merge.next_record(waited < PATIENCE) {
+        match merge.next_record(waited < MAX_REREADS) {
             Next::Record(merged) => {
                 (step, waited) = (step + 1, 0);
                 let new = || EventBuilder::new(merged.server);

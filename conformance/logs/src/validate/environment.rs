@@ -133,7 +133,7 @@ impl Environment {
     }
 
     /// Returns the number of writes that are not durable yet.
-    pub(super) fn under_way(&self) -> usize {
+    pub(super) fn in_flight(&self) -> usize {
         self.writes.len()
     }
 
@@ -235,9 +235,9 @@ impl Environment {
             Task::Apply(_, last) => Some(*last),
             Task::Restore(base, after) => (*after <= reached).then_some(*base),
         });
-        let most = asked.last().unwrap_or(self.applied).max(base);
-        if applied < base || applied > most {
-            let detail = format!("the applied index is {applied}; expected {base} to {most}");
+        let max = asked.last().unwrap_or(self.applied).max(base);
+        if applied < base || applied > max {
+            let detail = format!("the applied index is {applied}; expected {base} to {max}");
             return refuse(EnvironmentRule::RestartApplied, detail);
         }
         *self = Environment::of(state.clone(), applied);

@@ -117,10 +117,10 @@ impl Replica {
                 .map_or_else(|| format!("applied: {applied}"), |found| found.to_string());
             return Err(world(EnvironmentRule::FirstStartIsBlank, detail));
         } else if !first {
-            let under_way = self.world.under_way();
+            let in_flight = self.world.in_flight();
             let kept = self.world.restart(&state, applied)?;
             self.counts.kept_writes += kept as u64;
-            self.counts.lost_writes += (under_way - kept) as u64;
+            self.counts.lost_writes += (in_flight - kept) as u64;
         }
         let node = Node::restart(&Paper, config, state, applied)
             .map_err(|reason| world(EnvironmentRule::RestartIsSound, format!("{reason:?}")))?;

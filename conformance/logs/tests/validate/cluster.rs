@@ -184,9 +184,9 @@ impl Cluster {
         let server = &mut self.servers[place];
         let mut disk = server.disk.clone();
         server.writes.iter().take(kept).for_each(|(_, write)| disk.write(write));
-        let (base, most) = (disk.log.base().index, server.applied);
-        let lost = self.dice.next() % (most.since(base) + 1);
-        let applied = Index(most.0.saturating_sub(lost)).max(base);
+        let (base, max) = (disk.log.base().index, server.applied);
+        let lost = self.dice.next() % (max.since(base) + 1);
+        let applied = Index(max.0.saturating_sub(lost)).max(base);
         self.servers[place] = self.start(place, disk, applied, &cut);
     }
 

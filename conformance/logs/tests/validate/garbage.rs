@@ -44,15 +44,15 @@ fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
         let (_directory, paths) = cluster.logs.write();
         for _ in 0..60 {
             let path = &paths[dice.below(3)];
-            let sound = fs::read(path).expect("it was written");
-            let mut damaged = sound.clone();
+            let intact = fs::read(path).expect("it was written");
+            let mut damaged = intact.clone();
             (0..=dice.below(2)).for_each(|_| damage(&mut damaged, &mut dice));
             fs::write(path, damaged).expect("there is room for files");
             match validate(&paths, options, &mut |_| {}) {
                 Err(_) => unreadable += 1,
                 Ok(report) => refused += u32::from(!report.is_explained()),
             }
-            fs::write(path, sound).expect("there is room for files");
+            fs::write(path, intact).expect("there is room for files");
         }
     }
     assert!(unreadable > size(10, 100) && refused > size(10, 100), "{unreadable} {refused}");

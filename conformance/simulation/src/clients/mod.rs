@@ -42,7 +42,7 @@ enum Event {
     /// An answer arrives.
     Response { client: usize, attempt: u64, response: HttpResponse },
     /// A client has waited too long for an answer.
-    Impatient { client: usize, attempt: u64 },
+    AttemptTimedOut { client: usize, attempt: u64 },
     /// A server learns that a client no longer waits.
     HangUp { server: NodeId, exchange: ExchangeId },
     /// A client sends its request again.
@@ -60,7 +60,7 @@ pub struct Clients {
     /// The client and the attempt of each request that a server has.
     exchanges: HashMap<ExchangeId, (usize, u64)>,
     /// The server and the exchange of each client's last request.
-    under_way: BTreeMap<usize, (NodeId, ExchangeId)>,
+    in_flight: BTreeMap<usize, (NodeId, ExchangeId)>,
     burst_ends: Duration,
     operator: Operator,
     /// The number of requests that were answered.
@@ -86,7 +86,7 @@ impl Clients {
             servers,
             recorder: Recorder::default(),
             exchanges: HashMap::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             burst_ends: Duration::ZERO,
             operator: Operator::default(),
             answered: 0,
@@ -197,7 +197,7 @@ impl Clients {
             // The client has already begun another attempt.
             Event::Begin { client, attempt }
             | Event::Response { client, attempt, .. }
-            | Event::Impatient { client, attempt }
+            | Event::AttemptTimedOut { client, attempt }
             | Event::Again { client, attempt }
                 if self.all[client].attempt != attempt => {}
             Event::Begin { client, .. } => self.begin(now, client),
@@ -207,15 +207,15 @@ impl Clients {
                 {
                     self.exchanges.insert(exchange, (client, attempt));
                     if self.all[client].attempt == attempt {
-                        self.under_way.insert(client, (server, exchange));
+                        self.in_flight.insert(client, (server, exchange));
                     }
                 }
             }
             Event::Response { client, response, .. } => {
-                self.under_way.remove(&client);
+                self.in_flight.remove(&client);
                 self.receive(now, client, &response);
             }
-            Event::Impatient { client, .. } => self.lose_patience(now, client),
+            Event::AttemptTimedOut { client, .. } => self.time_out_attempt(now, client),
             Event::HangUp { server, exchange } => {
                 self.exchanges.remove(&exchange);
                 cluster.hang_up(server, exchange);
@@ -269,15 +269,16 @@ impl Clients {
         self.ask(now, number);
     }
 
-    /// Sends the request, and plans the end of the client's patience.
+    /// Sends the request, and schedules its timeout.
     fn ask(&mut self, now: Duration, number: usize) {
         let burst = self.is_burst(now);
-        let patience = if burst { self.workload.burst.patience } else { self.workload.patience };
+        let attempt_timeout =
+            if burst { self.workload.burst.attempt_timeout } else { self.workload.attempt_timeout };
         let client = &mut self.all[number];
         client.attempt += 1;
         let (attempt, server) = (client.attempt, client.server);
         let Some(request) = client.request() else { return };
-        self.events.push(now + patience, Event::Impatient { client: number, attempt });
+        self.events.push(now + attempt_timeout, Event::AttemptTimedOut { client: number, attempt });
         self.travel(now, Event::Request { client: number, attempt, server, request });
     }
 
@@ -356,8 +357,8 @@ impl Clients {
     }
 
     /// Lets a client hang up, and try another server, because it has waited too long.
-    fn lose_patience(&mut self, now: Duration, number: usize) {
-        if let Some((server, exchange)) = self.under_way.remove(&number) {
+    fn time_out_attempt(&mut self, now: Duration, number: usize) {
+        if let Some((server, exchange)) = self.in_flight.remove(&number) {
             self.travel(now, Event::HangUp { server, exchange });
         }
         let client = &mut self.all[number];

@@ -1,4 +1,4 @@
-//! The workload of clients: their number, their requests, and their patience.
+//! The workload of clients: their number, their requests, and their timeouts.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct Workload {
     /// The pause of a client between two requests.
     pub think: Span,
     /// The time that a client waits for an answer before it asks again or gives up.
-    pub patience: Duration,
+    pub attempt_timeout: Duration,
     /// The time during which a client repeats a request.
     pub persistence: Duration,
     /// The time that a request or an answer takes, and the number in a thousand that are lost.
@@ -45,7 +45,7 @@ pub struct Burst {
     /// The pause of a client between two requests.
     pub think: Span,
     /// The time that a client waits for an answer.
-    pub patience: Duration,
+    pub attempt_timeout: Duration,
     /// The probability that a request is a read. Otherwise it is one of the usual kinds.
     pub reads: PerMille,
     /// The probability that a client asks a server that it picks.
@@ -101,7 +101,7 @@ impl Default for Workload {
             clients: 4,
             keys: 3,
             think: Span(Duration::from_millis(200), Duration::from_millis(1500)),
-            patience: Duration::from_millis(500),
+            attempt_timeout: Duration::from_millis(500),
             persistence: Duration::from_secs(8),
             network: (Span(Duration::from_micros(200), Duration::from_millis(2)), 0),
             without_session: 4,
@@ -120,7 +120,7 @@ impl Default for Workload {
             wanders: 0,
             burst: Burst {
                 think: Span(Duration::from_millis(1), Duration::from_millis(15)),
-                patience: Duration::from_millis(200),
+                attempt_timeout: Duration::from_millis(200),
                 reads: 700,
                 wanders: 400,
             },

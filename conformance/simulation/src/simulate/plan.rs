@@ -60,7 +60,7 @@ pub enum Fault {
     BitRot,
     /// A connection is cut and restored again and again.
     Flapping,
-    /// An operator has the leader hand over, also while a snapshot is sent, or drains a server.
+    /// An operator transfers leadership, also while a snapshot is sent, or drains a server.
     Transfer,
     /// An operator changes the members of the cluster.
     MemberChange,
@@ -225,8 +225,8 @@ impl Plan {
     }
 
     fn change_network(&mut self, cluster: &mut Cluster) {
-        let rate = |random: &mut SmallRng, most: PerMille| {
-            if random.random_range(0..3) == 0 { 0 } else { random.random_range(0..=most) }
+        let rate = |random: &mut SmallRng, max: PerMille| {
+            if random.random_range(0..3) == 0 { 0 } else { random.random_range(0..=max) }
         };
         if self.has(Fault::Loss) {
             cluster.network.loss = rate(&mut self.random, 300);
@@ -235,8 +235,8 @@ impl Plan {
             cluster.network.duplication = rate(&mut self.random, 300);
         }
         if self.has(Fault::Reordering) {
-            let most = self.random.random_range(5..400) * MS;
-            cluster.network.holdup = (rate(&mut self.random, 400), Span(Duration::ZERO, most));
+            let max = self.random.random_range(5..400) * MS;
+            cluster.network.holdup = (rate(&mut self.random, 400), Span(Duration::ZERO, max));
         }
     }
 
@@ -348,8 +348,8 @@ impl Plan {
     /// Delays replies. The leaders are isolated soon, and get them when there is another leader.
     fn delay_replies(&mut self, cluster: &mut Cluster, clients: &mut Clients) {
         let often = self.random.random_range(500..1000);
-        let most = self.random.random_range(300..900) * MS;
-        cluster.network.reply_holdup = (often, Span(100 * MS, most));
+        let max = self.random.random_range(300..900) * MS;
+        cluster.network.reply_holdup = (often, Span(100 * MS, max));
         clients.burst(cluster.now(), 700 * MS);
         self.next = Some(Next::CutLeaders);
     }
@@ -472,7 +472,7 @@ fn workload(random: &mut SmallRng) -> Workload {
     let mut workload = Workload {
         clients: random.random_range(5..=10),
         keys: random.random_range(1..=4),
-        patience: pick(&[300, 500, 1_200], random) * MS,
+        attempt_timeout: pick(&[300, 500, 1_200], random) * MS,
         values: Values {
             empty: 50,
             long: pick(&[0, 0, 100], random),

@@ -110,7 +110,7 @@ fn a_server_that_could_answer_no_client_does_not_take_over_even_by_name() {
 }
 
 #[test]
-fn a_leader_whose_state_machine_stalls_hands_over() {
+fn a_leader_whose_state_machine_stalls_transfers_leadership() {
     let mut cluster = cluster();
     cluster.set_machine_stalls(ONE, true);
     write_for(&mut cluster, 2 * SECOND);

@@ -1,4 +1,4 @@
-//! Random runs. Each has its own share of each kind of step, and most repeat a few commands. A mistake needs few of
+//! Random runs. Each has its own share of each kind of step, and most repeat a few commands. A bug needs few of
 //! them, and the others only make it less likely (Groce et al., Swarm Testing, 2012).
 
 use std::collections::HashMap;
@@ -159,8 +159,8 @@ impl<C: Clone + Debug + Serialize + 'static, Q: Clone + Debug + 'static> Source<
                 0..4 => return self.call(Some(server), true),
                 4..6 => return self.call(Some(server), false),
                 6..8 => {
-                    let most = *[10, 100, 600].choose(&mut self.random).unwrap_or(&0);
-                    Fault::Wait { milliseconds: self.random.random_range(0..most) }
+                    let max = *[10, 100, 600].choose(&mut self.random).unwrap_or(&0);
+                    Fault::Wait { milliseconds: self.random.random_range(0..max) }
                 }
                 _ => match kinds.choose(&mut self.random) {
                     Some(0) => Fault::Snapshot(server),

@@ -82,13 +82,13 @@ impl History {
         finals: &[Final],
     ) -> Result<(), Mismatch> {
         for step in 0..steps.len() {
-            let most = usize::from(!matches!(self.seen.get(&step), Some(Seen::NotDone)));
+            let max = usize::from(!matches!(self.seen.get(&step), Some(Seen::NotDone)));
             if let count = indexes(given, step).count()
-                && count > most
+                && count > max
             {
                 let number = step + 1;
                 return Err(wrong(format!(
-                    "The command of step {number} was applied {count} times; expected at most {most}."
+                    "The command of step {number} was applied {count} times; expected at most {max}."
                 )));
             }
         }

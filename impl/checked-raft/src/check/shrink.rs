@@ -24,7 +24,7 @@ const PAUSES: usize = 8;
 
 /// The time after which a long run or a race stays as it is. The former takes work by the square of its length, and
 /// the latter may seldom show.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SHRINK_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) fn try_run<S: Checkable>(
     subject: &Subject<S>,
@@ -93,7 +93,7 @@ impl<S: Checkable> Shrinking<'_, S> {
 
     fn gives_up(&self, length: usize) -> bool {
         (length > SHORT || self.mismatch.diagnosis == Diagnosis::TornRead)
-            && self.began.elapsed() > PATIENCE
+            && self.began.elapsed() > SHRINK_TIMEOUT
     }
 
     fn may_try(&self) -> bool {

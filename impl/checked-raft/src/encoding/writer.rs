@@ -139,8 +139,8 @@ fn scramble(word: u64) -> u64 {
 }
 
 fn exact_length(items: &impl Iterator) -> Option<usize> {
-    let (least, most) = items.size_hint();
-    most.filter(|most| *most == least)
+    let (min, max) = items.size_hint();
+    max.filter(|max| *max == min)
 }
 
 #[inline]

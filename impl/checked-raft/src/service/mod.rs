@@ -292,16 +292,16 @@ impl<S: Replicated> Service<S> {
     /// # Errors
     ///
     /// Fails if the server [was removed](raft_node::MemberChangeError::WasRemoved), is [fenced](CallError::Fenced), or its peers
-    /// [reject](CallError::Refused) it. Also fails when the timeout `patience` expires, because no initial member
+    /// [reject](CallError::Refused) it. Also fails when `timeout` expires, because no initial member
     /// remains in the cluster, there is no quorum, or catching up takes longer. You can retry after a timeout.
-    pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
+    pub async fn join(&self, timeout: Duration) -> Result<(), CallError> {
         let Shared { handle, options, .. } = &*self.0;
         let Options { id, address, founders, .. } = &options.0;
         if options.seeds.is_some() {
-            return handle.take_seat(*id, patience).await;
+            return handle.join_discovered(*id, timeout).await;
         }
         let address = Address { peer: address.clone(), client: String::new() };
-        handle.join(*id, (!founders.contains_key(id)).then_some(address), patience).await
+        handle.join(*id, (!founders.contains_key(id)).then_some(address), timeout).await
     }
 
     /// Adds another server, and waits until it is a voter. The new member must already be running, started with an
@@ -309,13 +309,13 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// Fails if the address is invalid, the id was used before, or the timeout `patience` expires. After [`CallError::Unknown`], the server may
-    /// remain a learner until it is added again or removed.
+    /// Fails if the address is invalid, the id was used before, or `timeout` expires. After [`CallError::Unknown`], the
+    /// server may remain a learner until it is added again or removed.
     pub async fn add_server(
         &self,
         id: u64,
         address: &str,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), CallError> {
         // Excessive length has an error of its own.
         if self.0.options.transport.is_none() && address.len() <= MAX_ADDRESS {
@@ -327,7 +327,7 @@ impl<S: Replicated> Service<S> {
             }
         }
         let address = Address { peer: address.to_owned(), client: String::new() };
-        self.0.handle.add_voter(NodeId(id), address, patience).await
+        self.0.handle.add_voter(NodeId(id), address, timeout).await
     }
 
     /// Permanently removes a member, which may be this server.

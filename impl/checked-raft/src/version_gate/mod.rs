@@ -33,7 +33,7 @@ use announcement::{Announced, announce};
 use value::Value;
 
 /// The number of the node's ticks, about a second, within which a member that has just started announces itself.
-const PATIENCE: usize = 5;
+const MAX_ANNOUNCEMENT_TICKS: usize = 5;
 
 /// A `Deserialize` may panic at an invented value, and that must not end the process.
 const MAY_INVENT: bool = cfg!(panic = "unwind");
@@ -98,10 +98,10 @@ impl VersionGate {
             listen(node).await?;
             self.has_listened.store(true, Ordering::Relaxed);
         }
-        let mut patience = 0..PATIENCE;
+        let mut ticks_left = 0..MAX_ANNOUNCEMENT_TICKS;
         while let Some((member, lacks)) = self.objection(node, version, command) {
             // A member that is not connected may have been upgraded a moment ago.
-            if node.release_of(member).is_some() || patience.next().is_none() {
+            if node.release_of(member).is_some() || ticks_left.next().is_none() {
                 return Err(CallError::NotUpgraded { member, lacks });
             }
             node.next_tick().await?;
@@ -143,9 +143,9 @@ impl VersionGate {
             self.scope.clone().run(|| {
                 tracing::warn!(
                     %member,
-                    "a member describes its commands in less detail than this server. If it runs \
-                     checked-raft 0.4.0 or earlier, the version gate can miss a change: upgrade it \
-                     before you use new commands, or declare them with `command_version`"
+                    "a member describes its commands in less detail than this server, as a build \
+                     with `panic = \"abort\"` does. The version gate can miss a change, so declare \
+                     new commands with `command_version`"
                 );
             });
         }

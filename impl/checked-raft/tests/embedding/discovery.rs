@@ -117,9 +117,9 @@ async fn an_id_is_not_used_again_when_only_the_log_is_gone() {
     let pipes = Pipes::new();
     pipes.start("a", &["a"]).await.shutdown().await.unwrap();
     let data = pipes.folder("a").join("raft");
-    let seat = std::fs::read(data.join("seat")).unwrap();
+    let identity_bytes = std::fs::read(data.join("seat")).unwrap();
     std::fs::remove_dir_all(&data).and_then(|()| std::fs::create_dir(&data)).unwrap();
-    std::fs::write(data.join("seat"), seat).unwrap();
+    std::fs::write(data.join("seat"), identity_bytes).unwrap();
     let opened = Service::<Sum>::open(pipes.config("a", &["a"])).await;
     assert!(matches!(opened, Err(ServiceError::Node(NodeError::NoData { .. }))), "{opened:?}");
 }

@@ -64,7 +64,7 @@ async fn a_name_that_leads_to_another_server_founds_no_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_without_a_greeting_is_closed() {
+async fn a_stream_without_a_handshake_is_closed() {
     for bytes in [&b""[..], b"\x05", b"GET / HTTP/1.1\r\n\r\n"] {
         let (mut near, far) = duplex(1024);
         Pipes::new().transport("a").accept(far, Peer::Trusted);

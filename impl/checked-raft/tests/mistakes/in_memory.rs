@@ -1,4 +1,4 @@
-//! A queue of jobs in memory, with a switch for each mistake.
+//! A queue of jobs in memory, with a switch for each bug.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -21,7 +21,7 @@ pub(super) const PANICS: u8 = 9;
 pub(super) const QUERY_WRITES: u8 = 10;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Jobs<const MISTAKE: u8> {
+pub(super) struct Jobs<const BUG: u8> {
     waiting: HashMap<u32, u8>,
     running: BTreeMap<u8, Running>,
     kept: Counts,
@@ -71,30 +71,29 @@ pub(super) fn commands() -> impl Strategy<Value = Command> {
     ]
 }
 
-impl<const MISTAKE: u8> Jobs<MISTAKE> {
+impl<const BUG: u8> Jobs<BUG> {
     fn counts(&mut self, forgotten_by: u8) -> &mut Counts {
-        if MISTAKE == forgotten_by { &mut self.forgotten } else { &mut self.kept }
+        if BUG == forgotten_by { &mut self.forgotten } else { &mut self.kept }
     }
 
     fn take(&mut self, worker: u8) -> Option<u32> {
-        let rank = |(id, priority): &(&u32, &u8)| {
-            (**priority, if MISTAKE == HASH_ORDER { 0 } else { **id })
-        };
+        let rank =
+            |(id, priority): &(&u32, &u8)| (**priority, if BUG == HASH_ORDER { 0 } else { **id });
         let id = *self.waiting.iter().min_by_key(rank)?.0;
         self.waiting.remove(&id);
         let now = UNIX_EPOCH.elapsed().unwrap();
-        let since = match MISTAKE {
+        let since = match BUG {
             SECONDS => now.as_secs().into(),
             MILLISECONDS => now.as_millis(),
             _ => 0,
         };
-        self.last_taken = (MISTAKE == TIMEOUT).then(Instant::now);
+        self.last_taken = (BUG == TIMEOUT).then(Instant::now);
         self.running.insert(worker, Running { id, since });
         Some(id)
     }
 }
 
-impl<const MISTAKE: u8> State for Jobs<MISTAKE> {
+impl<const BUG: u8> State for Jobs<BUG> {
     type Command = Command;
     type Answer = Option<u32>;
     type Query = ();
@@ -109,14 +108,14 @@ impl<const MISTAKE: u8> State for Jobs<MISTAKE> {
             Command::Add { priority } => {
                 let next = &mut self.counts(FORGETS_COUNTER).next_id;
                 let id =
-                    if MISTAKE == STATIC { NEXT_ID.fetch_add(1, Ordering::Relaxed) } else { *next };
+                    if BUG == STATIC { NEXT_ID.fetch_add(1, Ordering::Relaxed) } else { *next };
                 *next += 1;
                 let id = id + *self.queries.get_mut();
                 self.waiting.insert(id, priority);
                 Some(id)
             }
             Command::Take { worker } => self.take(worker),
-            Command::Finish { worker } if MISTAKE == PANICS => {
+            Command::Finish { worker } if BUG == PANICS => {
                 Some(self.running.remove(&worker).unwrap().id)
             }
             Command::Finish { worker } => self.running.remove(&worker).map(|job| job.id),
@@ -130,9 +129,9 @@ impl<const MISTAKE: u8> State for Jobs<MISTAKE> {
     }
 
     fn query(&self, (): ()) -> Vec<u32> {
-        self.queries.fetch_add((MISTAKE == QUERY_WRITES).into(), Ordering::Relaxed);
+        self.queries.fetch_add((BUG == QUERY_WRITES).into(), Ordering::Relaxed);
         let mut ids: Vec<u32> = self.waiting.keys().copied().collect();
-        if MISTAKE != HASH_ORDER_IN_REPLY {
+        if BUG != HASH_ORDER_IN_REPLY {
             ids.sort_unstable();
         }
         ids

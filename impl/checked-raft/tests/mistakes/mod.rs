@@ -1,4 +1,4 @@
-//! Mistakes in states: each is found, in a short run, and is told as what it is.
+//! Bugs in states: each is found, in a short run, and is told as what it is.
 
 mod in_memory;
 mod load;
@@ -23,11 +23,11 @@ fn assert_told<S: Checkable>(check: Check<S>, cause: Cause, words: &str) -> Find
     finding
 }
 
-fn jobs<const MISTAKE: u8>() -> Check<Jobs<MISTAKE>> {
+fn jobs<const BUG: u8>() -> Check<Jobs<BUG>> {
     Check::new(in_memory::commands(), Just(()))
 }
 
-fn ledger<const MISTAKE: u8>() -> Check<Ledger<MISTAKE>> {
+fn ledger<const BUG: u8>() -> Check<Ledger<BUG>> {
     Check::new(1..9_u64, Just(()))
 }
 
@@ -118,12 +118,8 @@ fn an_answer_that_depends_on_the_batch_is_found() {
 }
 
 #[test]
-fn an_applied_index_that_skips_blank_entries_is_found() {
-    assert_told(
-        ledger::<{ on_disk::SKIPS_BLANKS }>(),
-        Cause::Fails,
-        "`applied` is 0 after `apply`",
-    );
+fn an_applied_index_that_skips_noop_entries_is_found() {
+    assert_told(ledger::<{ on_disk::SKIPS_NOOPS }>(), Cause::Fails, "`applied` is 0 after `apply`");
 }
 
 #[test]
@@ -140,8 +136,8 @@ fn a_setting_that_a_restart_loses_is_not_blamed_on_the_writes() {
 
 #[test]
 fn a_query_that_sees_half_a_command_or_half_a_restore_is_found() {
-    fn cause<const MISTAKE: u8>() -> Cause {
-        ledger::<MISTAKE>()
+    fn cause<const BUG: u8>() -> Cause {
+        ledger::<BUG>()
             .regressions(None)
             .seed(1)
             .runs_alone(8)
@@ -192,7 +188,7 @@ fn a_stored_run_that_cannot_be_read_is_not_skipped() {
 }
 
 #[test]
-fn the_same_states_without_their_mistakes_are_not_accused() {
+fn the_same_states_without_their_bugs_are_not_accused() {
     fn assert_passes<S: Checkable>(check: Check<S>) {
         check
             .regressions(None)

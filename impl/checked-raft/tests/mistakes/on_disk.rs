@@ -1,4 +1,4 @@
-//! A sum in files, with a switch for each mistake.
+//! A sum in files, with a switch for each bug.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -20,12 +20,12 @@ pub(crate) const RENAMES_UNSYNCED: u8 = 7;
 pub(crate) const LIVE_VIEW: u8 = 8;
 pub(crate) const RESTORE_ADDS: u8 = 9;
 pub(crate) const STALE_IN_BATCH: u8 = 10;
-pub(crate) const SKIPS_BLANKS: u8 = 11;
+pub(crate) const SKIPS_NOOPS: u8 = 11;
 pub(crate) const TORN_APPLY: u8 = 12;
 pub(crate) const TORN_RESTORE: u8 = 13;
 pub(crate) const SET_UP_ONCE: u8 = 14;
 
-pub(crate) struct Ledger<const MISTAKE: u8> {
+pub(crate) struct Ledger<const BUG: u8> {
     directory: Arc<dyn Directory>,
     applied: u64,
     sum: Arc<AtomicU64>,
@@ -34,9 +34,8 @@ pub(crate) struct Ledger<const MISTAKE: u8> {
     fee: u64,
 }
 
-impl<const MISTAKE: u8> Ledger<MISTAKE> {
-    const HAS_REAL_FILES: bool =
-        matches!(MISTAKE, RIGHT_IN_REAL_FILES | APPLIED_AHEAD_IN_REAL_FILES);
+impl<const BUG: u8> Ledger<BUG> {
+    const HAS_REAL_FILES: bool = matches!(BUG, RIGHT_IN_REAL_FILES | APPLIED_AHEAD_IN_REAL_FILES);
 
     fn load(directory: &dyn Directory) -> io::Result<Vec<u8>> {
         if Self::HAS_REAL_FILES {
@@ -48,8 +47,8 @@ impl<const MISTAKE: u8> Ledger<MISTAKE> {
     }
 
     /// Lets queries see a wrong sum for a while.
-    fn tear_if(&self, mistake: u8) {
-        if MISTAKE == mistake {
+    fn tear_if(&self, bug: u8) {
+        if BUG == bug {
             let sum = self.sum.swap(u64::MAX, SeqCst);
             // Yielding is not enough: on an idle core it returns before the query's thread wakes.
             std::thread::sleep(std::time::Duration::from_millis(1));
@@ -65,7 +64,7 @@ impl<const MISTAKE: u8> Ledger<MISTAKE> {
         }
         let file = self.directory.create("new")?;
         file.write(0, bytes.as_slice())?;
-        if MISTAKE != RENAMES_UNSYNCED {
+        if BUG != RENAMES_UNSYNCED {
             file.sync_data()?;
         }
         self.directory.rename("new", "ledger")?;
@@ -73,7 +72,7 @@ impl<const MISTAKE: u8> Ledger<MISTAKE> {
     }
 }
 
-impl<const MISTAKE: u8> Replicated for Ledger<MISTAKE> {
+impl<const BUG: u8> Replicated for Ledger<BUG> {
     type Command = u64;
     type Answer = u64;
     type Query = ();
@@ -88,7 +87,7 @@ impl<const MISTAKE: u8> Replicated for Ledger<MISTAKE> {
             bytes => decode(&bytes?)?,
         };
         let sum = Arc::new(AtomicU64::new(stored.1));
-        let fee = u64::from(MISTAKE == SET_UP_ONCE && stored.0 == 0);
+        let fee = u64::from(BUG == SET_UP_ONCE && stored.0 == 0);
         Ok((Box::new(Self { directory, applied: stored.0, sum: sum.clone(), stored, fee }), sum))
     }
 
@@ -101,7 +100,7 @@ impl<const MISTAKE: u8> Replicated for Ledger<MISTAKE> {
     }
 }
 
-impl<const MISTAKE: u8> StateMachine for Ledger<MISTAKE> {
+impl<const BUG: u8> StateMachine for Ledger<BUG> {
     fn applied(&self) -> Index {
         Index(self.applied)
     }
@@ -115,11 +114,10 @@ impl<const MISTAKE: u8> StateMachine for Ledger<MISTAKE> {
             };
             self.tear_if(TORN_APPLY);
             let former = self.sum.fetch_add(amount + self.fee, SeqCst);
-            answers
-                .push(encode(&(amount + if MISTAKE == STALE_IN_BATCH { before } else { former }))?);
-            self.applied += u64::from(amount > 0 || MISTAKE != SKIPS_BLANKS);
+            answers.push(encode(&(amount + if BUG == STALE_IN_BATCH { before } else { former }))?);
+            self.applied += u64::from(amount > 0 || BUG != SKIPS_NOOPS);
         }
-        match MISTAKE {
+        match BUG {
             SYNCS_EACH_BATCH => self.sync()?,
             APPLIED_AHEAD | APPLIED_AHEAD_IN_REAL_FILES => {
                 self.store((self.applied, self.stored.1))?;
@@ -132,24 +130,21 @@ impl<const MISTAKE: u8> StateMachine for Ledger<MISTAKE> {
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let copy = Arc::new(AtomicU64::new(self.sum.load(SeqCst)));
-        Ok(Box::new(View(
-            self.applied(),
-            if MISTAKE == LIVE_VIEW { self.sum.clone() } else { copy },
-        )))
+        Ok(Box::new(View(self.applied(), if BUG == LIVE_VIEW { self.sum.clone() } else { copy })))
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
         let mut sum = [0; 8];
         data.read_exact(&mut sum)?;
         self.tear_if(TORN_RESTORE);
-        let kept = if MISTAKE == RESTORE_ADDS { self.sum.load(SeqCst) } else { 0 };
+        let kept = if BUG == RESTORE_ADDS { self.sum.load(SeqCst) } else { 0 };
         self.sum.store(kept + u64::from_le_bytes(sum), SeqCst);
         self.applied = index.0;
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {
-        if MISTAKE == TWO_WRITES {
+        if BUG == TWO_WRITES {
             self.store((self.applied, self.stored.1))?;
         }
         self.store((self.applied, self.sum.load(SeqCst)))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use checked_raft::node::Members;
 use checked_raft::node::internal::Call;
 use checked_raft::node::internal::lifecycle::{
-    JoinStep, Member, Mode, Newcomer, NodeView, Seat, Settings,
+    JoinStep, Member, MemberIdentity, Mode, Newcomer, NodeView, Settings,
 };
 use checked_raft::node::internal::protocol::inquiry::{Addresses, Answer};
 use checked_raft::{NodeId, encode};
@@ -59,16 +59,21 @@ impl Fleet {
         let founders: Addresses =
             (1..=founders).map(|id| (NodeId(id), (id - 1).to_string())).collect();
         let pod = |id: NodeId| {
-            let seat = |first_address| Seat {
+            let identity = |first_address| MemberIdentity {
                 id,
                 first_address,
                 founders: founders.clone(),
                 contacts: [].into(),
             };
-            let start = |seat| {
-                Member::new(settings(id.0 - 1, size), Arc::new(seat), None, &NodeView::default())
+            let start = |identity| {
+                Member::new(
+                    settings(id.0 - 1, size),
+                    Arc::new(identity),
+                    None,
+                    &NodeView::default(),
+                )
             };
-            Pod { id, member: founders.get(&id).cloned().map(seat).map(start), asking: None }
+            Pod { id, member: founders.get(&id).cloned().map(identity).map(start), asking: None }
         };
         let (pods, spare_ids) =
             ((1..=size).map(NodeId).map(pod).collect(), (size + 1..=IDS).map(NodeId).collect());
@@ -156,11 +161,11 @@ impl Fleet {
         for address in newcomer.unanswered().clone() {
             newcomer.receive(&address, self.answer(place, &address));
         }
-        if let Ok(seat) = newcomer.end_round(true) {
-            self.run.cluster.application.0.insert(id, seat.contacts.keys().copied().collect());
+        if let Ok(identity) = newcomer.end_round(true) {
+            self.run.cluster.application.0.insert(id, identity.contacts.keys().copied().collect());
             self.run.cluster.start(id).unwrap();
             self.pods[place].member =
-                Some(Member::new(settings, seat.into(), None, &NodeView::default()));
+                Some(Member::new(settings, identity.into(), None, &NodeView::default()));
         }
     }
 

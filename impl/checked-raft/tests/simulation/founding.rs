@@ -1,7 +1,7 @@
 //! The files of a server that finds its cluster, under power losses. `raftgate model lifecycle` takes this for one step.
 
-use checked_raft::node::internal::discovery::seat_file::{self, Stored};
-use checked_raft::node::internal::lifecycle::Seat;
+use checked_raft::node::internal::discovery::identity_file::{self, Stored};
+use checked_raft::node::internal::lifecycle::MemberIdentity;
 use raft_testbed::disk::Disk;
 use raft_testing::{seeds, size};
 use rand::rngs::SmallRng;
@@ -11,21 +11,22 @@ use rand::{RngExt, SeedableRng};
 fn a_power_loss_leaves_a_new_server_its_id_and_all_of_its_seat_or_nothing() {
     for seed in seeds(size(5, 50)) {
         let (disk, mut random) = (Disk::default(), SmallRng::seed_from_u64(seed));
-        let Ok(Stored::Id(id)) = seat_file::open(&disk.root(), "test", random.random()) else {
+        let Ok(Stored::Id(id)) = identity_file::open(&disk.root(), "test", random.random()) else {
             panic!("an empty disk gets an id");
         };
         disk.record();
-        let seat =
-            seat_file::take(&disk.root(), "test", Seat::of_sole_founder(id, "a"), 1).unwrap();
+        let identity =
+            identity_file::take(&disk.root(), "test", MemberIdentity::of_sole_founder(id, "a"), 1)
+                .unwrap();
         let moments = disk.recorded();
         assert!(moments.len() > 10);
         for left in moments.iter().map(|it| it.after_power_loss(|| random.random())) {
-            match seat_file::open(&left.root(), "test", 2).unwrap() {
+            match identity_file::open(&left.root(), "test", 2).unwrap() {
                 Stored::Id(found) => assert_eq!(found, id),
-                Stored::Seat(found) => assert_eq!(found, seat),
+                Stored::Member(found) => assert_eq!(found, identity),
             }
         }
         let left = disk.moment().after_power_loss(|| false);
-        assert_eq!(seat_file::taken(&*left.root()).unwrap(), seat);
+        assert_eq!(identity_file::taken(&*left.root()).unwrap(), identity);
     }
 }

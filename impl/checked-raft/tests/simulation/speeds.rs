@@ -115,8 +115,8 @@ impl Load {
 }
 
 /// Draws a number of which every order of magnitude is equally likely.
-fn magnitude(random: &mut SmallRng, least: u32, most: u32) -> u32 {
-    let upper = most >> random.random_range(0..(most / least).ilog2());
+fn magnitude(random: &mut SmallRng, min: u32, max: u32) -> u32 {
+    let upper = max >> random.random_range(0..(max / min).ilog2());
     random.random_range(upper / 2..=upper)
 }
 
@@ -290,7 +290,7 @@ fn a_leader_is_elected_and_stays_however_slow_the_disks_are() {
 }
 
 #[test]
-fn a_leader_with_a_slow_disk_or_state_machine_hands_over_once() {
+fn a_leader_with_a_slow_disk_or_state_machine_transfers_leadership_once() {
     for (fsync, apply) in [(700, 0), (0, 300), (40, 0), (0, 20)].into_iter().take(size(2, 4)) {
         let mut load = Load::new(3, 1, 8, 100);
         let (term, healthy) = (load.term(), load.worst_of(1));

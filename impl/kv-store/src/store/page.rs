@@ -57,11 +57,11 @@ impl Link {
     pub(super) fn verify(&self, page: &[u8]) -> Option<Vec<Link>> {
         let count = usize::from(u16::from_le_bytes(array(page, 2)?));
         let (last, tree) = (count.checked_sub(1)?, self.tree);
-        let is_sound = |end| page.get(..end).is_some_and(|used| xxh3_128(used) == self.checksum);
+        let is_intact = |end| page.get(..end).is_some_and(|used| xxh3_128(used) == self.checksum);
         match page[0] {
             BRANCH => {
                 let (numbers, ends) = (8 + 16 * (count + 1), 8 + 24 * (count + 1));
-                is_sound(end_of(page, last, tree.widths.0, ends, ends)?).then_some(())?;
+                is_intact(end_of(page, last, tree.widths.0, ends, ends)?).then_some(())?;
                 (0..=count).map(|n| tree.link(page, numbers + 8 * n, 8 + 16 * n)).collect()
             }
             LEAF => {
@@ -69,7 +69,7 @@ impl Link {
                 let value_ends = 4 + room_for_ends(tree.widths.0);
                 let keys = value_ends + room_for_ends(tree.widths.1);
                 let mut start = end_of(page, last, tree.widths.0, 4, keys)?;
-                is_sound(end_of(page, last, tree.widths.1, value_ends, start)?).then_some(())?;
+                is_intact(end_of(page, last, tree.widths.1, value_ends, start)?).then_some(())?;
                 let mut links = Vec::new();
                 for n in (0..count).take_while(|_| tree.lists_tables) {
                     let end = number(page, value_ends + 4 * n)?;

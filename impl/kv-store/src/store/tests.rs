@@ -243,7 +243,7 @@ fn a_page_that_is_overwritten_or_cut_off_before_its_first_read_is_no_damage() {
 }
 
 #[test]
-fn a_sound_file_passes_the_check_whatever_the_store_writes_meanwhile() {
+fn an_intact_file_passes_the_check_whatever_the_store_writes_meanwhile() {
     let (closed, mut store) = filled();
     // With a view, the engine has lists of pages to free.
     let view = store.snapshot().unwrap();
@@ -277,12 +277,12 @@ fn a_file_in_which_the_check_finds_a_changed_bit_is_refused_until_it_is_removed(
 
 #[test]
 fn the_check_of_a_file_that_a_snapshot_has_replaced_is_over() {
-    let sound = marked().1;
+    let intact = marked().1;
     let (_dir, mut store, check) = damaged(b"the value");
-    store.restore(sound.applied(), &mut snapshot(&sound).as_slice()).unwrap();
+    store.restore(intact.applied(), &mut snapshot(&intact).as_slice()).unwrap();
     store.sync().unwrap();
     run(&check).unwrap();
-    assert_eq!(snapshot(&store), snapshot(&sound));
+    assert_eq!(snapshot(&store), snapshot(&intact));
 }
 
 #[test]

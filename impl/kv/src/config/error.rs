@@ -1,4 +1,4 @@
-//! The mistakes in a configuration, and their places in the file.
+//! The errors in a configuration, and their places in the file.
 
 use std::fmt::Display;
 use std::ops::Range;
@@ -21,7 +21,7 @@ pub struct KeyError {
 
 impl KeyError {
     /// Creates an error for a key, such as `timing.heartbeat` or `members[2].peer` (the second
-    /// member). `message` describes the mistake.
+    /// member). `message` describes the error.
     pub fn new(key: impl Into<String>, message: impl Into<String>) -> KeyError {
         KeyError { key: key.into(), message: message.into() }
     }
@@ -35,11 +35,11 @@ impl KeyError {
 
     /// Returns the same error with the place of the key in the configuration file `path`.
     pub fn in_file(&self, path: &Path) -> ConfigError {
-        // A pipe cannot be read again. The mistake then has no place.
+        // A pipe cannot be read again. The error then has no place.
         let text =
             if path.is_file() { raft_cli::text::read_settings(path) } else { Ok(String::new()) };
         match text {
-            Ok(text) => Source { path, text: &text }.mistake(self),
+            Ok(text) => Source { path, text: &text }.locate(self),
             Err(error) => ConfigError::Read { path: path.to_owned(), error },
         }
     }
@@ -58,14 +58,14 @@ pub enum ConfigError {
     },
     /// The content of the file cannot be used.
     #[error("{message}")]
-    Mistake {
-        /// A description of the mistake.
+    Invalid {
+        /// A description of the error.
         message: String,
-        /// Advice on how to correct the mistake.
+        /// Advice on how to correct the error.
         help: String,
         /// The file's text.
         text: Arc<NamedSource<String>>,
-        /// The place of the mistake in the text, if there is one.
+        /// The place of the error in the text, if there is one.
         place: Option<SourceSpan>,
     },
 }
@@ -76,17 +76,17 @@ impl Diagnostic for ConfigError {
             ConfigError::Read { .. } => {
                 "pass the file with --config; `raftd run --help` describes its format"
             }
-            ConfigError::Mistake { help, .. } => help.as_str(),
+            ConfigError::Invalid { help, .. } => help.as_str(),
         }))
     }
 
     fn source_code(&self) -> Option<&dyn SourceCode> {
-        let ConfigError::Mistake { text, .. } = self else { return None };
+        let ConfigError::Invalid { text, .. } = self else { return None };
         Some(text)
     }
 
     fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {
-        let ConfigError::Mistake { place, .. } = self else { return None };
+        let ConfigError::Invalid { place, .. } = self else { return None };
         Some(Box::new(place.iter().map(|it| LabeledSpan::at(*it, "here"))))
     }
 }
@@ -94,7 +94,7 @@ impl Diagnostic for ConfigError {
 impl ConfigError {
     /// Returns the error in one line of text, with the name of the file and the number of the line.
     pub fn one_line(&self) -> String {
-        let ConfigError::Mistake { message, help, text, place } = self else {
+        let ConfigError::Invalid { message, help, text, place } = self else {
             return self.to_string();
         };
         let line = place.map_or(String::new(), |place| {
@@ -106,7 +106,7 @@ impl ConfigError {
     }
 }
 
-/// The text of a configuration, in which the places of mistakes are found.
+/// The text of a configuration, in which the places of errors are found.
 pub(super) struct Source<'t> {
     pub(super) path: &'t Path,
     pub(super) text: &'t str,
@@ -114,7 +114,7 @@ pub(super) struct Source<'t> {
 
 impl Source<'_> {
     /// Returns the error for a key whose value cannot be used.
-    pub(super) fn mistake(&self, error: &KeyError) -> ConfigError {
+    pub(super) fn locate(&self, error: &KeyError) -> ConfigError {
         let help = "`raftd run --help` describes every key".to_owned();
         self.error(error.to_string(), help, self.place(&error.key))
     }
@@ -141,7 +141,7 @@ impl Source<'_> {
 
     fn error(&self, message: String, help: String, place: Option<Range<usize>>) -> ConfigError {
         let text = NamedSource::new(self.path.display().to_string(), self.text.to_owned());
-        ConfigError::Mistake { message, help, text: Arc::new(text), place: place.map(Into::into) }
+        ConfigError::Invalid { message, help, text: Arc::new(text), place: place.map(Into::into) }
     }
 
     /// Returns the message and the advice for a key that belongs to another table, but was written

@@ -32,8 +32,8 @@ impl Host {
             _ => (text, None),
         };
         let is_port = |port: &str| port.is_empty() || port.parse::<u16>().is_ok();
-        let is_sound = port.is_none_or(is_port) && (host.starts_with('[') || !host.contains(':'));
-        is_sound.then(|| Host::parse(host)).flatten()
+        let is_valid = port.is_none_or(is_port) && (host.starts_with('[') || !host.contains(':'));
+        is_valid.then(|| Host::parse(host)).flatten()
     }
 
     /// Returns whether the host is a loopback address or `localhost`, and therefore always means

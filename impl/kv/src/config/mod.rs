@@ -225,15 +225,15 @@ const MAX_MIB: u64 = 1 << 20;
 impl TimingConfig {
     /// Refuses times that work, but are so long that their unit is probably wrong.
     pub(crate) fn check_units(&self) -> Result<(), KeyError> {
-        for (key, time, most) in [
+        for (key, time, max) in [
             ("timing.heartbeat", self.heartbeat, 5),
             ("timing.election_min", self.election_min, 30),
             ("timing.election_max", self.election_max, 60),
         ] {
-            if time > Duration::from_secs(most) {
+            if time > Duration::from_secs(max) {
                 let (seconds, outage) = (time.as_secs_f64(), self.election_max.as_secs());
                 let message = format!(
-                    "{seconds} seconds exceeds the limit of {most}: a leader failure would \
+                    "{seconds} seconds exceeds the limit of {max}: a leader failure would \
                      block clients for up to {outage} seconds. For milliseconds, write \
                      \"{seconds}ms\""
                 );
@@ -300,7 +300,7 @@ impl Settings {
             Ok((ServingConfig::take(&mut file)?, Config::deserialize(Deserializer::from(file))?))
         });
         let (serving, mut config) = parsed.map_err(|error| source.syntax(&error))?;
-        config.check().and(serving.check()).map_err(|error| source.mistake(&error))?;
+        config.check().and(serving.check()).map_err(|error| source.locate(&error))?;
         let base = path.parent().filter(|_| path.is_file()).unwrap_or(Path::new(""));
         config.data = base.join(&config.data);
         if let Some(tls) = &mut config.tls {

@@ -192,7 +192,7 @@ impl Drop for OpenConnection {
 
 /// A request in progress. It is counted when this value is dropped, even if the client did not wait
 /// for the answer.
-struct RequestUnderWay {
+struct RequestInFlight {
     method: &'static str,
     route: String,
     outcome: &'static str,
@@ -201,13 +201,13 @@ struct RequestUnderWay {
     idle: Gauge,
 }
 
-impl RequestUnderWay {
-    fn new(request: &Request) -> RequestUnderWay {
+impl RequestInFlight {
+    fn new(request: &Request) -> RequestInFlight {
         let (active, idle) = connections();
         active.increment(1);
         idle.decrement(1);
         let route = request.extensions().get::<MatchedPath>();
-        RequestUnderWay {
+        RequestInFlight {
             method: method(request.method()),
             route: route.map_or("none", MatchedPath::as_str).to_owned(),
             outcome: "abandoned",
@@ -228,7 +228,7 @@ impl RequestUnderWay {
     }
 }
 
-impl Drop for RequestUnderWay {
+impl Drop for RequestInFlight {
     fn drop(&mut self) {
         self.active.decrement(1);
         self.idle.increment(1);
@@ -256,8 +256,8 @@ fn method(method: &Method) -> &'static str {
 
 /// Measures a request.
 pub(super) async fn measure(request: Request, next: Next) -> Response {
-    let mut under_way = RequestUnderWay::new(&request);
+    let mut in_flight = RequestInFlight::new(&request);
     let response = next.run(request).await;
-    under_way.answered(&response);
+    in_flight.answered(&response);
     response
 }

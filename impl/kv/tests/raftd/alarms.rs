@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use redb::{Database, TableDefinition};
 
-use crate::support::cluster::{Cluster, PATIENCE, Processes, init, refuses, start, wait_for};
+use crate::support::cluster::{Cluster, Processes, STEP_TIMEOUT, init, refuses, start, wait_for};
 use crate::support::operator::says;
 
 /// Writes a key, and waits until all servers have applied it and have told each other.
@@ -81,7 +81,7 @@ fn a_state_that_differs_is_found_and_is_not_served_until_it_is_equal() {
     says(&cluster, &["verify"], 1, "DIFFERENT");
     says(&cluster, &["status"], 1, "n2 is diverged");
     wait_for("server 2 to know it", || cluster.status(2)?.draining.then_some(()));
-    // The second time, it waits before it hands over again.
+    // The second time, it waits before it transfers leadership again.
     for _ in 0..2 {
         cluster.raftctl(&["transfer", "2"]);
         assert_eq!(says(&cluster, &["get", "key"], 0, "").trim(), "right");
@@ -108,7 +108,7 @@ fn states_are_compared_at_one_index_while_clients_write() {
         for _ in 0..4 {
             scope.spawn(|| {
                 let mut client = cluster.client();
-                while !done.load(Ordering::Relaxed) && began.elapsed() < 2 * PATIENCE {
+                while !done.load(Ordering::Relaxed) && began.elapsed() < 2 * STEP_TIMEOUT {
                     let _ = cluster.runtime.block_on(client.append(b"key", "x"));
                 }
             });

@@ -8,7 +8,7 @@ use raft_kv::client::{Client, Options};
 use raft_kv::store::MAX_SESSIONS;
 use tokio::net::TcpSocket;
 
-use crate::support::cluster::{Cluster, PATIENCE, server, wait_for};
+use crate::support::cluster::{Cluster, STEP_TIMEOUT, server, wait_for};
 use crate::support::http::{ask, metric, rest, say};
 
 const LOCAL: &str = "Host: localhost\r\n";
@@ -22,7 +22,7 @@ fn from(cluster: &Cluster, address: &str, port: u16) -> TcpStream {
     });
     let stream = connected.into_std().unwrap();
     stream.set_nonblocking(false).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(STEP_TIMEOUT)).unwrap();
     stream
 }
 
@@ -47,7 +47,7 @@ fn open(streams: &[TcpStream]) -> usize {
 fn hasty_client(port: u16) -> Client {
     let servers = vec![format!("http://127.0.0.1:{port}").parse().unwrap()];
     let options =
-        Options { request_timeout: PATIENCE, deadline: Duration::ZERO, ..Options::default() };
+        Options { request_timeout: STEP_TIMEOUT, deadline: Duration::ZERO, ..Options::default() };
     Client::new(servers, options).unwrap()
 }
 
@@ -81,7 +81,7 @@ fn idle_connections_make_room_for_new_ones() {
 }
 
 #[test]
-fn requests_that_are_under_way_are_finished_and_who_finds_no_room_is_told() {
+fn requests_in_flight_are_finished_and_those_over_capacity_are_refused() {
     let (cluster, port) =
         Cluster::single("max_connections = 4\nmax_connections_per_address = 4").ready();
     let health_port = cluster.health_ports[0];

@@ -40,7 +40,7 @@ fn the_help_of_run_describes_the_whole_configuration() {
 }
 
 #[test]
-fn a_configuration_that_is_sound_is_checked_with_one_line_and_no_data() {
+fn a_valid_configuration_is_checked_with_one_line_and_no_data() {
     let cluster = Cluster::new("");
     std::fs::remove_dir_all(cluster.path("node-2")).unwrap();
     let output = check(&cluster.config(2));
@@ -89,7 +89,7 @@ fn every_command_takes_the_configuration_with_and_without_the_option() {
 }
 
 #[test]
-fn a_mistake_is_shown_with_its_key_its_file_and_its_line() {
+fn an_error_is_shown_with_its_key_its_file_and_its_line() {
     let cluster = Cluster::new("");
     let text = cluster.config_text(1, "test");
     std::fs::write(
@@ -161,9 +161,9 @@ fn certificates_and_keys_that_cannot_be_used_are_named_with_their_keys() {
     let made =
         raftctl(&["cert", "--nodes", "2", "--out"]).arg(cluster.path("pki")).output().unwrap();
     assert_exit(&made, 0);
-    let sound = check(&cluster.config(1));
-    assert_eq!(sound.status.code(), Some(0), "{}", stderr(&sound));
-    assert!(stdout(&sound).contains("with TLS"));
+    let valid = check(&cluster.config(1));
+    assert_eq!(valid.status.code(), Some(0), "{}", stderr(&valid));
+    assert!(stdout(&valid).contains("with TLS"));
 
     with_tls(&cluster, "pki/node-1.pem");
     let words = ["tls.key: ", "pki/node-1.pem cannot be used: no private key found"];

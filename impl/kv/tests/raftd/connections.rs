@@ -37,7 +37,7 @@ fn an_idle_connection_is_closed_after_the_configured_time() {
 }
 
 #[test]
-fn a_request_that_is_under_way_at_a_stop_is_answered() {
+fn a_request_that_is_in_flight_at_a_stop_is_answered() {
     let (mut cluster, port) = Cluster::single("").ready();
     let mut stream = say(port, &put(5, "Expect: 100-continue\r\n"));
     stream.read_exact(&mut [0; "HTTP/1.1 100 Continue\r\n\r\n".len()]).unwrap();

@@ -1,4 +1,4 @@
-//! Mistakes and damage are reported, and do not change any data.
+//! Operator errors and damage are reported, and do not change any data.
 
 use crate::support::cluster::{Cluster, failing, init, refuses, server, wait_for};
 use crate::support::programs::{raftd, stderr};
@@ -103,13 +103,13 @@ fn two_servers_with_one_id() {
 fn a_log_that_is_damaged() {
     let cluster = with_data();
     let path = cluster.path("node-1/log-a");
-    let sound = std::fs::read(&path).unwrap();
+    let intact = std::fs::read(&path).unwrap();
     let mut refused = 0;
-    for page in (0..sound.len()).step_by(4096) {
-        let Some(place) = (page..page + 4096).rev().find(|place| sound[*place] != 0) else {
+    for page in (0..intact.len()).step_by(4096) {
+        let Some(place) = (page..page + 4096).rev().find(|place| intact[*place] != 0) else {
             continue;
         };
-        let mut damaged = sound.clone();
+        let mut damaged = intact.clone();
         damaged[place] ^= 0x10;
         std::fs::write(&path, &damaged).unwrap();
         // If the damaged page is not in use, the start fails later, because the address for servers

@@ -6,7 +6,7 @@ use std::path::Path;
 use raft_kv::api::Replication;
 use raft_kv::client::{Client, Options};
 
-use crate::support::cluster::{Cluster, PATIENCE, Processes, failing, init, start, wait_for};
+use crate::support::cluster::{Cluster, Processes, STEP_TIMEOUT, failing, init, start, wait_for};
 use crate::support::http::metric;
 use crate::support::programs::{stderr, stdout};
 
@@ -53,7 +53,7 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     let mut cluster = Cluster::started("");
     wait_for("server 3 to vote", || cluster.status(3)?.leader);
     cluster.kill(3);
-    let options = Options { deadline: PATIENCE, ..Options::default() };
+    let options = Options { deadline: STEP_TIMEOUT, ..Options::default() };
     let mut client = Client::new(cluster.addresses()[..2].to_vec(), options).unwrap();
     cluster.put(&mut client, b"key", "acknowledged");
 

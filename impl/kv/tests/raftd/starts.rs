@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::process::{Child, Command, Stdio};
 
-use crate::support::cluster::{Cluster, PATIENCE, refuses, server, wait_for};
+use crate::support::cluster::{Cluster, STEP_TIMEOUT, refuses, server, wait_for};
 use crate::support::http::{await_ok, get, metric};
 
 /// Takes a lease on a file of the first server. Whoever opens the file waits, until the returned process is awaited.
@@ -88,7 +88,7 @@ fn systemd_hears_of_the_start_and_the_stop_of_a_server_without_a_majority() {
     let mut cluster = Cluster::new("");
     let path = cluster.path("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
-    manager.set_read_timeout(Some(PATIENCE)).unwrap();
+    manager.set_read_timeout(Some(STEP_TIMEOUT)).unwrap();
     let mut heard = std::iter::repeat_with(|| {
         let mut message = [0; 256];
         let length = manager.recv(&mut message).unwrap();

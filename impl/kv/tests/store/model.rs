@@ -29,7 +29,7 @@ enum Step {
 
 #[derive(Clone, Debug)]
 enum Request {
-    Blank,
+    Noop,
     Nonsense(Vec<u8>),
     /// In the session at this place, with a serial number at this distance from its last one.
     Session(usize, i64, Operation),
@@ -57,7 +57,7 @@ fn any_operation() -> impl Strategy<Value = Operation> {
 
 fn any_request() -> impl Strategy<Value = Request> {
     prop_oneof![
-        1 => Just(Request::Blank),
+        1 => Just(Request::Noop),
         1 => prop::collection::vec(any::<u8>(), 0..8).prop_map(Request::Nonsense),
         4 => (any::<usize>(), -2..4i64, any_operation())
             .prop_map(|(session, ahead, operation)| Request::Session(session, ahead, operation)),
@@ -125,7 +125,7 @@ struct Session {
 impl Model {
     fn entry(&self, request: &Request) -> Entry {
         match request {
-            Request::Blank => Entry { term: Term(1), payload: Payload::Noop },
+            Request::Noop => Entry { term: Term(1), payload: Payload::Noop },
             Request::Nonsense(bytes) => entry(bytes),
             Request::Plain(operation) => command(None, operation.clone()),
             Request::Session(place, ahead, operation) => {
@@ -139,7 +139,7 @@ impl Model {
                 command(Some(request), operation.clone())
             }
             Request::Again(place) => match self.log.len() {
-                0 => self.entry(&Request::Blank),
+                0 => self.entry(&Request::Noop),
                 length => self.log[place % length].clone(),
             },
         }
@@ -212,8 +212,8 @@ impl Model {
 
     fn open_session(&mut self, index: u64, owner: u64) -> Answer {
         if self.sessions.len() as u64 >= MAX_SESSIONS {
-            let most = *self.owners.values().max().expect("there are sessions");
-            let owners = self.owners.iter().filter(|(_, sessions)| **sessions == most);
+            let largest = *self.owners.values().max().expect("there are sessions");
+            let owners = self.owners.iter().filter(|(_, sessions)| **sessions == largest);
             let owners = owners.map(|(owner, _)| *owner).collect::<BTreeSet<_>>();
             let of_those =
                 self.sessions.iter().filter(|(_, session)| owners.contains(&session.owner));

@@ -95,11 +95,11 @@ fn nonsense_is_applied_as_nothing() {
 }
 
 #[test]
-fn a_blank_entry_changes_nothing_but_the_applied_index() {
+fn a_noop_entry_changes_nothing_but_the_applied_index() {
     let dir = directory();
     let mut store = open(dir.path());
-    let blank = Entry { term: Term(1), payload: Payload::Noop };
-    let entries = [blank.clone(), command(None, put("k", "v")), blank];
+    let noop = Entry { term: Term(1), payload: Payload::Noop };
+    let entries = [noop.clone(), command(None, put("k", "v")), noop];
     assert_eq!(store.apply(Index(1), &entries).expect("applied").len(), 3);
     assert_eq!((store.applied(), get(&store, "k")), (Index(3), Some((2, "v".into()))));
 }

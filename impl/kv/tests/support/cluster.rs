@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 use super::programs::{assert_exit, assert_failure, raftctl, raftd};
 
 /// The hang guard for each step of these tests. It is below the default `keep_alive`, which a test relies on.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(70);
+pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(70);
 
 /// Long election timeouts, with which the leader does not change even on a busy machine.
 pub(crate) const CALM: &str = "timing = { election_min = \"2s\", election_max = \"4s\" }\n";
@@ -213,8 +213,8 @@ impl Cluster {
 
     /// Returns a client that waits for a slow disk.
     pub(crate) fn client(&self) -> Client {
-        let request_timeout = PATIENCE / 2;
-        let options = Options { request_timeout, deadline: PATIENCE, ..Options::default() };
+        let request_timeout = STEP_TIMEOUT / 2;
+        let options = Options { request_timeout, deadline: STEP_TIMEOUT, ..Options::default() };
         Client::new(self.addresses(), options).unwrap()
     }
 
@@ -229,8 +229,11 @@ impl Cluster {
 
     pub(crate) fn status(&self, id: u64) -> Option<Status> {
         let address = self.addresses().swap_remove(Cluster::place(id));
-        let options =
-            Options { request_timeout: PATIENCE, deadline: Duration::ZERO, ..Options::default() };
+        let options = Options {
+            request_timeout: STEP_TIMEOUT,
+            deadline: Duration::ZERO,
+            ..Options::default()
+        };
         let mut client = Client::new(vec![address], options).unwrap();
         self.runtime.block_on(client.status()).ok()
     }
@@ -317,7 +320,7 @@ pub(crate) fn wait_for<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T
         if let Some(found) = found() {
             return found;
         }
-        assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(began.elapsed() < STEP_TIMEOUT, "{what}: not within {STEP_TIMEOUT:?}");
         std::thread::sleep((began.elapsed() / 2).clamp(MIN_POLL, MAX_POLL));
     }
 }

@@ -3,12 +3,12 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use super::cluster::{PATIENCE, wait_for};
+use super::cluster::{STEP_TIMEOUT, wait_for};
 
 /// Opens a connection and sends these bytes.
 pub(crate) fn say(port: u16, bytes: &[u8]) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(STEP_TIMEOUT)).unwrap();
     // The server may close the connection before all bytes are sent.
     let _ = stream.write_all(bytes);
     stream

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raft_kv::client::{Client, Options};
 
-use super::cluster::{Cluster, PATIENCE, init, wait_for};
+use super::cluster::{Cluster, STEP_TIMEOUT, init, wait_for};
 use super::programs::{assert_exit, flat, raftd, stdout};
 
 /// Writes the configuration of a server that joins, and creates its data. Returns its addresses.
@@ -46,6 +46,6 @@ pub(crate) fn offline(command: &str, config: &Path, options: &[&str]) -> String 
 }
 
 pub(crate) fn client_of(address: &str) -> Client {
-    let options = Options { deadline: PATIENCE, ..Options::default() };
+    let options = Options { deadline: STEP_TIMEOUT, ..Options::default() };
     Client::new(vec![format!("http://{address}").parse().unwrap()], options).unwrap()
 }

@@ -194,14 +194,14 @@ fn check_histogram(name: &str, samples: &[Sample]) -> Result<(), String> {
 mod tests {
     use super::parse;
 
-    const SOUND: &str = "# HELP a_total A.\n# TYPE a_total counter\na_total{l=\"x \\\"}\\\\\"} 1\n\
+    const VALID: &str = "# HELP a_total A.\n# TYPE a_total counter\na_total{l=\"x \\\"}\\\\\"} 1\n\
          a_total{l=\"y\"} 2\n\n# HELP t_seconds T.\n# TYPE t_seconds histogram\n\
          t_seconds_bucket{le=\"0.5\"} 1\nt_seconds_bucket{le=\"+Inf\"} 3\nt_seconds_sum 2.5\n\
          t_seconds_count 3\n";
 
     #[test]
-    fn a_sound_text_is_read() {
-        let families = parse(SOUND).unwrap();
+    fn a_valid_text_is_read() {
+        let families = parse(VALID).unwrap();
         assert_eq!(families["a_total"].samples[0].labels["l"], "x \"}\\");
         assert_eq!(families["t_seconds"].samples.len(), 4);
     }
@@ -227,11 +227,11 @@ mod tests {
             ("t_seconds_count 3\n", ""),
             ("t_seconds_count 3\n", "t_seconds_count 3"),
         ] {
-            let broken = SOUND.replacen(line, other, 1);
-            assert_ne!(broken, SOUND);
+            let broken = VALID.replacen(line, other, 1);
+            assert_ne!(broken, VALID);
             assert!(parse(&broken).is_err(), "{broken}");
         }
-        let milliseconds = SOUND.replace("t_seconds", "t_ms");
+        let milliseconds = VALID.replace("t_seconds", "t_ms");
         assert!(parse(&milliseconds).is_err(), "{milliseconds}");
     }
 }

@@ -62,8 +62,8 @@ impl Window {
         self.0
     }
 
-    pub(crate) fn limit_to(&mut self, most: usize) {
-        self.0 = self.0.min(most).max(1);
+    pub(crate) fn limit_to(&mut self, max: usize) {
+        self.0 = self.0.min(max).max(1);
     }
 
     /// Learns that `count` items took `time`.
@@ -116,8 +116,8 @@ impl<const PARTS: u32> Admission<PARTS> {
             self.in_network = 0;
         }
         // One stall, such as an election, must not get all commands rejected that have waited for its end.
-        let most = base + spare / 2 + spare / (2 * PARTS);
-        self.needed_time = latency.saturating_mul(2).min(most);
+        let max = base + spare / 2 + spare / (2 * PARTS);
+        self.needed_time = latency.saturating_mul(2).min(max);
     }
 }
 

@@ -24,15 +24,15 @@ use crate::types::QueueMap;
 const MAX_EVICTIONS: usize = 64;
 
 /// The hash of a string key, or of the client in a pair. It is shorter than most keys, and makes a snapshot a plain copy.
-type NameHash = [u8; 16];
+type KeyHash = [u8; 16];
 
-fn hash(name: &str) -> NameHash {
+fn hash(name: &str) -> KeyHash {
     xxh3_128(name.as_bytes()).to_le_bytes()
 }
 
 #[derive(Clone, Copy, Debug, Hash, Serialize, Deserialize)]
 struct Key {
-    name: NameHash,
+    name: KeyHash,
     serial: u64,
 }
 
@@ -41,7 +41,7 @@ struct Key {
 struct Kind {
     /// By the index of their commands.
     keys: QueueMap<Key>,
-    /// The latest index at which a key found no room.
+    /// The latest index at which a key was refused for lack of capacity.
     refused: Index,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct StoredKeys {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeyTable {
     stored: StoredKeys,
-    indexes: HashMap<NameHash, Index>,
+    indexes: HashMap<KeyHash, Index>,
 }
 
 /// `indexes` follows from the rest.
@@ -79,7 +79,7 @@ impl From<StoredKeys> for KeyTable {
 }
 
 impl KeyTable {
-    /// Returns a table of these names with their serial numbers, in the order of their indexes.
+    /// Returns a table of these keys with their serial numbers, in the order of their indexes.
     pub(super) fn of<'n>(
         keys: impl Iterator<Item = (Index, &'n str, u64)>,
         forgotten: Index,
@@ -135,8 +135,8 @@ impl KeyTable {
         Verdict::New
     }
 
-    /// Returns the index, the kind and the serial number of the latest command with a name.
-    fn find(&self, name: NameHash) -> Option<(Index, usize, u64)> {
+    /// Returns the index, the kind and the serial number of the latest command with an idempotency key.
+    fn find(&self, name: KeyHash) -> Option<(Index, usize, u64)> {
         let index = *self.indexes.get(&name)?;
         let mut kinds = self.stored.kinds.iter().enumerate();
         kinds.find_map(|(kind, it)| Some((index, kind, it.keys.get(index.0)?.serial)))

@@ -2,8 +2,8 @@
 //!
 //! The table is bounded, and forgets commands in two ways. Neither lets a late copy of an applied command through:
 //!
-//! - A client raises its *floor*, the lowest sequence number that it still waits for. The session drops the commands
-//!   below the floor, and rejects their copies as [`Overtaken`](Verdict::Overtaken).
+//! - A client raises its lowest live sequence number (`floor`), the lowest that it still waits for. The session drops
+//!   the commands below it, and rejects their copies as [`Overtaken`](Verdict::Overtaken).
 //! - The least recently used session is evicted, and `forgotten` rises to the index of its last command. Every command is
 //!   applied after the index `since` in its envelope, so a copy of an evicted command has `since < forgotten`, and is
 //!   rejected as [`Forgotten`](Verdict::Forgotten). A new session of the same client inherits that bound.
@@ -22,19 +22,20 @@ use crate::types::QueueMap;
 
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 struct Session {
-    /// It has every command of its client that was applied after this index, unless that is below the floor.
+    /// It has every command of its client that was applied after this index, unless that is below `floor`.
     knows_since: Index,
     last_use: Index,
+    /// The lowest live sequence number.
     floor: u64,
-    /// The index of each serial number from the floor on.
+    /// The index of each serial number from `floor` on.
     applied: QueueMap<Index>,
 }
 
-/// Names have room of their own, so that no other command makes the cluster forget one.
+/// Idempotency keys have their own capacity, so that no other command makes the cluster forget one.
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 pub(crate) struct Table {
-    of_servers: Room,
-    named: Room,
+    of_servers: SessionPool,
+    named: SessionPool,
     /// Takes the place of `named`. A snapshot has it in a part of its own.
     #[serde(skip)]
     pub(crate) keys: Option<KeyTable>,
@@ -42,7 +43,7 @@ pub(crate) struct Table {
 
 /// The sessions of one kind of client.
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
-struct Room {
+struct SessionPool {
     sessions: BTreeMap<Client, Session>,
     /// The last use of the latest session that has ended.
     forgotten: Index,
@@ -52,7 +53,7 @@ struct Room {
 }
 
 impl Table {
-    /// Decides about the command at an index. While its room has more than `capacity` commands, the session that was
+    /// Decides about the command at an index. While its pool has more than `capacity` commands, the session that was
     /// used least recently ends. The indexes of the commands that leave the table are added to `released`.
     pub(crate) fn admit(
         &mut self,
@@ -61,14 +62,14 @@ impl Table {
         capacity: usize,
         released: &mut Vec<Index>,
     ) -> Verdict {
-        let Client::Named(name) = &envelope.client else {
+        let Client::Named(key) = &envelope.client else {
             return self.of_servers.admit(index, envelope, capacity, released);
         };
         if envelope.retention.is_some() && self.keys.is_none() {
             self.keys = Some(std::mem::take(&mut self.named).into_key_table());
         }
         match &mut self.keys {
-            Some(keys) => keys.admit(index, name, &envelope, capacity, released),
+            Some(keys) => keys.admit(index, key, &envelope, capacity, released),
             None => self.named.admit(index, envelope, capacity, released),
         }
     }
@@ -81,7 +82,7 @@ impl Table {
     }
 }
 
-impl Room {
+impl SessionPool {
     fn admit(
         &mut self,
         index: Index,
@@ -116,10 +117,11 @@ impl Room {
         Verdict::New
     }
 
-    /// A client with a name has only its latest command in its session, and that is its floor.
+    /// A client with an idempotency key has only its latest command in its session, and that is its lowest live
+    /// sequence number.
     fn into_key_table(self) -> KeyTable {
         let keys = self.by_last_use.iter().filter_map(|(index, client)| match client {
-            Client::Named(name) => Some((*index, name.as_str(), self.sessions.get(client)?.floor)),
+            Client::Named(key) => Some((*index, key.as_str(), self.sessions.get(client)?.floor)),
             Client::Server(_) => None,
         });
         KeyTable::of(keys, self.forgotten)
@@ -164,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_below_the_floor_is_released_and_never_applied_again() {
+    fn a_command_below_the_lowest_live_serial_is_released_and_never_applied_again() {
         let mut log = Log::default();
         log.admit(7, 1, 1, 0);
         log.admit(7, 2, 2, 0);
@@ -184,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_without_a_name_push_out_no_name() {
+    fn commands_without_a_key_evict_no_key() {
         let client = Client::Named("kept".to_owned());
         let named = Envelope::new(client, 0, 0, Index::ZERO);
         let mut log = Log(Table::default(), Index(1), Vec::new());
@@ -197,8 +199,8 @@ mod tests {
 
     #[test]
     fn the_first_entry_of_format_2_keeps_the_keys_that_are_known() {
-        let named = |name: &str, serial| {
-            Envelope::new(Client::Named(name.to_owned()), serial, serial, Index::ZERO)
+        let named = |key: &str, serial| {
+            Envelope::new(Client::Named(key.to_owned()), serial, serial, Index::ZERO)
         };
         let retention = Some(Retention { is_pair: false, expired: Index::ZERO, capacity: 9 });
         let entries = [

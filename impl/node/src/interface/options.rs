@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 
-use crate::decisions::lifecycle::{Member, Mode, NodeView, Record, Seat, Settings};
+use crate::decisions::lifecycle::{Member, MemberIdentity, Mode, NodeView, Record, Settings};
 use crate::decisions::replica::timers::Timing;
 use crate::net::{Connector, Naming, Security, Transport};
 use crate::storage::ballast::Ballast;
@@ -42,7 +42,7 @@ pub struct Options {
     pub timing: Timing,
     /// Pre-vote and check quorum. Servers of one cluster may differ in them.
     pub stability: LeaderStability,
-    /// What may be under way to one follower.
+    /// The limits on data in flight to one follower.
     pub limits: Limits,
     /// Bounds on memory and disk.
     pub bounds: Bounds,
@@ -72,7 +72,7 @@ pub struct Options {
     pub seeds: Option<BTreeSet<String>>,
     /// The result of discovery, once there is one.
     #[doc(hidden)]
-    pub seat: Option<Seat>,
+    pub member_identity: Option<MemberIdentity>,
     /// How it compares its initial state with those of its peers, if it does.
     #[doc(hidden)]
     pub initial_state: Option<InitialStateCheck>,
@@ -88,7 +88,7 @@ pub struct InitialStateCheck {
 }
 
 impl Options {
-    /// Returns options with the default times and bounds, without TLS. A server that is not a founder is
+    /// Returns options with the default times and bounds, without TLS. A server that is not an initial member is
     /// reached where it listens.
     pub fn new(
         cluster: &str,
@@ -118,7 +118,7 @@ impl Options {
             directory: None,
             ballast: None,
             seeds: None,
-            seat: None,
+            member_identity: None,
             initial_state: None,
         }
     }
@@ -139,14 +139,16 @@ impl Options {
     pub(crate) fn member(&self, record: Option<Record>, node: &NodeView) -> Member {
         // The data of releases up to 0.2.0 has no record. With discovery the log has the address; with fixed ids it may name a gateway.
         let record = record.or_else(|| {
-            let seat = self.seat.as_ref()?;
-            let mut record = Record::at_first_address(seat);
-            record.move_to(node.members.addresses(&seat.founders).get(&seat.id)?);
+            let member_identity = self.member_identity.as_ref()?;
+            let mut record = Record::at_first_address(member_identity);
+            record.move_to(
+                node.members.addresses(&member_identity.founders).get(&member_identity.id)?,
+            );
             Some(record)
         });
-        let fixed = || Seat::with_fixed_id(self.id, &self.address, &self.founders);
-        let seat = self.seat.clone().unwrap_or_else(fixed);
-        Member::new(Arc::new(self.settings()), Arc::new(seat), record, node)
+        let fixed = || MemberIdentity::with_fixed_id(self.id, &self.address, &self.founders);
+        let member_identity = self.member_identity.clone().unwrap_or_else(fixed);
+        Member::new(Arc::new(self.settings()), Arc::new(member_identity), record, node)
     }
 
     /// Returns why a server must not listen: it would admit every stranger on the network.

@@ -28,7 +28,7 @@ pub struct HealthReport {
     pub(crate) started_with: Index,
     pub(crate) applied: Index,
     pub(crate) restores: bool,
-    /// Its part in the latest comparison. A leader begins one by naming it here.
+    /// Its part in the latest consistency check. A leader begins one by naming it here.
     pub(crate) digest: Option<(ComparisonId, Digest)>,
     /// Where clients reach it, by its own configuration.
     pub(crate) client_address: Option<String>,
@@ -115,7 +115,7 @@ impl HealthReport {
         } = tail;
         let mut report = HealthReport {
             health: health.map(|health| ServerHealth { log, pace, speed, commits, ..health }),
-            release: release.filter(Release::is_sound),
+            release: release.filter(Release::is_valid),
             copied_from,
             schema: schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA),
             reads_format_2: postcard::from_bytes(rest).unwrap_or_default(),

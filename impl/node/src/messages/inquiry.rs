@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_inquiry_and_answer_fit_into_the_limits_of_a_greeting() {
+    fn the_longest_inquiry_and_answer_fit_into_a_handshake_frame() {
         let ids = || (0..crate::types::MAX_VOTERS as u64).map(|it| NodeId(u64::MAX - it));
         let address = |id: NodeId| format!("{:1$}", id.0, MAX_ADDRESS);
         let mut report = report(ids().map(|id| (id, u64::MAX)).collect());

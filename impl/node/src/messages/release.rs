@@ -19,7 +19,7 @@ pub struct Release {
 }
 
 impl Release {
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         self.version.len() <= 64 && self.version.bytes().all(|byte| (b' '..=b'~').contains(&byte))
     }
 }

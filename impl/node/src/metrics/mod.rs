@@ -145,7 +145,7 @@ pub(crate) struct RoleSummary {
     term: Term,
     pub(crate) leads: bool,
     asks_for_pre_votes: bool,
-    hands_over: bool,
+    is_transferring: bool,
 }
 
 impl RoleSummary {
@@ -154,7 +154,7 @@ impl RoleSummary {
             term: node.current_term,
             leads: node.is_leader(),
             asks_for_pre_votes: matches!(node.role, Role::PreCandidate { .. }),
-            hands_over: matches!(&node.role, Role::Leader(leader) if leader.transfer.is_some()),
+            is_transferring: matches!(&node.role, Role::Leader(leader) if leader.transfer.is_some()),
         }
     }
 }
@@ -272,7 +272,7 @@ impl NodeMetrics {
             recorder::counter(ELECTIONS, &[]).increment(1);
         }
         if before.leads && !after.leads {
-            let reason = match (checks_quorum, before.hands_over) {
+            let reason = match (checks_quorum, before.is_transferring) {
                 (true, _) => StepDown::NoQuorum,
                 (false, true) => StepDown::Transfer,
                 (false, false) => StepDown::HigherTerm,

@@ -3,7 +3,7 @@
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, WriteHalf};
 
 use super::stream::Stream;
-use super::{LARGE, MAX_GREETING, NetError};
+use super::{LARGE, MAX_HANDSHAKE_FRAME, NetError};
 use crate::messages::flow_control::Reassembly;
 use crate::messages::wire::{self, Frame, HEADER, Header, WireError};
 use crate::types::Scratch;
@@ -59,12 +59,12 @@ impl Connection {
     }
 
     /// Ends the sending direction, and waits until the other side closes the connection or has sent as
-    /// much as a greeting takes. If this side closed it with bytes unread, the other side could lose the
+    /// much as a handshake takes. If this side closed it with bytes unread, the other side could lose the
     /// last frame.
     pub(super) async fn finish(&mut self) {
         // A connection that is broken already is finished as well.
         let _ = self.writer.stream.shutdown().await;
-        let mut rest = (&mut self.reader.stream).take(MAX_GREETING as u64);
+        let mut rest = (&mut self.reader.stream).take(MAX_HANDSHAKE_FRAME as u64);
         let _ = tokio::io::copy(&mut rest, &mut tokio::io::sink()).await;
     }
 }

@@ -10,12 +10,12 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use super::address::host;
-use super::incoming::{Credentials, Incoming, Places, greeting};
+use super::incoming::{Credentials, Incoming, Places, run_handshake};
 use super::progress::Arrivals;
 use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name};
 use super::transport::Transport;
-use super::{Connection, GREETING, NetError, Security, within};
+use super::{Connection, HANDSHAKE_TIMEOUT, NetError, Security, within};
 use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
 use crate::messages::wire::{Frame, WireError};
 
@@ -49,18 +49,18 @@ impl Connector {
     ) -> Result<Box<dyn Stream>, NetError> {
         let (security, naming) = match self {
             Connector::Program(transport) => {
-                return within(GREETING, transport.dial(address)).await;
+                return within(HANDSHAKE_TIMEOUT, transport.dial(address)).await;
             }
             Connector::Tcp(security, naming) => (security, naming),
         };
-        let stream = within(GREETING, resolver::connect(address, on_error)).await?;
+        let stream = within(HANDSHAKE_TIMEOUT, resolver::connect(address, on_error)).await?;
         stream.set_nodelay(true)?;
         let Some(security) = security else { return Ok(Box::new(stream)) };
         let name = match (naming, to) {
             (Naming::Id, Some(id)) => certificate_name(id),
             _ => host(address).to_owned(),
         };
-        within(GREETING, security.dial_tls(stream, name)).await
+        within(HANDSHAKE_TIMEOUT, security.dial_tls(stream, name)).await
     }
 
     /// Asks the server at an address whether it belongs to a cluster.
@@ -94,7 +94,7 @@ impl Connector {
                 other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
             }
         };
-        within(GREETING, asking).await
+        within(HANDSHAKE_TIMEOUT, asking).await
     }
 
     /// Begins to listen. Also returns the address, with the port that the system has chosen.
@@ -144,7 +144,7 @@ fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
 }
 
 impl Port {
-    /// Returns the task that has `answer` finish the greeting of each connection. Must be called on a Tokio runtime.
+    /// Returns the task that has `answer` finish the handshake of each connection. Must be called on a Tokio runtime.
     pub(crate) fn serve<A, F>(self, answer: A) -> io::Result<impl Future<Output = ()> + Send>
     where
         A: Fn(Incoming) -> F + Clone + Send + 'static,
@@ -156,9 +156,9 @@ impl Port {
             }
             Port::Program(mut streams) => Box::pin(async move {
                 while let Some(incoming) = streams.recv().await {
-                    tokio::spawn(greeting(
+                    tokio::spawn(run_handshake(
                         incoming.place.clone(),
-                        within(GREETING, answer(incoming)),
+                        within(HANDSHAKE_TIMEOUT, answer(incoming)),
                     ));
                 }
             }),
@@ -200,9 +200,9 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
             Incoming::read(stream, arrivals, credentials, Some(from.ip().to_canonical()), place)
                 .await
         };
-        tokio::spawn(greeting(own_place, async move {
-            let incoming = within(GREETING, opening).await?;
-            within(GREETING, answer(incoming)).await
+        tokio::spawn(run_handshake(own_place, async move {
+            let incoming = within(HANDSHAKE_TIMEOUT, opening).await?;
+            within(HANDSHAKE_TIMEOUT, answer(incoming)).await
         }));
     }
 }

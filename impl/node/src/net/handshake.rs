@@ -13,7 +13,8 @@ use std::time::Instant;
 use super::refusals::Origin;
 use super::resolver::OnLookupError;
 use super::{
-    By, Connection, Connector, GREETING, MAX_GREETING, NetError, Refusals, SharedLifecycle, within,
+    By, Connection, Connector, HANDSHAKE_TIMEOUT, MAX_HANDSHAKE_FRAME, NetError, Refusals,
+    SharedLifecycle, within,
 };
 use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::messages::inquiry::{Answer, Inquiry, Report, Sender};
@@ -37,7 +38,7 @@ impl Handshake<'_> {
             // It has another cluster name. It gets a hello, so that it can tell its own operator who has dialled.
             Err(NetError::Refused(why)) => {
                 return Err(
-                    match greet_unidentified(self.address, self.hello, self.connector).await {
+                    match handshake_unidentified(self.address, self.hello, self.connector).await {
                         Err(NetError::Refused(more_exact)) => NetError::Stranger(more_exact),
                         _ => NetError::Stranger(why),
                     },
@@ -47,7 +48,7 @@ impl Handshake<'_> {
         };
         let mismatch = match self.recognize(&report) {
             Ok(()) => {
-                greet(&mut connection, self.hello).await?;
+                send_hello(&mut connection, self.hello).await?;
                 return self.compare_initial_states(&report).map(|()| connection);
             }
             Err(mismatch) => mismatch,
@@ -55,7 +56,9 @@ impl Handshake<'_> {
         // The other end is sure to find these too. It gets the hello, so that it can tell its own operator.
         let is_mutual =
             matches!(mismatch, Mismatch::WrongAddress { .. } | Mismatch::OtherIdentity { .. });
-        if is_mutual && let Err(NetError::Refused(why)) = greet(&mut connection, self.hello).await {
+        if is_mutual
+            && let Err(NetError::Refused(why)) = send_hello(&mut connection, self.hello).await
+        {
             // The server with the right id may know more, such as that the two were restored from different backups.
             let has_id = report.profile.id == self.hello.to;
             return Err(NetError::Stranger(if has_id { why } else { mismatch.to_string() }));
@@ -97,7 +100,7 @@ impl Handshake<'_> {
 }
 
 /// Opens a connection that begins with the hello, without an inquiry. The receiver asks back who has dialled.
-pub(crate) async fn greet_unidentified(
+pub(crate) async fn handshake_unidentified(
     address: &str,
     hello: &Hello,
     connector: &Connector,
@@ -105,17 +108,17 @@ pub(crate) async fn greet_unidentified(
     connector.first_lookup(address).await?;
     let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown).await?;
     let mut connection = Connection::new(stream);
-    greet(&mut connection, hello).await.map(|()| connection)
+    send_hello(&mut connection, hello).await.map(|()| connection)
 }
 
-async fn greet(connection: &mut Connection, hello: &Hello) -> Result<(), NetError> {
-    let greeting = async {
+async fn send_hello(connection: &mut Connection, hello: &Hello) -> Result<(), NetError> {
+    let exchange = async {
         connection.send(&Frame::Hello(hello.clone())).await?;
-        match connection.receive(MAX_GREETING).await? {
+        match connection.receive(MAX_HANDSHAKE_FRAME).await? {
             Frame::Welcome => Ok(()),
             Frame::Refused(why) => Err(NetError::Refused(why)),
             _ => Err(NetError::OutOfTurn),
         }
     };
-    within(GREETING, greeting).await
+    within(HANDSHAKE_TIMEOUT, exchange).await
 }

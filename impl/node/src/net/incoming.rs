@@ -10,14 +10,14 @@ use tracing::{debug, warn};
 use super::progress::Arrivals;
 use super::stream::{Naming, Peer, Stream};
 use super::tls::Certificate;
-use super::{Connection, MAX_GREETING, NetError};
+use super::{Connection, MAX_HANDSHAKE_FRAME, NetError};
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::messages::wire::{Frame, Hello, WireError};
 use crate::metrics::rejected_frame;
 use crate::threads::lock::Locked as _;
 
-/// The maximum number of connections that may be in their greeting at once.
-pub(super) const GREETINGS: usize = 256;
+/// The maximum number of connections that may be in their handshake at once.
+pub(super) const MAX_HANDSHAKES: usize = 256;
 
 /// What is known of the other end, apart from its own claims.
 pub(super) enum Credentials {
@@ -59,7 +59,7 @@ impl Incoming {
         place: Place,
     ) -> Result<Incoming, NetError> {
         let mut connection = Connection::new(stream);
-        let opening = match connection.receive(MAX_GREETING).await {
+        let opening = match connection.receive(MAX_HANDSHAKE_FRAME).await {
             Ok(Frame::Hello(hello)) => Ok(Opening::Hello(hello)),
             Ok(_) => Err(NetError::OutOfTurn),
             Err(NetError::Wire(WireError::Body)) => Inquiry::decode(&connection.reader.body)
@@ -99,7 +99,7 @@ impl Incoming {
     /// Answers the inquiry of a peer, and returns the hello that follows, unless the peer hangs up.
     pub(super) async fn await_hello(&mut self, answer: &Answer) -> Result<Option<Hello>, NetError> {
         self.connection.writer.send_other(|out| answer.encode(out)).await?;
-        match self.connection.receive(MAX_GREETING).await {
+        match self.connection.receive(MAX_HANDSHAKE_FRAME).await {
             Ok(Frame::Hello(hello)) => Ok(Some(hello)),
             Err(error) if error.is_closed() => Ok(None),
             other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
@@ -120,7 +120,7 @@ impl Incoming {
     }
 }
 
-/// The places for connections that are in their greeting. The oldest is first.
+/// The places for connections that are in their handshake. The oldest is first.
 #[derive(Default)]
 pub(super) struct Places(Mutex<VecDeque<watch::Sender<()>>>);
 
@@ -129,12 +129,12 @@ pub(super) struct Places(Mutex<VecDeque<watch::Sender<()>>>);
 pub(super) struct Place(watch::Receiver<()>);
 
 impl Places {
-    /// If all places are taken, the oldest greeting gives way. A server greets within a few round trips, so it gets through
-    /// while silent connections fill them.
+    /// If all places are taken, the oldest handshake gives way. A handshake ends within a few round trips, so it gets
+    /// through while silent connections fill them.
     pub(super) fn take(&self) -> Place {
         let (mut taken, (sender, place)) = (self.0.locked(), watch::channel(()));
         taken.retain(|it| !it.is_closed());
-        if taken.len() >= GREETINGS {
+        if taken.len() >= MAX_HANDSHAKES {
             taken.pop_front();
         }
         taken.push_back(sender);
@@ -142,8 +142,11 @@ impl Places {
     }
 }
 
-/// Runs a part of a greeting while it has its place, and counts a failure.
-pub(super) async fn greeting(mut place: Place, part: impl Future<Output = Result<(), NetError>>) {
+/// Runs a part of a handshake while it has its place, and counts a failure.
+pub(super) async fn run_handshake(
+    mut place: Place,
+    part: impl Future<Output = Result<(), NetError>>,
+) {
     tokio::select! {
         biased;
         result = part => if let Err(error) = result {

@@ -1,9 +1,9 @@
 //! Connections between servers, which carry frames over TCP, over TLS, or over the streams of the program.
 //!
 //! Each server dials every other server, and sends its messages on the connection that it dialled.
-//! So a pair of servers has two connections, each of which carries frames in one direction after the
-//! *greeting*: the [handshake] in which both ends learn who the other is. A snapshot is
-//! sent on a separate connection, so that it does not delay messages.
+//! So a pair of servers has two connections, each of which carries frames in one direction after the [handshake], in
+//! which both ends learn who the other is. A snapshot is sent on a separate connection, so that it does not delay
+//! messages.
 
 mod address;
 #[cfg(feature = "tls")]
@@ -40,7 +40,7 @@ pub use address::{AddressError, HostPort, host};
 use connection::Connection;
 pub(crate) use connector::{Connector, ListenError};
 pub(crate) use dial::{DialContext, Dialler, Link};
-pub(crate) use handshake::greet_unidentified;
+pub(crate) use handshake::handshake_unidentified;
 pub(crate) use incoming::{Incoming, Opening};
 pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT, WARNING};
 pub(crate) use known_peers::{KnownPeers, PEERS_FILE};
@@ -59,12 +59,12 @@ use crate::decisions::lifecycle::handshake::Mismatch;
 use crate::messages::wire::WireError;
 use crate::metrics::ServiceScope;
 
-/// The time limit for each step of a greeting: connecting, TLS, the inquiry and the hello. None takes more than two round
-/// trips. The first lookup of a host name has its own limit.
-const GREETING: Duration = Duration::from_secs(3);
+/// The time limit for each step of a handshake: connecting, TLS, the inquiry and the hello. None takes more than two
+/// round trips. The first lookup of a host name has its own limit.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The maximum length of the body of a frame in a greeting, in bytes.
-const MAX_GREETING: usize = 4096;
+/// The maximum length of the body of a frame in a handshake, in bytes.
+const MAX_HANDSHAKE_FRAME: usize = 4096;
 
 /// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
 const LARGE: usize = 256 << 10;
@@ -79,7 +79,7 @@ pub(crate) enum NetError {
     #[error("the peer did not respond within {} s", .0.as_secs())]
     Slow(Duration),
     #[error("{0}")]
-    Greeting(#[from] listen::GreetingError),
+    Handshake(#[from] listen::HandshakeError),
     #[error("rejected by the peer: {0}")]
     Refused(String),
     /// A refusal by a server that may not be the intended one, and so says nothing about this server.
@@ -103,7 +103,7 @@ impl NetError {
             NetError::Io(_) => "broken",
             NetError::Wire(error) => error.label(),
             NetError::Slow(_) => "slow",
-            NetError::Greeting(objection) => objection.label(),
+            NetError::Handshake(objection) => objection.label(),
             NetError::Mismatch(mismatch) => mismatch.label(),
             NetError::Refused(_) | NetError::Stranger(_) => "refused",
             NetError::OutOfTurn | NetError::Empty => "out_of_turn",

@@ -41,7 +41,7 @@ impl SharedLifecycle {
     pub(crate) fn node(&self) -> NodeView {
         let members = self.members.borrow().clone();
         let last = self.monitor.lock().last_entry;
-        let contacts = self.member.borrow().seat().contacts.clone();
+        let contacts = self.member.borrow().identity().contacts.clone();
         NodeView {
             contacts,
             has_leader: self.overview.borrow().leader.is_some(),

@@ -1,4 +1,4 @@
-//! Greetings over real sockets, with and without certificates.
+//! Handshakes over real sockets, with and without certificates.
 
 mod silence;
 mod slow_links;
@@ -23,8 +23,8 @@ use super::SharedMonitor;
 use super::connection::Signal;
 use super::progress::{Arrivals, LONG_SILENCE, Responder};
 use super::{
-    By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
-    Refusals, Security, SharedLifecycle, Transport, certificate_name,
+    By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_HANDSHAKE_FRAME, Naming,
+    NetError, Peer, Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
 use crate::decisions::lifecycle::{NodeView, Record};
 use crate::interface::options::Options;
@@ -125,7 +125,7 @@ impl One {
             &supervisor,
         );
         let (port, address) = connector.listen("test", "127.0.0.1:0".parse().unwrap()).unwrap();
-        tokio::spawn(port.serve(move |it| listener.clone().greet(it)).unwrap());
+        tokio::spawn(port.serve(move |it| listener.clone().accept(it)).unwrap());
         One { address, refusals, known_peers, members, lifecycle, inbox, directory }
     }
 
@@ -133,8 +133,8 @@ impl One {
         dialler(&self.address.to_string(), hello, Connector::Tcp(security, Naming::Id))
     }
 
-    /// Dials the server and sends a greeting. Returns the reason if the greeting is refused.
-    async fn greet(&self, hello: Hello, security: Option<Security>) -> Result<(), String> {
+    /// Dials the server and begins a handshake. Returns the reason if the handshake is refused.
+    async fn handshake(&self, hello: Hello, security: Option<Security>) -> Result<(), String> {
         match self.dialler(hello, security).dial().await {
             Ok(_) => Ok(()),
             Err(NetError::Refused(why) | NetError::Stranger(why)) => Err(why),
@@ -194,13 +194,13 @@ async fn who_claims_to_be_a_server_that_its_certificate_does_not_name_does_not_l
     for purpose in [Purpose::Messages, Purpose::Snapshot] {
         // Server 2, with its own certificate, claims to be server 3 with a new disk.
         let lie = Hello { purpose, ..hello(THREE, 99) };
-        let refused = one.greet(lie, Some(authority.security(TWO))).await;
+        let refused = one.handshake(lie, Some(authority.security(TWO))).await;
         assert_eq!(refused, Err("the peer's certificate does not name n3".to_owned()));
         assert_eq!(one.why_refused(THREE), None, "nothing is known of server 3");
     }
     for purpose in [Purpose::Messages, Purpose::Snapshot] {
         let right = Hello { purpose, ..hello(THREE, 3) };
-        assert_eq!(one.greet(right, Some(authority.security(THREE))).await, Ok(()));
+        assert_eq!(one.handshake(right, Some(authority.security(THREE))).await, Ok(()));
     }
     assert!(one.inbox.is_empty());
 }
@@ -217,7 +217,7 @@ async fn with_discovery_a_certificate_names_the_host_of_a_server() {
         [("other", hello(THREE, 99)), ("other", elsewhere), ("host", hello(THREE, 3))]
     {
         let dialler = Dialler { connector: of(name), ..one.dialler(hello, None) };
-        assert_eq!(dialler.greets().await.is_ok(), name == "host");
+        assert_eq!(dialler.try_handshake().await.is_ok(), name == "host");
     }
 }
 
@@ -239,11 +239,11 @@ async fn a_stream_of_the_program_is_refused_unless_its_peer_is_the_server_that_g
     ] {
         let (accepting, named) = (accepting.clone(), peer.clone());
         let dialling = Transport::new(move |_| {
-            let (near, far) = tokio::io::duplex(MAX_GREETING);
+            let (near, far) = tokio::io::duplex(MAX_HANDSHAKE_FRAME);
             accepting.accept(far, named.clone());
             std::future::ready(Ok(near))
         });
-        let answer = dialler("host:1", hello, Connector::Program(dialling)).greets().await;
+        let answer = dialler("host:1", hello, Connector::Program(dialling)).try_handshake().await;
         assert_eq!(answer.is_ok(), is_accepted, "{peer:?}: {answer:?}");
     }
     assert_eq!(one.known_peers.disk(THREE), Some(3));
@@ -259,11 +259,11 @@ async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
         (hello(ONE, 99), "another server is also n1"),
     ];
     for (hello, words) in wrong {
-        let why = one.greet(hello, None).await.unwrap_err();
+        let why = one.handshake(hello, None).await.unwrap_err();
         assert!(why.contains(words), "{why}");
     }
     assert_eq!(one.known_peers.address(THREE), None);
-    assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
+    assert_eq!(one.handshake(hello(THREE, 3), None).await, Ok(()));
     assert_eq!(one.known_peers.address(THREE), Some("host:3".to_owned()));
 }
 
@@ -298,14 +298,14 @@ async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
 
     let removed = AddressBook { removed: [FOUR].into(), ..AddressBook::default() };
     one.members.send_modify(|members| (members.book, members.are_changing) = (removed, true));
-    assert_eq!(one.greet(hello(FOUR, 4), None).await, Ok(()), "it may still be needed");
+    assert_eq!(one.handshake(hello(FOUR, 4), None).await, Ok(()), "it may still be needed");
     let mut connection = four.dial().await.expect("it is heard");
     one.members.send_modify(|members| members.are_changing = false);
-    let why = one.greet(hello(FOUR, 4), None).await.unwrap_err();
+    let why = one.handshake(hello(FOUR, 4), None).await.unwrap_err();
     assert!(why.contains("n4 was removed from the cluster. Stop it."), "{why}");
     // The connection that it had ends with its next message.
     connection.send(&Frame::LeaderAlive(Term(2))).await.unwrap();
-    assert!(connection.receive(MAX_GREETING).await.is_err());
+    assert!(connection.receive(MAX_HANDSHAKE_FRAME).await.is_err());
     assert!(one.inbox.is_empty());
 }
 
@@ -318,7 +318,7 @@ async fn a_server_of_other_founders_is_refused_and_both_sides_know_why() {
     assert_eq!(why, "the initial members differ: n3 has 3 4 5, n1 has 1 2 3");
     assert_eq!(one.why_refused(THREE).as_ref(), Some(&why));
     assert_eq!(dialler.refusals.at_address_of(ONE, Instant::now()), Some(why));
-    // A refusal ends when a later greeting is accepted.
+    // A refusal ends when a later handshake is accepted.
     let mended = Dialler { refusals: dialler.refusals, ..one.dialler(hello(THREE, 3), None) };
     assert!(mended.dial().await.is_ok());
     assert_eq!(mended.refusals.at_address_of(ONE, Instant::now()), None);
@@ -329,26 +329,26 @@ async fn founders_with_different_backups_refuse_each_other_and_a_server_that_joi
     let one = One::listens(None);
     let backup = "snapshot-1200-3-53000-0a1b2c3d".parse().ok();
     assert!(backup.is_some());
-    let why = one.greet(Hello { backup, ..hello(THREE, 3) }, None).await.unwrap_err();
+    let why = one.handshake(Hello { backup, ..hello(THREE, 3) }, None).await.unwrap_err();
     let words =
         "restored from different backups: n3 from snapshot-1200-3-53000-0a1b2c3d, n1 from none";
     assert!(why.contains(words), "{why}");
     assert_eq!(one.known_peers.address(THREE), None, "nothing is known of it");
-    assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
-    assert_eq!(one.greet(Hello { backup, ..hello(FOUR, 4) }, None).await, Ok(()));
+    assert_eq!(one.handshake(hello(THREE, 3), None).await, Ok(()));
+    assert_eq!(one.handshake(Hello { backup, ..hello(FOUR, 4) }, None).await, Ok(()));
 }
 
 #[tokio::test]
 async fn a_second_disk_under_a_known_id_is_refused_and_the_first_one_still_accepted() {
     let one = One::listens(None);
-    assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
-    let why = one.greet(hello(THREE, 4), None).await.unwrap_err();
+    assert_eq!(one.handshake(hello(THREE, 3), None).await, Ok(()));
+    let why = one.handshake(hello(THREE, 4), None).await.unwrap_err();
     assert!(why.contains("n3 previously connected with a different data directory"), "{why}");
     assert_eq!(one.why_refused(THREE), Some(why.clone()));
-    assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
+    assert_eq!(one.handshake(hello(THREE, 3), None).await, Ok(()));
     let restarted = One::listens_with(one.directory, None);
-    assert_eq!(restarted.greet(hello(THREE, 4), None).await, Err(why));
-    assert_eq!(restarted.greet(hello(THREE, 3), None).await, Ok(()));
+    assert_eq!(restarted.handshake(hello(THREE, 4), None).await, Err(why));
+    assert_eq!(restarted.handshake(hello(THREE, 3), None).await, Ok(()));
 }
 
 #[test]
@@ -373,16 +373,16 @@ fn a_list_of_disks_gets_a_checksum_and_is_then_refused_with_any_bit_flipped_or_i
 }
 
 #[tokio::test]
-async fn a_greeting_of_another_wire_format_is_refused_in_words_that_name_both_formats() {
+async fn a_handshake_in_another_wire_format_is_refused_with_both_formats_named() {
     let one = One::listens(None);
-    let mut greeting = Vec::new();
-    wire::encode(&Frame::Hello(hello(THREE, 3)), &mut greeting);
-    greeting[0] = VERSION - 1;
+    let mut bytes = Vec::new();
+    wire::encode(&Frame::Hello(hello(THREE, 3)), &mut bytes);
+    bytes[0] = VERSION - 1;
     let mut stream = TcpStream::connect(one.address).await.unwrap();
-    stream.write_all(&greeting).await.unwrap();
+    stream.write_all(&bytes).await.unwrap();
     // The answer begins with the version of the listener, which the other release reports.
     let mut answer = Connection::new(Box::new(stream));
-    let Frame::Refused(why) = answer.receive(MAX_GREETING).await.unwrap() else {
+    let Frame::Refused(why) = answer.receive(MAX_HANDSHAKE_FRAME).await.unwrap() else {
         panic!("welcome")
     };
     let (theirs, ours) = (VERSION - 1, VERSION);
@@ -390,7 +390,7 @@ async fn a_greeting_of_another_wire_format_is_refused_in_words_that_name_both_fo
         why,
         format!("unsupported wire format version {theirs}; this binary uses version {ours}")
     );
-    assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
+    assert_eq!(one.handshake(hello(THREE, 3), None).await, Ok(()));
 }
 
 #[tokio::test]
@@ -451,7 +451,8 @@ fn offer(term: u64) -> InstallSnapshot {
 /// Waits for less than the 30 s after which a silent transfer is closed anyway.
 async fn is_closed(mut connection: Connection) -> bool {
     matches!(
-        tokio::time::timeout(Duration::from_secs(28), connection.receive(MAX_GREETING)).await,
+        tokio::time::timeout(Duration::from_secs(28), connection.receive(MAX_HANDSHAKE_FRAME))
+            .await,
         Ok(Err(_))
     )
 }
@@ -466,10 +467,10 @@ async fn the_offer_of_the_next_leader_ends_the_transfer_of_the_former_one() {
         connection
     };
     let mut former = offers(TWO).await;
-    assert_eq!(former.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotWanted(0));
+    assert_eq!(former.receive(MAX_HANDSHAKE_FRAME).await.unwrap(), Frame::SnapshotWanted(0));
     let mut next = offers(THREE).await;
     assert!(is_closed(former).await);
-    assert_eq!(next.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotWanted(0));
+    assert_eq!(next.receive(MAX_HANDSHAKE_FRAME).await.unwrap(), Frame::SnapshotWanted(0));
 }
 
 #[tokio::test]
@@ -483,13 +484,16 @@ async fn a_leader_that_is_deposed_ends_its_transfer() {
     let mut link = super::SnapshotLink::default();
     link.start(&dialler, offer(2), &store, &Supervisor::new().0);
     let mut connection = Connection::new(Box::new(receiver.accept().await.unwrap().0));
-    connection.receive(MAX_GREETING).await.unwrap_err();
+    connection.receive(MAX_HANDSHAKE_FRAME).await.unwrap_err();
     let answer = one.lifecycle.member.borrow().answer(&one.lifecycle.node(), None);
     connection.writer.send_other(|out| answer.encode(out)).await.unwrap();
-    connection.receive(MAX_GREETING).await.unwrap();
+    connection.receive(MAX_HANDSHAKE_FRAME).await.unwrap();
     link.end_unless(Some(Term(2)));
     connection.send(&Frame::Welcome).await.unwrap();
-    assert_eq!(connection.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotOffer(offer(2)));
+    assert_eq!(
+        connection.receive(MAX_HANDSHAKE_FRAME).await.unwrap(),
+        Frame::SnapshotOffer(offer(2))
+    );
     link.end_unless(None);
     assert!(is_closed(connection).await);
 }
@@ -500,14 +504,14 @@ async fn a_receiver_that_is_still_reading_its_part_says_so_before_the_sender_giv
     let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
     let (reception, (inbox, _messages)) = (super::Reception::default(), mpsc::channel(1));
     let _reading = reception.turn.lock().await;
-    let (near, far) = tokio::io::duplex(MAX_GREETING);
+    let (near, far) = tokio::io::duplex(MAX_HANDSHAKE_FRAME);
     let mut sender = Connection::new(Box::new(near));
     sender.send(&Frame::SnapshotOffer(offer(2))).await.unwrap();
     let Connection { reader, writer, .. } = Connection::new(Box::new(far));
     let responder = Responder::new(writer, Arrivals::default());
     let received = reception.receive(reader, responder, TWO, &store, &inbox);
     super::within(LONG_SILENCE, received).await.unwrap();
-    assert!(matches!(sender.receive(MAX_GREETING).await, Ok(Frame::Refused(_))));
+    assert!(matches!(sender.receive(MAX_HANDSHAKE_FRAME).await, Ok(Frame::Refused(_))));
 }
 
 #[test]
@@ -553,10 +557,10 @@ async fn a_peer_that_stays_down_is_dialled_at_least_once_a_second() {
 }
 
 #[tokio::test]
-async fn a_server_greets_while_silent_connections_fill_all_places() {
+async fn a_handshake_succeeds_while_silent_connections_fill_all_places() {
     let (one, mut silent) = (One::listens(None), Vec::new());
-    for _ in 0..super::incoming::GREETINGS {
+    for _ in 0..super::incoming::MAX_HANDSHAKES {
         silent.push(tokio::net::TcpStream::connect(one.address).await.unwrap());
     }
-    assert_eq!(one.greet(hello(TWO, 2), None).await, Ok(()));
+    assert_eq!(one.handshake(hello(TWO, 2), None).await, Ok(()));
 }

@@ -11,10 +11,10 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::incoming::{Credentials, GREETINGS, Incoming, Opening, Places, greeting};
+use super::incoming::{Credentials, Incoming, MAX_HANDSHAKES, Opening, Places, run_handshake};
 use super::progress::Arrivals;
 use super::stream::{Peer, Stream};
-use super::{GREETING, NetError, within};
+use super::{HANDSHAKE_TIMEOUT, NetError, within};
 use crate::messages::wire::Frame;
 use crate::threads::lock::Locked as _;
 
@@ -98,7 +98,7 @@ impl Transport {
             }
             Ok::<(), NetError>(())
         };
-        self.0.runtime.spawn(greeting(own_place, within(GREETING, routing)));
+        self.0.runtime.spawn(run_handshake(own_place, within(HANDSHAKE_TIMEOUT, routing)));
     }
 
     /// Dials on the program's runtime: its code must not hold up the node, and the tasks of its connection pool must not
@@ -114,7 +114,7 @@ impl Transport {
         let mut listeners = self.0.listeners.locked();
         listeners.retain(|_, listener| !listener.is_closed());
         (!listeners.contains_key(cluster)).then(|| {
-            let (listener, streams) = mpsc::channel(GREETINGS);
+            let (listener, streams) = mpsc::channel(MAX_HANDSHAKES);
             listeners.insert(cluster.to_owned(), listener);
             streams
         })

@@ -39,7 +39,7 @@ use crate::storage::failure_note::FailureNote;
 use crate::storage::log_store::{LogStore, Sizes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{SEAT_FILE, index_gap};
+use crate::storage::{IDENTITY_FILE, index_gap};
 use crate::threads::large_stack;
 use crate::threads::panic_supervisor::{Supervisor, describe};
 use crate::types::StoredAlarms;
@@ -70,7 +70,7 @@ impl RunningNode {
     /// # Errors
     ///
     /// The options are invalid, there is no data, or it belongs to another server or to a cluster of other
-    /// founders. Nothing was changed.
+    /// initial members. Nothing was changed.
     pub fn check_identity(options: &Options) -> Result<(), NodeError> {
         check(options)?;
         startup::check_identity(&existing_directory(options)?, &identity(options))
@@ -230,7 +230,7 @@ impl RunningNode {
                 &refusals,
                 &supervisor,
             );
-            let listening = port.serve(move |incoming| listener.clone().greet(incoming));
+            let listening = port.serve(move |incoming| listener.clone().accept(incoming));
             supervisor.task(
                 "raft-listener",
                 listening.map_err(|error| NodeError::Listen { address, error })?,
@@ -242,7 +242,7 @@ impl RunningNode {
                 all: [].into(),
                 dial: DialContext { lifecycle: lifecycle.clone(), address, connector, refusals },
                 founders: options.founders.clone(),
-                contacts: options.seat.clone().map(|seat| seat.contacts),
+                contacts: options.member_identity.clone().map(|it| it.contacts),
                 lifecycle,
                 supervisor: supervisor.clone(),
             };
@@ -327,7 +327,7 @@ pub(crate) fn read_small_files(
     files: &Arc<SmallFiles>,
 ) -> Result<(Arc<KnownPeers>, Option<Record>, StoredAlarms), NodeError> {
     let at = |name| NodeError::file(files.directory.path(name));
-    for name in [SEAT_FILE, initial_state_check::FILE, announcements_file::FILE] {
+    for name in [IDENTITY_FILE, initial_state_check::FILE, announcements_file::FILE] {
         files.read_verified(name).map_err(at(name))?;
     }
     let alarms = StoredAlarms::read(files).map_err(at(alarms_file::FILE))?;

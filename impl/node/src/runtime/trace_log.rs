@@ -78,9 +78,9 @@ impl TraceLog {
         }
     }
 
-    fn await_write(&mut self, patience: Duration) {
+    fn await_write(&mut self, timeout: Duration) {
         if self.is_writing
-            && let Ok(result) = self.written.recv_timeout(patience)
+            && let Ok(result) = self.written.recv_timeout(timeout)
         {
             self.is_writing = false;
             self.complain(result);

@@ -38,7 +38,7 @@ pub const ACKNOWLEDGED_FILE: &str = "acknowledged";
 pub const SNAPSHOT_DIRECTORY: &str = "snapshots";
 
 /// The name of the file with the result of discovery.
-pub(crate) const SEAT_FILE: &str = "seat";
+pub(crate) const IDENTITY_FILE: &str = "seat";
 
 /// The name of the file that is there while the data is created from a backup.
 pub(crate) const UNFINISHED_FILE: &str = "unfinished";
@@ -46,6 +46,6 @@ pub(crate) const UNFINISHED_FILE: &str = "unfinished";
 /// The name of the empty file that tells the data of a restored service from imported data.
 pub(crate) const RESTORED_FILE: &str = "restored";
 
-/// The name of the directory that exists until the founders of a restored cluster have agreed on their index gap.
-/// The name of the temporary cluster in which they agree begins with it.
+/// The name of the directory that exists until the initial members of a restored cluster have agreed on their index
+/// gap. The name of the temporary cluster in which they agree begins with it.
 pub(crate) const GAP_AGREEMENT: &str = "founding-after-restore";

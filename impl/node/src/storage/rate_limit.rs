@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_that_is_under_way_speeds_up_when_the_log_needs_that() {
+    fn a_snapshot_in_progress_speeds_up_when_the_log_needs_that() {
         assert_eq!(seconds(RateLimit::new(16 << 20), 0), 2 + 24 + 32);
         assert_eq!(seconds(RateLimit::new(16 << 20), 512 << 20), 2 + 24 + 1);
     }

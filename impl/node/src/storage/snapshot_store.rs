@@ -68,7 +68,7 @@ impl SnapshotStore {
         SnapshotStore { directory, data: None, rate, needed_rate, progress, parts, allowed }
     }
 
-    /// Lets snapshots be written, received and restored at this rate at least, also those that are under way.
+    /// Lets snapshots be written, received and restored at this rate at least, also those that are in progress.
     pub(crate) fn set_needed_rate(&self, rate: u64) {
         self.needed_rate.store(rate, Ordering::Relaxed);
     }
@@ -320,7 +320,7 @@ impl SnapshotStore {
     }
 
     /// Removes the parts of snapshots that nobody will continue: the server has `applied` all that they cover, or
-    /// nothing was added for the time of `patience`.
+    /// nothing was added for `idle_timeout`.
     ///
     /// # Errors
     ///
@@ -328,12 +328,12 @@ impl SnapshotStore {
     pub fn remove_abandoned(
         &self,
         applied: Index,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> Result<(), SnapshotError> {
         self.remove_all(|file| {
             let Some(name) = file.strip_prefix(INCOMING) else { return false };
             name.parse().is_ok_and(|name: SnapshotName| name.last_included.index <= applied)
-                || self.parts().unused_for(file) >= patience
+                || self.parts().unused_for(file) >= idle_timeout
         })
     }
 
@@ -387,7 +387,7 @@ impl Incoming {
             return Err(SnapshotError::Damaged { path, reason });
         }
         if data.len() as u64 > self.store.allowed.load(Ordering::Relaxed) {
-            // Nothing was written, so the part is sound, and stays.
+            // Nothing was written, so the part is intact, and stays.
             return Err(self.store.io(&self.part)(io::ErrorKind::StorageFull.into()));
         }
         let added = self.paced.write_all(data);

@@ -69,13 +69,13 @@ pub(crate) fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     })
 }
 
-pub(crate) fn receive<T>(queue: &Receiver<T>, patience: Duration) -> Result<T, RecvTimeoutError> {
+pub(crate) fn receive<T>(queue: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
     let began = now();
     until(|| match queue.try_recv() {
         Ok(value) => Some(Ok(value)),
         Err(TryRecvError::Disconnected) => Some(Err(RecvTimeoutError::Disconnected)),
         Err(TryRecvError::Empty) => {
-            (now() - began >= patience).then_some(Err(RecvTimeoutError::Timeout))
+            (now() - began >= timeout).then_some(Err(RecvTimeoutError::Timeout))
         }
     })
 }

@@ -33,10 +33,10 @@ pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-/// Waits for a value, at most for `patience`.
-pub(crate) fn receive<T>(queue: &Receiver<T>, patience: Duration) -> Result<T, RecvTimeoutError> {
-    if_explored!(explored::receive(queue, patience));
-    queue.recv_timeout(patience)
+/// Waits for a value, at most for `timeout`.
+pub(crate) fn receive<T>(queue: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
+    if_explored!(explored::receive(queue, timeout));
+    queue.recv_timeout(timeout)
 }
 
 /// Sends a value to another thread, as soon as there is room. Returns false if that thread has ended.

@@ -82,7 +82,7 @@ fn a_failure_on_the_way_to_a_snapshot_is_the_last_call() {
 }
 
 #[test]
-fn a_failed_view_for_a_comparison_is_the_last_call() {
+fn a_failed_view_for_a_consistency_check_is_the_last_call() {
     let (cluster, leader) = warm(false);
     assert_survives(cluster, leader, (Call::Snapshot, Failure::Error), |it| {
         it.nodes.values().for_each(|node| node.handle.compare_states());

@@ -74,8 +74,8 @@ pub(crate) fn some_write(
     let term = Term(state.current_term.0 + random.random_range(0..2)).max(Term(1));
     let entries = |random: &mut StdRng| -> Vec<Entry> {
         let entry = |random: &mut StdRng| {
-            let most = if random.random_ratio(1, 8) { largest } else { 40 };
-            let length = if random.random_ratio(1, 4) { 0 } else { random.random_range(0..=most) };
+            let max = if random.random_ratio(1, 8) { largest } else { 40 };
+            let length = if random.random_ratio(1, 4) { 0 } else { random.random_range(0..=max) };
             Entry { term, payload: Payload::Command(Bytes::from(vec![b'x'; length])) }
         };
         (0..random.random_range(1..5)).map(|_| entry(random)).collect()

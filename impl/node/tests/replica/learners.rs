@@ -7,7 +7,7 @@ use raft_core::{
     AppendEntries, Entry, Index, LeaderStability, LogPosition, Membership, Message, Payload,
     ReadRound, Term,
 };
-use raft_node::internal::PASSED_OVER;
+use raft_node::internal::MAX_SKIPPED_ELECTIONS;
 use raft_node::internal::replica::timers::Timing;
 use raft_node::{Bounds, SkippedElection};
 
@@ -32,7 +32,7 @@ fn abandoned(stability: LeaderStability) -> (Server, Duration) {
     let mut server = Server::starts(stability, Bounds::default());
     let mut now = Duration::ZERO;
     hear_leader(&mut server, now);
-    for _ in 0..3 * PASSED_OVER {
+    for _ in 0..3 * MAX_SKIPPED_ELECTIONS {
         now = server.replica.timer();
         server.advance(now);
     }

@@ -60,7 +60,7 @@ fn checks(server: &mut Server) -> Vec<(MemberChangeId, NodeId, String)> {
     server.answers.drain(..).filter_map(check).collect()
 }
 
-fn hands_over(server: &Server) -> bool {
+fn is_transferring(server: &Server) -> bool {
     let asks =
         |message: &PeerMessage| matches!(message, PeerMessage::Message(Message::TimeoutNow(_)));
     server.sent.iter().any(|(_, message)| asks(message))
@@ -75,7 +75,7 @@ fn a_voter_is_not_removed_if_no_majority_of_the_others_answers() {
         server.advance(silence());
         let (silent, instead) = ([THREE].into(), [THREE].into());
         assert_eq!(outcomes(&mut server), [Err(MemberChangeError::NoMajority { silent, instead })]);
-        assert!(!has_appended(&server) && !hands_over(&server));
+        assert!(!has_appended(&server) && !is_transferring(&server));
     }
 }
 
@@ -138,9 +138,9 @@ fn a_member_that_is_stopped_moves_without_a_check() {
 }
 
 #[test]
-fn a_leader_that_moves_hands_over_so_that_the_next_one_checks_its_address() {
+fn a_leader_that_moves_transfers_leadership_so_that_the_next_one_checks_its_address() {
     let server = asked_for(moves(ONE));
-    assert!(hands_over(&server) && !has_appended(&server));
+    assert!(is_transferring(&server) && !has_appended(&server));
 }
 
 #[test]

@@ -73,15 +73,15 @@ fn a_change_of_a_member_that_the_next_leader_overwrites_has_an_unknown_outcome()
     let mut server = Server::leads();
     server.replica.change_member(SECOND, add_four());
     server.work(SECOND);
-    let blank = Entry { term: Term(2), payload: Payload::Noop };
-    hears_the_next_leader(&mut server, vec![blank], 1);
+    let noop = Entry { term: Term(2), payload: Payload::Noop };
+    hears_the_next_leader(&mut server, vec![noop], 1);
     assert!(!server.replica.stepper().node().membership.members().contains(&FOUR));
     // Server 3 may have the entry, and lead next.
     assert_eq!(told(&mut server), [Err(MemberChangeError::Unknown)]);
 }
 
 #[test]
-fn a_change_that_only_waited_for_a_handover_is_sent_to_the_next_leader() {
+fn a_change_that_only_waited_for_a_transfer_is_sent_to_the_next_leader() {
     let mut server = Server::leads();
     server.replica.change_member(SECOND, remove(ONE));
     server.work(SECOND);

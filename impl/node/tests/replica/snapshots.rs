@@ -6,7 +6,7 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot,
     LeaderStability, LogPosition, Message, Payload, ReadRound, Snapshot, Term,
 };
-use raft_node::internal::PASSED_OVER;
+use raft_node::internal::MAX_SKIPPED_ELECTIONS;
 use raft_node::internal::applier::Done;
 use raft_node::internal::protocol::peer_message::PeerMessage;
 use raft_node::internal::protocol::wire::Frame;
@@ -151,7 +151,7 @@ fn a_follower_accepts_entries_while_its_state_machine_restores_a_snapshot() {
 fn a_server_that_restores_a_snapshot_leaves_the_first_elections_to_others() {
     let mut server = restoring();
     let mut terms = Vec::new();
-    for _ in 0..=PASSED_OVER {
+    for _ in 0..=MAX_SKIPPED_ELECTIONS {
         server.advance(server.replica.timer());
         terms.push(server.replica.stepper().node().current_term.0);
     }

@@ -1,4 +1,4 @@
-//! A leader that hands over lets commands wait until a leader is known, and answers in any case.
+//! A leader that transfers leadership lets commands wait until a leader is known, and answers in any case.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, LogPosition,
     Message, NodeId, ReadRound, RequestVote, Term,
 };
-use raft_node::internal::PASSED_OVER;
+use raft_node::internal::MAX_SKIPPED_ELECTIONS;
 use raft_node::internal::protocol::peer_message::PeerMessage;
 use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
 use raft_node::internal::replica::timers::Timing;
@@ -95,7 +95,10 @@ fn a_command_that_waited_for_a_transfer_that_fails_is_proposed() {
     server.acknowledge(SECOND + 200 * MS, 1, 0);
     server.advance(SECOND + 299 * MS);
     assert_eq!(server.replica.stepper().node().log.last_index(), Index(1));
-    assert!(server.replica.is_handing_over() && server.replica.deadline(IDLE) <= SECOND + 300 * MS);
+    assert!(
+        server.replica.is_transferring_leadership()
+            && server.replica.deadline(IDLE) <= SECOND + 300 * MS
+    );
     server.advance(SECOND + 300 * MS);
     server.advance(SECOND + 300 * MS);
     assert_eq!(server.replica.stepper().node().log.last_index(), Index(2));
@@ -147,7 +150,7 @@ fn without_a_name_the_follower_with_the_longest_log_that_was_heard_lately_takes_
     server.work(SECOND + 301 * MS);
     let nobody = TransferError::NobodyAnswers;
     assert_eq!(answers(&mut server), [format!("transfer {:?}", Err::<NodeId, _>(nobody))]);
-    assert!(!server.replica.is_handing_over());
+    assert!(!server.replica.is_transferring_leadership());
 }
 
 #[test]
@@ -157,8 +160,8 @@ fn a_second_transfer_joins_the_first_one_or_is_refused() {
         server.replica.transfer(SECOND, target);
     }
     server.work(SECOND);
-    let under_way = format!("transfer {:?}", Err::<NodeId, _>(TransferError::UnderWay { to: TWO }));
-    assert_eq!(answers(&mut server), vec![under_way; 3]);
+    let refusal = format!("transfer {:?}", Err::<NodeId, _>(TransferError::UnderWay { to: TWO }));
+    assert_eq!(answers(&mut server), vec![refusal; 3]);
     is_asked_for_a_vote(&mut server, SECOND + MS);
     hears_the_next_leader(&mut server, SECOND + 2 * MS);
     assert_eq!(answers(&mut server), ["transfer Ok(NodeId(2))"; 3]);
@@ -171,8 +174,8 @@ fn not_everybody_can_wait_for_one_transfer() {
         server.replica.transfer(SECOND, Some(TWO));
     }
     server.work(SECOND);
-    let under_way = format!("transfer {:?}", Err::<NodeId, _>(TransferError::UnderWay { to: TWO }));
-    assert_eq!(answers(&mut server), vec![under_way; 36]);
+    let refusal = format!("transfer {:?}", Err::<NodeId, _>(TransferError::UnderWay { to: TWO }));
+    assert_eq!(answers(&mut server), vec![refusal; 36]);
 }
 
 #[test]
@@ -188,7 +191,7 @@ fn a_transfer_to_the_leader_itself_is_done_and_one_to_a_stranger_is_refused() {
 }
 
 #[test]
-fn a_follower_does_not_hand_over() {
+fn a_follower_does_not_transfer_leadership() {
     let mut server = leads();
     is_asked_for_a_vote(&mut server, SECOND);
     hears_the_next_leader(&mut server, SECOND);
@@ -206,7 +209,7 @@ fn a_draining_server_starts_an_election_only_if_nobody_else_becomes_leader() {
     let mut server = Server::starts(LeaderStability::off(), Bounds::default());
     server.replica.drain(true);
     let term = |server: &Server| server.replica.stepper().node().current_term;
-    for _ in 0..PASSED_OVER {
+    for _ in 0..MAX_SKIPPED_ELECTIONS {
         server.advance(server.replica.timer());
         assert_eq!(term(&server), Term(0));
     }
@@ -221,7 +224,7 @@ fn a_draining_server_starts_an_election_only_if_nobody_else_becomes_leader() {
 }
 
 #[test]
-fn a_draining_server_that_leads_hands_over_and_tries_seldom() {
+fn a_draining_leader_transfers_leadership_and_tries_seldom() {
     let mut server = Server::leads();
     server.replica.drain(true);
     let election_max = Timing::default().election_max;
@@ -239,7 +242,7 @@ fn a_draining_server_that_leads_hands_over_and_tries_seldom() {
 fn a_draining_server_counts_anew_after_a_sign_of_a_leader() {
     let mut server = Server::starts(LeaderStability::off(), Bounds::default());
     server.replica.drain(true);
-    for _ in 0..PASSED_OVER {
+    for _ in 0..MAX_SKIPPED_ELECTIONS {
         server.advance(server.replica.timer());
     }
     let now = server.replica.timer();
@@ -250,7 +253,7 @@ fn a_draining_server_counts_anew_after_a_sign_of_a_leader() {
 
 /// It could send heartbeats for ever, and apply and answer nothing.
 #[test]
-fn a_leader_whose_disk_hangs_hands_over() {
+fn a_leader_whose_disk_hangs_transfers_leadership() {
     let mut server = leads();
     server.replica.propose(SECOND, Bytes::from("x")).unwrap();
     server.replica.advance(SECOND, false);
@@ -261,7 +264,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
     let reply = AppendEntriesReply { term: Term(1), outcome, read_round: ReadRound(0) };
     let busy = IdleWorkers { disk: false, machine: true };
     let timeout = Bounds::default().disk_timeout;
-    for (now, hands_over) in [(SECOND + timeout / 2, false), (SECOND + timeout, true)] {
+    for (now, transfers) in [(SECOND + timeout / 2, false), (SECOND + timeout, true)] {
         let reply = PeerMessage::Message(Message::AppendEntriesReply(reply.clone()));
         server.replica.receive(now, TWO, reply);
         server.replica.advance(now, false);
@@ -270,6 +273,6 @@ fn a_leader_whose_disk_hangs_hands_over() {
                 server.sent.push((to, message));
             }
         }
-        assert_eq!(asked_to_take_over(&server).contains(&TWO), hands_over);
+        assert_eq!(asked_to_take_over(&server).contains(&TWO), transfers);
     }
 }

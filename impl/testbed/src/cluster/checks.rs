@@ -58,12 +58,12 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Returns checks for which all that a server has applied is committed, as blank entries.
+    /// Returns checks for which all that a server has applied is committed, as no-op entries.
     pub(super) fn resumed(node: &Node) -> Checks {
         let mut monitor = Monitor::resumed();
         monitor.assume(&View::of_node(node));
-        let blank = |_| Entry { term: node.log.base().term, payload: Payload::Noop };
-        let decided = (0..node.last_applied.0).map(blank).collect();
+        let noop = |_| Entry { term: node.log.base().term, payload: Payload::Noop };
+        let decided = (0..node.last_applied.0).map(noop).collect();
         Checks { decided, monitor, durable_checked: node.last_applied, ..Checks::default() }
     }
 

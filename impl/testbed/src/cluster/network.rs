@@ -17,9 +17,9 @@ pub struct Span(pub Duration, pub Duration);
 impl Span {
     /// Picks a time from the span.
     pub fn pick(self, random: &mut impl Rng) -> Duration {
-        let Span(least, most) = self;
-        let spread = u64::try_from(most.saturating_sub(least).as_nanos()).unwrap_or(u64::MAX);
-        least + Duration::from_nanos(if spread == 0 { 0 } else { random.random_range(0..=spread) })
+        let Span(min, max) = self;
+        let spread = u64::try_from(max.saturating_sub(min).as_nanos()).unwrap_or(u64::MAX);
+        min + Duration::from_nanos(if spread == 0 { 0 } else { random.random_range(0..=spread) })
     }
 }
 

@@ -36,7 +36,7 @@ impl<A: Application> Cluster<A> {
 
     /// If an event ends the work on a snapshot of which bytes are left, does a slice of that, and returns its time.
     pub(super) fn work_on_snapshot(&mut self, id: NodeId, event: &Event) -> Option<Duration> {
-        let most = self.snapshot_rate(id)?.div_ceil(SLICES);
+        let max = self.snapshot_rate(id)?.div_ceil(SLICES);
         let host = &mut self.hosts[place(id)];
         let running = host.running.as_ref()?;
         let left = match (event, &running.storing, running.tasks.front()) {
@@ -55,7 +55,7 @@ impl<A: Application> Cluster<A> {
             _ => return None,
         };
         let bytes = left.take().filter(|bytes| *bytes > 0)?;
-        *left = Some(bytes.saturating_sub(most));
-        Some(self.snapshot_time(id, bytes.min(most)))
+        *left = Some(bytes.saturating_sub(max));
+        Some(self.snapshot_time(id, bytes.min(max)))
     }
 }

@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_millis(500);
 const SILENCE: Duration = Duration::from_secs(3);
 
 /// The time for which a leader keeps the entries after a snapshot whose connection broke.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The approximate number of frames of a snapshot, unless it is small.
 const FRAMES: u64 = 20;
@@ -44,7 +44,7 @@ struct Transfer {
 /// All transfers, by number.
 #[derive(Default)]
 pub(super) struct Transfers {
-    under_way: BTreeMap<u64, Transfer>,
+    in_progress: BTreeMap<u64, Transfer>,
     outbound: BTreeMap<(NodeId, NodeId), Outbound>,
     /// The time until which a transfer whose connection broke is expected to continue.
     expected: BTreeMap<(NodeId, NodeId), Duration>,
@@ -58,21 +58,21 @@ impl Transfers {
         let receives = |transfer: &Transfer| transfer.from == from && transfer.receiving.is_some();
         let expected =
             |((sender, _), until): (&(NodeId, NodeId), &Duration)| *sender == from && *until > now;
-        self.under_way.values().any(receives) || self.expected.iter().any(expected)
+        self.in_progress.values().any(receives) || self.expected.iter().any(expected)
     }
 
     /// Ends a server's transfers of other terms than the one that it leads.
     pub(super) fn end_unless(&mut self, id: NodeId, leads: Option<Term>) {
-        self.under_way.retain(|_, transfer| transfer.from != id || Some(transfer.term) == leads);
+        self.in_progress.retain(|_, transfer| transfer.from != id || Some(transfer.term) == leads);
         self.expected.retain(|(from, _), _| *from != id || leads.is_some());
     }
 
     /// Breaks the connections of a server that is gone.
     pub(super) fn forget(&mut self, id: NodeId) {
-        self.under_way.retain(|_, transfer| transfer.from != id);
+        self.in_progress.retain(|_, transfer| transfer.from != id);
         self.outbound.retain(|(from, _), _| *from != id);
         self.expected.retain(|(from, to), _| *from != id && *to != id);
-        for transfer in self.under_way.values_mut().filter(|transfer| transfer.to == id) {
+        for transfer in self.in_progress.values_mut().filter(|transfer| transfer.to == id) {
             transfer.receiving = None;
             if let Some(attempt) = transfer.attempt.take() {
                 self.outbound.entry((transfer.from, id)).or_default().broke(attempt);
@@ -87,7 +87,7 @@ impl Transfers {
         let Some(attempt) = transfer.attempt.take() else { return };
         let goes_on = self.outbound.entry(link).or_default().broke(attempt);
         if goes_on && received {
-            self.expected.insert(link, now + PATIENCE);
+            self.expected.insert(link, now + RESUME_TIMEOUT);
         } else {
             self.expected.remove(&link);
         }
@@ -95,11 +95,10 @@ impl Transfers {
 }
 
 impl<A: Application> Cluster<A> {
-    /// Begins to send a snapshot, or continues with an unfinished one, unless one is already under
-    /// way.
+    /// Begins to send a snapshot, or continues with an unfinished one, unless one is already in progress.
     pub(super) fn begin_transfer(&mut self, from: NodeId, to: NodeId, offer: InstallSnapshot) {
         let busy = |transfer: &Transfer| transfer.from == from && transfer.to == to;
-        if self.transfers.under_way.values().any(busy) {
+        if self.transfers.in_progress.values().any(busy) {
             return;
         }
         let Some(running) = &self.hosts[place(from)].running else { return };
@@ -113,24 +112,24 @@ impl<A: Application> Cluster<A> {
         let number = self.transfers.begun;
         let (term, attempt) = (attempt.offer.term, Some(attempt));
         let transfer = Transfer { from, to, term, attempt, receiving: None, frames: 0 };
-        self.transfers.under_way.insert(number, transfer);
+        self.transfers.in_progress.insert(number, transfer);
         let time = self.network.latency(from, to, &mut self.random);
         self.events.push(self.now + time, Event::Transfer(number));
     }
 
     /// Returns whether a server receives a snapshot.
     pub fn receives_snapshot(&self) -> bool {
-        self.transfers.under_way.values().any(|transfer| transfer.receiving.is_some())
+        self.transfers.in_progress.values().any(|transfer| transfer.receiving.is_some())
     }
 
     pub(super) fn go_on_with_transfer(&mut self, number: u64) -> Result<(), Failure> {
-        let Some(mut transfer) = self.transfers.under_way.remove(&number) else { return Ok(()) };
+        let Some(mut transfer) = self.transfers.in_progress.remove(&number) else { return Ok(()) };
         let Some(attempt) = &transfer.attempt else { return Ok(()) };
         let offer = attempt.offer.clone();
         let (from, to) = (transfer.from, transfer.to);
         let lost = self.random.random_range(0..1000) < self.network.loss;
         if let Some(wait) = self.network.resend.filter(|_| lost) {
-            self.transfers.under_way.insert(number, transfer);
+            self.transfers.in_progress.insert(number, transfer);
             self.events.push(self.now + wait, Event::Transfer(number));
             return Ok(());
         }
@@ -152,14 +151,14 @@ impl<A: Application> Cluster<A> {
                 self.arrive_snapshot(from, to, Message::InstallSnapshot(offer));
             }
             Ok(false) => {
-                self.transfers.under_way.insert(number, transfer);
+                self.transfers.in_progress.insert(number, transfer);
                 self.events.push(self.now + time, Event::Transfer(number));
             }
             Err(_) => {
                 // Until this event, no other snapshot is sent there.
                 let failed = self.hosts[place(to)].disk.failed() > 0;
                 self.transfers.break_off(&mut transfer, self.now);
-                self.transfers.under_way.insert(number, transfer);
+                self.transfers.in_progress.insert(number, transfer);
                 let wait = if gone { SILENCE } else { RETRY };
                 self.events.push(self.now + wait, Event::Transfer(number));
                 if failed {
@@ -176,7 +175,7 @@ impl<A: Application> Cluster<A> {
         let running = host.running.as_mut().ok_or("the snapshot's receiver is unreachable")?;
         let attempt = transfer.attempt.as_mut().ok_or("the connection broke")?;
         transfer.frames += 1;
-        if self.network.snapshot_frames.is_some_and(|most| transfer.frames > most) {
+        if self.network.snapshot_frames.is_some_and(|max| transfer.frames > max) {
             return Err("the connection broke".into());
         }
         let Some(receiving) = &mut transfer.receiving else {
@@ -186,7 +185,7 @@ impl<A: Application> Cluster<A> {
             };
             // A new offer ends the transfer before it.
             self.transfers
-                .under_way
+                .in_progress
                 .retain(|_, other| other.to != transfer.to || other.receiving.is_none());
             let receiving = Receiving::begin(&offer, &running.snapshots)?;
             attempt.go_on_at(receiving.here());

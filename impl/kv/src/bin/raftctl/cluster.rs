@@ -78,10 +78,10 @@ impl Cluster {
     }
 
     /// Asks all servers, including those that only other servers list. Each of up to three looks waits for
-    /// `patience`, but at least for a tenth of the timeout and at most for half of it.
-    pub(crate) async fn survey(&self, patience: Duration) -> Vec<ServerReply> {
+    /// `poll_timeout`, but at least for a tenth of the timeout and at most for half of it.
+    pub(crate) async fn survey(&self, poll_timeout: Duration) -> Vec<ServerReply> {
         let timeout = self.options.deadline;
-        let mut poller = StatusPoller::new(self, patience.clamp(timeout / 10, timeout / 2));
+        let mut poller = StatusPoller::new(self, poll_timeout.clamp(timeout / 10, timeout / 2));
         let mut seen = poller.look().await;
         // Behind a load balancer, the second look can miss the server that has answered the first.
         for _ in 0..2 {
@@ -158,8 +158,8 @@ pub(crate) struct StatusPoller {
 }
 
 impl StatusPoller {
-    pub(crate) fn new(cluster: &Cluster, patience: Duration) -> StatusPoller {
-        let request_timeout = patience.min(cluster.options.request_timeout);
+    pub(crate) fn new(cluster: &Cluster, poll_timeout: Duration) -> StatusPoller {
+        let request_timeout = poll_timeout.min(cluster.options.request_timeout);
         let tls = cluster.options.tls.clone();
         // There is only one attempt, because the poller must show that a server is unreachable.
         let options = Options { request_timeout, deadline: Duration::ZERO, tls };
@@ -382,8 +382,8 @@ pub(crate) fn deficient(seen: &[ServerReply], leader: &Status) -> BTreeMap<u64, 
     // Followers that do not reach each other elect nobody when the leader stops.
     let is_voter = |id| leader.members.iter().filter(votes).any(|member| member.id == id);
     for server in seen {
-        let is_sound = server.id.is_some_and(|id| is_voter(id) && !found.contains_key(&id));
-        for alarm in server.findings().filter(|it| is_sound && it.kind == AlarmKind::NotReached) {
+        let is_healthy = server.id.is_some_and(|id| is_voter(id) && !found.contains_key(&id));
+        for alarm in server.findings().filter(|it| is_healthy && it.kind == AlarmKind::NotReached) {
             found.entry(alarm.server).or_insert("not reached by all");
         }
     }

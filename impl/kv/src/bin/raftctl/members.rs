@@ -93,7 +93,7 @@ async fn promote(
     client: &mut Client,
     server: u64,
     replaces: Option<u64>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<Members, Error> {
     let began = Instant::now();
     let mut progress = Progress::new();
@@ -102,7 +102,7 @@ async fn promote(
     loop {
         match client.promote_member(server, replaces).await {
             Err(Error::Refused { failure, .. })
-                if failure.error == "not_caught_up" && began.elapsed() < patience =>
+                if failure.error == "not_caught_up" && began.elapsed() < time_limit =>
             {
                 doubt |= failure.outcome == Outcome::Unknown;
             }

@@ -75,11 +75,11 @@ fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
         return Vec::new();
     };
     let lost = deficient(seen, leader);
-    let sound = leader
+    let healthy = leader
         .members
         .iter()
         .filter(|member| member.vote == Vote::Votes && !lost.contains_key(&member.id));
-    let is_spare = |id: &u64| sound.clone().filter(|other| other.id != *id).count() > servers / 2;
+    let is_spare = |id: &u64| healthy.clone().filter(|other| other.id != *id).count() > servers / 2;
     leader.members.iter().map(|member| member.id).filter(is_spare).collect()
 }
 
@@ -107,7 +107,7 @@ fn wrapped(text: &str) -> String {
     textwrap::fill(text, textwrap::Options::new(100).subsequent_indent("    ")) + "\n"
 }
 
-/// Tells of a server's latest comparison, if it has found all states equal.
+/// Tells of a server's latest consistency check, if it has found all states equal.
 fn equal_states(server: &ServerReply) -> Option<String> {
     let Comparison { index, servers, .. } = server.status.as_ref().ok()?.comparison.as_ref()?;
     let are_equal = servers.iter().all(|server| server.digest.is_some() && !server.differs);
@@ -234,9 +234,9 @@ fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     let _ = writeln!(out, "{verdict}n{leader} leads term {term}; {agreeing} of {servers} agree.");
     let lost = deficient(seen, leading);
     if !lost.is_empty() {
-        let sound = servers.saturating_sub(lost.len());
+        let healthy = servers.saturating_sub(lost.len());
         let lost = in_words(&lost);
-        let _ = writeln!(out, "REDUNDANCY LOST: {sound} of {servers} voters healthy; {lost}.");
+        let _ = writeln!(out, "REDUNDANCY LOST: {healthy} of {servers} voters healthy; {lost}.");
     }
     out
 }
@@ -326,7 +326,7 @@ mod tests {
     }
 
     /// Returns the answers of three servers without any failure.
-    fn sound() -> [ServerReply; 3] {
+    fn healthy() -> [ServerReply; 3] {
         let follower = |id| server(id, "follower", 3, Some(1));
         [server(1, "leader", 3, Some(1)), follower(2), follower(3)]
     }
@@ -369,7 +369,7 @@ mod tests {
 
     #[test]
     fn an_upgrade_shows_and_costs_no_redundancy() {
-        let mut seen = sound();
+        let mut seen = healthy();
         seen[1].status.as_mut().expect("it answers").program_version = "1".to_owned();
         let (text, redundant) = told(&seen);
         assert!(
@@ -380,7 +380,7 @@ mod tests {
 
     #[test]
     fn a_transfer_a_drain_and_a_lost_contact_are_told() {
-        let mut seen = sound();
+        let mut seen = healthy();
         seen[0].status.as_mut().expect("it answers").transfer_to = Some(2);
         seen[1].status.as_mut().expect("it answers").draining = true;
         seen[2].status.as_mut().expect("it answers").in_contact = Some(false);
@@ -395,7 +395,7 @@ mod tests {
 
     #[test]
     fn a_server_that_lost_its_data_and_is_refused_costs_the_redundancy() {
-        let mut seen = sound();
+        let mut seen = healthy();
         let lost = "n3 has been here with another data directory: either two servers have one id, or \
                     n3 has lost its data, and then it could vote twice";
         *member(&mut seen, 1, 3) = Member {
@@ -434,7 +434,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn every_member_must_do_its_part() {
-        let (text, redundant) = told(&sound());
+        let (text, redundant) = told(&healthy());
         assert!(redundant && !text.contains("REDUNDANCY"), "{text}");
         let states = [
             (Some(Replication::Behind), "n2 is behind"),
@@ -443,7 +443,7 @@ Only n3 may be restarted now: the others are needed for a majority.
             (None, "n2 is unknown"),
         ];
         for (state, words) in states {
-            let mut seen = sound();
+            let mut seen = healthy();
             member(&mut seen, 1, 2).replication = state;
             let (text, redundant) = told(&seen);
             let words = format!("REDUNDANCY LOST: 2 of 3 voters healthy; {words}.");
@@ -453,7 +453,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn a_server_that_learns_neither_counts_nor_costs_the_redundancy() {
-        let mut seen = sound();
+        let mut seen = healthy();
         *member(&mut seen, 1, 3) = Member {
             vote: Vote::Learns,
             replication: Some(Replication::Behind),
@@ -466,7 +466,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn a_server_that_was_removed_costs_no_redundancy_and_one_that_does_not_answer_does() {
-        let mut seen = Vec::from(sound());
+        let mut seen = Vec::from(healthy());
         let mut removed = server(4, "follower", 3, None);
         let status = removed.status.as_mut().expect("it answers");
         status.members[0].refuses = Some("n4 was removed from the cluster".to_owned());
@@ -480,7 +480,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn a_refusal_between_two_followers_counts() {
-        let mut seen = sound();
+        let mut seen = healthy();
         member(&mut seen, 2, 3).refused = Some("why".to_owned());
         let (text, redundant) = told(&seen);
         assert!(!redundant && text.contains("n2 rejects n3: why\n"), "{text}");
@@ -489,11 +489,11 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn who_is_at_odds_with_the_leader_makes_nobody_else_deficient() {
-        let mut seen = sound();
+        let mut seen = healthy();
         let differ = || Some("the members differ".to_owned());
-        for sound in [1, 2] {
-            member(&mut seen, sound, 3).refused = differ();
-            member(&mut seen, sound, 3).refuses = differ();
+        for healthy in [1, 2] {
+            member(&mut seen, healthy, 3).refused = differ();
+            member(&mut seen, healthy, 3).refuses = differ();
         }
         let (text, redundant) = told(&seen);
         assert!(!redundant && text.contains("n3 rejects n2: the members differ\n"), "{text}");
@@ -509,7 +509,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn the_table_fits_after_a_restore() {
-        let mut seen = sound();
+        let mut seen = healthy();
         let status = seen[0].status.as_mut().expect("it answers");
         for index in [
             &mut status.last_index,
@@ -526,7 +526,7 @@ Only n3 may be restarted now: the others are needed for a majority.
     #[test]
     fn a_server_may_be_restarted_if_a_majority_does_its_part_without_it() {
         let spare = |seen: &[ServerReply]| may_restart(seen, Agreement::of(seen));
-        let mut seen = sound();
+        let mut seen = healthy();
         assert_eq!(spare(&seen), [1, 2, 3]);
         seen[1].status.as_mut().expect("it answers").applied_index = 0;
         assert_eq!(spare(&seen), [2], "it restores");
@@ -556,7 +556,7 @@ Only n3 may be restarted now: the others are needed for a majority.
         for kind in
             about_data.into_iter().chain([Stranger, Moved, LowSpace, Slow, SlowDisk, CommitStalled])
         {
-            let mut seen = sound();
+            let mut seen = healthy();
             // In a split brain, the server need not be a member.
             seen[2].status.as_mut().expect("it answers").findings.push(Alarm {
                 server: 7,
@@ -572,7 +572,7 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn a_server_of_another_cluster_does_not_pass_for_a_member() {
-        let mut seen = Vec::from(sound());
+        let mut seen = Vec::from(healthy());
         seen.insert(0, server(2, "leader", 9, Some(2)));
         seen[0].status.as_mut().expect("it answers").cluster = "test".to_owned();
         crate::cluster::set_other_clusters_aside(&mut seen);

@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, ServerReply};
 use crate::failure::{Exit, Failure};
 use crate::output;
 
-/// The time between two questions whether the comparison is complete.
+/// The time between two questions whether the consistency check is complete.
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Failure> {
@@ -48,10 +48,10 @@ pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Fa
     Ok(exit)
 }
 
-/// Begins a comparison, and waits for its end. If the leader changes before, the next one is asked.
+/// Begins a consistency check, and waits for its end. If the leader changes before, the next one is asked.
 async fn compare(
     cluster: &Cluster,
-    patience: Duration,
+    time_limit: Duration,
     progress: &mut Progress,
 ) -> Result<Comparison, Failure> {
     let began = Instant::now();
@@ -66,7 +66,7 @@ async fn compare(
             tokio::time::sleep(PAUSE).await;
             let mut status = leader.status().await?;
             let comparison = status.comparison.take();
-            let is_late = began.elapsed() >= patience;
+            let is_late = began.elapsed() >= time_limit;
             match comparison.filter(|comparison| comparison.index >= started.index) {
                 Some(comparison) if comparison.complete || is_late => return Ok(comparison),
                 None if is_late => {

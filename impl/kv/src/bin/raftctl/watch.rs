@@ -13,13 +13,13 @@ use crate::output;
 use crate::status::indexes;
 
 /// The time after which a server without an answer counts as unreachable.
-const PATIENCE: Duration = Duration::from_secs(1);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(cluster: &Cluster, args: &WatchArgs) -> Result<Exit, Failure> {
     let mut ticks = tokio::time::interval(args.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut view = Screen::new();
-    let mut poller = StatusPoller::new(cluster, PATIENCE);
+    let mut poller = StatusPoller::new(cluster, STATUS_TIMEOUT);
     let interrupted = tokio::signal::ctrl_c();
     tokio::pin!(interrupted);
     loop {

@@ -10,7 +10,7 @@ use raft_node::internal::Locked as _;
 const WAITING: usize = 1 << 20;
 
 /// The time for which the end of the program waits for the reader.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Queue {
     lines: Vec<u8>,
@@ -49,7 +49,7 @@ impl Write for Stderr {
 
 /// Waits until all lines are written, but not for long.
 pub(crate) fn finish() {
-    drop(CHANGED.wait_timeout_while(QUEUE.locked(), PATIENCE, |queue| {
+    drop(CHANGED.wait_timeout_while(QUEUE.locked(), FLUSH_TIMEOUT, |queue| {
         queue.is_writing || !queue.lines.is_empty()
     }));
 }

@@ -166,8 +166,8 @@ fn is_compaction_due(usage: Usage, space: Space, status: &NodeStatus, is_idle: b
     if space.free < space.reserve + 2 * WORTHWHILE {
         return has_lost(4);
     }
-    let could_hand_over = status.role == "leader" && status.membership.voters.len() > 1;
-    is_idle && has_lost(2) && (usage.bytes <= QUICKLY_COMPACTED || !could_hand_over)
+    let could_transfer = status.role == "leader" && status.membership.voters.len() > 1;
+    is_idle && has_lost(2) && (usage.bytes <= QUICKLY_COMPACTED || !could_transfer)
 }
 
 /// Returns the names of the files in a directory, with the bytes that they take on the disk. Leaves out what cannot

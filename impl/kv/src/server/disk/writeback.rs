@@ -20,7 +20,7 @@ use raft_node::internal::Locked as _;
 const PORTION: u64 = 1 << 20;
 
 /// The time after which the rest is left to one sync. Each portion costs a sync, and on some disks that is slow.
-const PATIENCE: Duration = Duration::from_secs(10);
+const MAX_WRITEBACK_TIME: Duration = Duration::from_secs(10);
 
 /// After a portion, the thread rests this many times as long as it took.
 const REST: u32 = 4;
@@ -97,7 +97,7 @@ impl Writeback {
     pub(crate) fn prepare_sync(&self) -> io::Result<()> {
         let began = Instant::now();
         for portion in self.take_portions() {
-            if began.elapsed() >= PATIENCE || !self.sync_portion(portion)? {
+            if began.elapsed() >= MAX_WRITEBACK_TIME || !self.sync_portion(portion)? {
                 break;
             }
         }

@@ -12,18 +12,24 @@ use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Frame, SizeHint};
 use tokio::sync::Notify;
 
+use super::capacity::{Capacity, Share};
 use super::reply::Refusal;
-use super::room::{Room, Share};
 
 /// An answer is sent in pieces of this size, which shows how fast it is read. A shorter one fits a connection's buffer.
 const PIECE: usize = 64 << 10;
 
-/// Takes room for the answer to a request without an effect, or refuses that request. `close` ends its connection.
-pub(crate) async fn within(room: &Arc<Room>, answer: Response, close: &Arc<Notify>) -> Response {
+/// Reserves capacity for the answer to a request without an effect, or refuses that request. `close` ends its
+/// connection.
+pub(crate) async fn within(
+    capacity: &Arc<Capacity>,
+    answer: Response,
+    close: &Arc<Notify>,
+) -> Response {
     if answer.body().size_hint().lower() <= PIECE as u64 {
         return answer;
     }
-    let ((head, body), share) = (answer.into_parts(), Arc::new(room.share(Some(close.clone()))));
+    let ((head, body), share) =
+        (answer.into_parts(), Arc::new(capacity.share(Some(close.clone()))));
     match body.collect().await.map(http_body_util::Collected::to_bytes) {
         Ok(bytes) if share.grow(bytes.len()).is_ok() => {
             let rest = Bytes::from_owner(Counted { bytes, _share: share.clone() });
@@ -33,7 +39,7 @@ pub(crate) async fn within(room: &Arc<Room>, answer: Response, close: &Arc<Notif
     }
 }
 
-/// Bytes that keep their room until the last piece of them has left.
+/// Bytes that keep their capacity until the last piece of them has left.
 struct Counted {
     bytes: Bytes,
     _share: Arc<Share>,
@@ -76,8 +82,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_is_not_read_gives_way_to_one_that_is() {
-        let (room, close) = (Room::new(3 * PIECE), Arc::new(Notify::new()));
-        let answer = || within(&room, Response::new(vec![7; 2 * PIECE + 1].into()), &close);
+        let (capacity, close) = (Capacity::new(3 * PIECE), Arc::new(Notify::new()));
+        let answer = || within(&capacity, Response::new(vec![7; 2 * PIECE + 1].into()), &close);
         let _unread = answer().await;
         assert_eq!(answer().await.status(), 503);
         tokio::time::advance(Duration::from_secs(3)).await;

@@ -10,8 +10,8 @@ use hyper::{HeaderMap, StatusCode};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::capacity::{Capacity, NoCapacity, Share};
 use super::reply::Refusal;
-use super::room::{NoRoom, Room, Share};
 use crate::command::MAX_VALUE;
 
 /// The maximum number of bytes of request bodies in memory at the same time, with the default memory budget.
@@ -20,23 +20,23 @@ const BODIES: usize = 64 << 20;
 /// How long a client may send nothing in the middle of a body. The whole body has no time limit, because the link may be slow.
 pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The room for bodies that are being received.
+/// The capacity for bodies that are being received.
 #[derive(Debug)]
-pub(crate) struct Bodies(Arc<Room>);
+pub(crate) struct Bodies(Arc<Capacity>);
 
 impl Bodies {
     pub(crate) fn new() -> Bodies {
-        Bodies(Room::new(BODIES))
+        Bodies(Capacity::new(BODIES))
     }
 
     pub(crate) fn limit_to(&self, bytes: usize) {
         self.0.limit_to(bytes);
     }
 
-    /// Takes room for some bytes, until the result is dropped.
-    pub(crate) fn room(&self, bytes: usize) -> Result<Share, Refusal> {
+    /// Reserves capacity for some bytes, until the result is dropped.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<Share, Refusal> {
         let share = self.0.share(None);
-        share.grow(bytes).map_err(no_room).map(|()| share)
+        share.grow(bytes).map_err(no_capacity).map(|()| share)
     }
 
     /// Reads a body. A refusal ends the connection, because the rest of the body is still on its way.
@@ -74,13 +74,13 @@ async fn collect(mut body: Body, share: Share) -> Result<Vec<u8>, Refusal> {
             return Err(Refusal::too_large("a value", MAX_VALUE));
         }
         share.note(data.len());
-        share.grow(data.len()).map_err(no_room)?;
+        share.grow(data.len()).map_err(no_capacity)?;
         collected.extend_from_slice(&data);
     }
     Ok(collected)
 }
 
-fn no_room(_: NoRoom) -> Refusal {
+fn no_capacity(_: NoCapacity) -> Refusal {
     Refusal::overloaded("too many request bytes in flight; retry later")
 }
 

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_with_a_request_under_way_is_not_closed() {
+    fn a_connection_with_a_request_in_flight_is_not_closed() {
         let connections = Connections::new(Limits { connections: 2, per_address: 2 });
         let [a, b] = [1, 2].map(|owner| connections.admit(Owner(owner)).expect("room"));
         let busy = [a.begin().expect("open"), b.begin().expect("open")];

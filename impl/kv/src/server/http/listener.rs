@@ -22,15 +22,15 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::answers;
+use super::capacity::Capacity;
 use super::connections::{Connections, Full, Limits, Slot};
 use super::origin_check::Requester;
 use super::reply::Refusal;
-use super::room::Room;
 use crate::command::Owner;
 use crate::server::metrics::OpenConnection;
 
 /// The time that a client has for each step of its TLS handshake.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum length of a request's head, in bytes. A percent-encoded key takes up to three times
 /// the length of the key.
@@ -41,7 +41,7 @@ const HEAD: usize = 64 << 10;
 const REFUSALS: usize = 64;
 
 /// The time that a refused client has to read the refusal.
-const REFUSAL_PATIENCE: Duration = Duration::from_secs(1);
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The first byte of every TLS connection: the type of a record with a handshake message.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -68,7 +68,7 @@ enum Stage {
     Open,
     /// Every answer is the last one on its connection.
     LastCall,
-    /// Only requests that are under way are answered.
+    /// Only requests that are in flight are answered.
     Closed,
 }
 
@@ -97,7 +97,7 @@ impl Port {
             tls,
             keep_alive,
             connections: Connections::new(limits),
-            answers: Room::new(answer_bytes),
+            answers: Capacity::new(answer_bytes),
             stage: stage.subscribe(),
         };
         tokio::spawn(accept(socket.listen(1024)?, listener));
@@ -109,12 +109,12 @@ impl Port {
         drop(self.router.send_replace(router));
     }
 
-    /// Ceases to listen. Waits until the requests under way are answered, for `patience` at most.
-    pub(crate) async fn close(self, patience: Duration) {
+    /// Ceases to listen. Waits until the requests in flight are answered, for `time_limit` at most.
+    pub(crate) async fn close(self, time_limit: Duration) {
         self.stage.send_replace(Stage::LastCall);
         sleep(LAST_CALL).await;
         self.stage.send_replace(Stage::Closed);
-        if timeout(patience, self.stage.closed()).await.is_err() {
+        if timeout(time_limit, self.stage.closed()).await.is_err() {
             tracing::warn!("shutdown timed out; closing the remaining client connections");
         }
     }
@@ -127,7 +127,7 @@ struct HttpListener {
     tls: Option<TlsAcceptor>,
     keep_alive: Duration,
     connections: Arc<Connections>,
-    answers: Arc<Room>,
+    answers: Arc<Capacity>,
     stage: watch::Receiver<Stage>,
 }
 
@@ -159,7 +159,7 @@ async fn accept(socket: TcpListener, listener: HttpListener) {
                     && let Ok(permit) = refusals.clone().try_acquire_owned()
                 {
                     tokio::spawn(async move {
-                        refuse(stream, &no_room(full)).await;
+                        refuse(stream, &no_capacity(full)).await;
                         drop(permit);
                     });
                 }
@@ -186,10 +186,11 @@ impl HttpListener {
         let _ = self.stage.clone().wait_for(|stage| *stage == Stage::Closed).await;
     }
 
-    /// Waits for a step of a client that has no request under way: for `patience`, and briefly once the port is closed.
+    /// Waits for a step of a client that has no request in flight: for `time_limit`, and briefly once the port is
+    /// closed.
     async fn wait<T>(
         &self,
-        patience: Duration,
+        time_limit: Duration,
         step: impl Future<Output = io::Result<T>>,
     ) -> Result<T, ()> {
         let is_over = async {
@@ -197,7 +198,7 @@ impl HttpListener {
             sleep(LAST_CALL).await;
         };
         tokio::select! {
-            done = timeout(patience, step) => done.map_err(drop)?.map_err(drop),
+            done = timeout(time_limit, step) => done.map_err(drop)?.map_err(drop),
             () = is_over => Err(()),
         }
     }
@@ -212,14 +213,14 @@ impl HttpListener {
         let requester = Requester { client: client.ip().to_canonical(), server };
         let outcome = if let Some(tls) = &self.tls {
             let mut first = [0];
-            if self.wait(PATIENCE, stream.peek(&mut first)).await? == 0 {
+            if self.wait(TLS_HANDSHAKE_TIMEOUT, stream.peek(&mut first)).await? == 0 {
                 return Ok(());
             }
             if first != [TLS_HANDSHAKE] {
                 refuse(stream, &not_in_the_clear()).await;
                 return Err(());
             }
-            let secure = self.wait(PATIENCE, tls.accept(&mut stream)).await?;
+            let secure = self.wait(TLS_HANDSHAKE_TIMEOUT, tls.accept(&mut stream)).await?;
             self.answer(secure, requester, slot).await
         } else {
             self.answer(&mut stream, requester, slot).await
@@ -287,7 +288,7 @@ fn too_late() -> Response {
         .into_response()
 }
 
-fn no_room(full: Full) -> Refusal {
+fn no_capacity(full: Full) -> Refusal {
     Refusal::overloaded(match full {
         Full::Address => {
             "too many active connections from this address (max_connections_per_address); \
@@ -315,5 +316,5 @@ async fn refuse(mut stream: TcpStream, refusal: &Refusal) {
         io::Result::Ok(())
     };
     // If the client does not read the refusal in time, the connection is closed anyway.
-    let _ = timeout(REFUSAL_PATIENCE, told).await;
+    let _ = timeout(REFUSAL_TIMEOUT, told).await;
 }

@@ -3,6 +3,7 @@
 mod answers;
 pub(super) mod backup;
 pub(super) mod bodies;
+mod capacity;
 pub(super) mod connections;
 mod forward;
 mod headers;
@@ -13,7 +14,6 @@ mod pace;
 mod parameters;
 mod read_pool;
 mod reply;
-mod room;
 pub(super) mod routes;
 mod status;
 mod version_gate;

@@ -20,7 +20,7 @@ const THREADS: usize = 128;
 const WAITING: usize = 8192;
 
 /// The time after which a read calls for another thread.
-const PATIENCE: Duration = Duration::from_millis(3);
+const WAIT_BEFORE_NEW_THREAD: Duration = Duration::from_millis(3);
 
 #[derive(Clone, Default)]
 pub(crate) struct ReadPool(Arc<Mutex<Queue>>);
@@ -51,20 +51,21 @@ impl ReadPool {
             }
         }));
         self.add_thread(1);
-        let found = if let Ok(found) = tokio::time::timeout(PATIENCE, &mut result).await {
-            found
-        } else {
-            self.add_thread(THREADS);
-            result.await
-        };
+        let found =
+            if let Ok(found) = tokio::time::timeout(WAIT_BEFORE_NEW_THREAD, &mut result).await {
+                found
+            } else {
+                self.add_thread(THREADS);
+                result.await
+            };
         let message = "the read panicked; see the server's log";
         found.map_err(|_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "storage", message))
     }
 
-    /// Sets another thread to work, if reads wait and there are fewer threads than `most`.
-    fn add_thread(&self, most: usize) {
+    /// Sets another thread to work, if reads wait and there are fewer threads than `max_threads`.
+    fn add_thread(&self, max_threads: usize) {
         let mut queue = self.0.locked();
-        if queue.threads >= most || queue.reads.is_empty() {
+        if queue.threads >= max_threads || queue.reads.is_empty() {
             return;
         }
         queue.threads += 1;

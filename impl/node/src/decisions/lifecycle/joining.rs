@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raft_core::NodeId;
 
-use super::record::{Record, Seat};
+use super::record::{MemberIdentity, Record};
 use super::round::{Answers, contacts, reports};
 use super::settings::{Guard, Settings};
 use crate::messages::inquiry::{Profile, Status};
@@ -82,15 +82,15 @@ pub(super) fn new_contacts(
 
 pub(super) struct Joining<'m> {
     pub(super) settings: &'m Settings,
-    pub(super) seat: &'m Seat,
+    pub(super) identity: &'m MemberIdentity,
     pub(super) record: &'m Record,
     pub(super) members: &'m Members,
 }
 
 impl Joining<'_> {
     pub(super) fn next_step(&self, survey: Option<&Survey>) -> JoinStep {
-        let Joining { settings, seat, members, .. } = self;
-        let (server, addresses) = (seat.id, members.addresses(&seat.founders));
+        let Joining { settings, identity, members, .. } = self;
+        let (server, addresses) = (identity.id, members.addresses(&identity.founders));
         let is_recorded = addresses.get(&server) == Some(&settings.address);
         let address = Address { peer: settings.address.clone(), client: String::new() };
         let add = JoinStep::Request(MemberChange::Add { server, address });
@@ -102,7 +102,7 @@ impl Joining<'_> {
         let Some(survey) = survey else { return JoinStep::Wait };
         // A server that the leader cannot reach never gets a log. If it waited for one, each of its attempts on a fresh
         // disk would leave another learner behind.
-        let may_replace = settings.address == seat.first_address
+        let may_replace = settings.address == identity.first_address
             && (self.record.past_addresses.is_empty() || is_voter);
         if let Some(learner) = survey.dead_learners.first()
             && may_replace

@@ -49,6 +49,6 @@ pub use joining::JoinStep;
 pub use member::{Member, NodeView, Participation};
 pub use newcomer::{Newcomer, Obstacle};
 pub(crate) use record::is_drawn;
-pub use record::{Fence, KnownCluster, Record, Seat, drawn_id};
+pub use record::{Fence, KnownCluster, MemberIdentity, Record, drawn_id};
 pub use round::Answers;
 pub use settings::{Guard, Mode, Settings};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::NodeId;
 
 use super::identity::Deployment;
-use super::record::Seat;
+use super::record::MemberIdentity;
 use super::round::{Answers, Round, contacts, reports};
 use super::settings::{Guard, Settings};
 use crate::messages::inquiry::{Answer, EmptyServer, NAMED_SEEDS, Report, Status};
@@ -162,13 +162,13 @@ impl Newcomer {
         self.round.receive(address, answer);
     }
 
-    /// Ends the round, and returns the seat to store. The server `has_listened` if it has been reachable for long enough
-    /// that running members have contacted it.
+    /// Ends the round, and returns the identity to store. The server `has_listened` if it has been reachable for long
+    /// enough that running members have contacted it.
     ///
     /// # Errors
     ///
     /// It needs another round.
-    pub fn end_round(&mut self, has_listened: bool) -> Result<Seat, Obstacle> {
+    pub fn end_round(&mut self, has_listened: bool) -> Result<MemberIdentity, Obstacle> {
         let (answers, request) = (self.round.end(), std::mem::take(&mut self.request));
         let has_asked_callers = self.callers.iter().all(|it| answers.contains_key(it));
         let mut answers = Deployment::of_seeds(&self.settings).filter(answers);
@@ -190,13 +190,13 @@ impl Newcomer {
         if !has_listened || !has_asked_callers {
             return Err(Obstacle::Unconfirmed);
         }
-        Ok(self.seat(founders, Addresses::new()))
+        Ok(self.identity(founders, Addresses::new()))
     }
 
-    fn join(&self, answers: &Answers, with_data: &str) -> Result<Seat, Obstacle> {
+    fn join(&self, answers: &Answers, with_data: &str) -> Result<MemberIdentity, Obstacle> {
         let reports = reports(answers).filter(|(_, it)| it.profile.status != Status::Fenced);
         if let Some((_, it)) = reports.clone().find(|(_, it)| it.founders.contains_key(&self.id)) {
-            return Ok(self.seat(it.founders.clone(), Addresses::new()));
+            return Ok(self.identity(it.founders.clone(), Addresses::new()));
         }
         // Any server can contact an empty one. It counts only with the same configuration.
         let Settings { seeds, .. } = &*self.settings;
@@ -219,11 +219,16 @@ impl Newcomer {
         if let Some((other, _)) = others.next() {
             return Err(Obstacle::TwoClusters(one.clone(), other.clone()));
         }
-        Ok(self.seat(first.founders.clone(), contacts(&self.settings.address, working)))
+        Ok(self.identity(first.founders.clone(), contacts(&self.settings.address, working)))
     }
 
-    fn seat(&self, founders: Addresses, contacts: Addresses) -> Seat {
-        Seat { id: self.id, first_address: self.settings.address.clone(), founders, contacts }
+    fn identity(&self, founders: Addresses, contacts: Addresses) -> MemberIdentity {
+        MemberIdentity {
+            id: self.id,
+            first_address: self.settings.address.clone(),
+            founders,
+            contacts,
+        }
     }
 }
 

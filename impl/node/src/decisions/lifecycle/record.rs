@@ -22,9 +22,9 @@ pub(crate) fn is_drawn(id: NodeId) -> bool {
     id.0 >> 52 == 1
 }
 
-/// Who a server is, and in which cluster. It never changes.
+/// A server's id and the cluster that it belongs to. It never changes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Seat {
+pub struct MemberIdentity {
     /// The server's id.
     pub id: NodeId,
     /// The address at which it began with an empty disk.
@@ -124,17 +124,23 @@ pub enum Fence {
     ContestedId(String),
 }
 
-impl Seat {
-    /// Returns the seat of a server whose configuration names its id. A new member asks the initial members to add it.
-    pub fn with_fixed_id(id: NodeId, address: &str, founders: &Addresses) -> Seat {
+impl MemberIdentity {
+    /// Returns the identity of a server whose configuration names its id. A new member asks the initial members to add
+    /// it.
+    pub fn with_fixed_id(id: NodeId, address: &str, founders: &Addresses) -> MemberIdentity {
         let contacts = if founders.contains_key(&id) { Addresses::new() } else { founders.clone() };
-        Seat { id, first_address: address.to_owned(), founders: founders.clone(), contacts }
+        MemberIdentity {
+            id,
+            first_address: address.to_owned(),
+            founders: founders.clone(),
+            contacts,
+        }
     }
 
-    /// Returns the seat of a server that restores a backup. Its new id is the identity of a new cluster.
-    pub fn of_sole_founder(id: NodeId, address: &str) -> Seat {
+    /// Returns the identity of a server that restores a backup. Its new id also identifies the new cluster.
+    pub fn of_sole_founder(id: NodeId, address: &str) -> MemberIdentity {
         let founders = [(id, address.to_owned())].into();
-        Seat { id, first_address: address.to_owned(), founders, contacts: [].into() }
+        MemberIdentity { id, first_address: address.to_owned(), founders, contacts: [].into() }
     }
 }
 
@@ -160,14 +166,14 @@ impl Fence {
 
 impl Record {
     /// Returns the record of a directory that has none yet.
-    pub(crate) fn at_first_address(seat: &Seat) -> Record {
-        Record { address: seat.first_address.clone(), ..Record::default() }
+    pub(crate) fn at_first_address(identity: &MemberIdentity) -> Record {
+        Record { address: identity.first_address.clone(), ..Record::default() }
     }
 
     /// Returns the record with which a server with a fixed id begins, if it has found its directory empty.
-    pub fn of_empty_directory(seat: &Seat) -> Record {
-        let awaits_bootstrap = seat.founders.contains_key(&seat.id);
-        Record { awaits_bootstrap, ..Record::at_first_address(seat) }
+    pub fn of_empty_directory(identity: &MemberIdentity) -> Record {
+        let awaits_bootstrap = identity.founders.contains_key(&identity.id);
+        Record { awaits_bootstrap, ..Record::at_first_address(identity) }
     }
 
     pub(crate) fn move_to(&mut self, address: &str) {

@@ -172,7 +172,7 @@ impl Alarms {
     }
 
     /// Raises and clears the alarms about states.
-    pub(super) fn follow_comparison(
+    pub(super) fn follow_consistency_check(
         &mut self,
         (own, report): (NodeId, &HealthReport),
         members: &Membership,

@@ -188,7 +188,7 @@ impl Monitor {
         if let Some(it) =
             self.consistency.compare(now, own, membership, &self.peers, self.alarms.stored())
         {
-            self.alarms.follow_comparison(own, membership, &self.peers, it);
+            self.alarms.follow_consistency_check(own, membership, &self.peers, it);
         }
         links.receiving().for_each(|it| replica.note_receiving(now, it));
         self.alarms.follow_commits(replica);

@@ -64,7 +64,7 @@ fn compare(monitor: &mut Monitor, own: NodeId, voters: &[u64], reports: &[(NodeI
     let members = Membership::of_voters(voters.iter().copied().map(NodeId).collect());
     let Monitor { consistency, peers, alarms, .. } = monitor;
     let comparison = consistency.compare(Duration::ZERO, own, &members, peers, alarms.stored());
-    alarms.follow_comparison(own, &members, peers, comparison.unwrap());
+    alarms.follow_consistency_check(own, &members, peers, comparison.unwrap());
 }
 
 /// Returns the servers that differ and those that are reordered, as the first one sees them.
@@ -79,7 +79,8 @@ fn accused(states: [(u32, Order); 3]) -> [Vec<u64>; 2] {
     })
 }
 
-/// Returns the alarms of server 1 after comparisons. Each has the checksums of servers 1 to 3, with 0 for one that is down.
+/// Returns the alarms of server 1 after consistency checks. Each has the checksums of servers 1 to 3, with 0 for one
+/// that is down.
 fn alarms_after(rounds: &[[u32; 3]], two_copied_from: Option<u64>) -> Vec<(u64, Alarm)> {
     let mut monitor = Monitor::default();
     monitor.compare_regularly();

@@ -108,8 +108,8 @@ impl CommandQueue {
     /// Returns how many of the waiting commands may be proposed. A server that does not lead redirects them all.
     fn admissible(&self, cx: &Context) -> usize {
         let paced = self.delay.max(PACED_BATCH).as_nanos().checked_div(self.quorum_pace.as_nanos());
-        let most = paced.and_then(|it| usize::try_from(it + 1).ok()).unwrap_or(usize::MAX);
-        let room = self.admission.room(cx.stepper.unanswered()).min(most);
+        let max = paced.and_then(|it| usize::try_from(it + 1).ok()).unwrap_or(usize::MAX);
+        let room = self.admission.room(cx.stepper.unanswered()).min(max);
         if cx.leads() { room.min(self.waiting.len()) } else { self.waiting.len() }
     }
 

@@ -72,9 +72,9 @@ impl Applying {
         cx: &mut Context,
         backlog_bytes: u64,
     ) -> Option<ReplicaEffect> {
-        let (node, most) = (cx.node(), self.batch.size().min(ENTRIES_AT_ONCE));
+        let (node, max) = (cx.node(), self.batch.size().min(ENTRIES_AT_ONCE));
         let is_awaited = cx.leads() || self.awaited > node.last_applied;
-        let is_full = node.commit_index.since(node.last_applied) >= most as u64;
+        let is_full = node.commit_index.since(node.last_applied) >= max as u64;
         if !is_awaited && !is_full && now < self.deadline() {
             return None;
         }
@@ -87,7 +87,7 @@ impl Applying {
         }
         self.last = Some(match &mut task {
             Task::Apply { first, entries } => {
-                shorten_batch(cx, *first, entries, most, backlog_bytes);
+                shorten_batch(cx, *first, entries, max, backlog_bytes);
                 self.times.begin(Job {
                     began: now,
                     entries: entries.len(),
@@ -243,12 +243,12 @@ impl Applying {
     }
 }
 
-/// Puts back the entries beyond `most`, and beyond the bytes that a state machine may copy at once.
+/// Puts back the entries beyond `max`, and beyond the bytes that a state machine may copy at once.
 fn shorten_batch(
     cx: &mut Context,
     first: Index,
     entries: &mut Vec<Entry>,
-    most: usize,
+    max: usize,
     backlog: u64,
 ) {
     let (mut bytes, limit) = (0, cx.bounds.client_bytes() as u64);
@@ -257,7 +257,7 @@ fn shorten_batch(
         bytes <= limit
     };
     let count =
-        if backlog <= limit { most } else { entries.chunks(1).take(most).take_while(fits).count() };
+        if backlog <= limit { max } else { entries.chunks(1).take(max).take_while(fits).count() };
     // After a start, one task has the whole log. In pieces, it is moved only once.
     while entries.len() > count.max(1) {
         let from = entries.len().saturating_sub(ENTRIES_AT_ONCE).max(count).max(1);

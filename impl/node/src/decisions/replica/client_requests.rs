@@ -26,7 +26,7 @@ impl Replica {
     pub fn propose(&mut self, now: Duration, command: Bytes) -> Result<ProposalId, ProposeError> {
         let Replica { cx, restrictions, backlog, .. } = &*self;
         if let Some(error) =
-            self.commands.rejection(cx, restrictions, backlog, self.is_handing_over())
+            self.commands.rejection(cx, restrictions, backlog, self.is_transferring_leadership())
         {
             if error == ProposeError::Overloaded {
                 self.metrics.overloaded();
@@ -39,7 +39,7 @@ impl Replica {
     }
 
     pub(super) fn begin_commands(&mut self, now: Duration) {
-        if !self.is_handing_over()
+        if !self.is_transferring_leadership()
             && let Some((commands, bytes)) = self.commands.take_batch(now, &self.cx)
         {
             self.metrics.proposed(commands.len());
@@ -65,7 +65,7 @@ impl Replica {
     }
 
     pub(super) fn begin_reads(&mut self, now: Duration) {
-        if (self.leads() || !self.is_handing_over())
+        if (self.leads() || !self.is_transferring_leadership())
             && let Some(id) = self.requests.next_read_group(&self.cx)
         {
             self.input(now, Input::Read { id });
@@ -83,9 +83,9 @@ impl Replica {
         self.requests.retain_reads(wanted);
     }
 
-    /// Hands over the leadership to `to`, or, if none is named, to the follower that can take over
-    /// soonest. Commands and reads that were accepted before begin before. A leader has nothing to hand
-    /// over to itself. The outcome is known within two election timeouts.
+    /// Transfers leadership to `to`, or, if none is named, to the follower that can take over
+    /// soonest. Commands and reads that were accepted before begin before. A leader needs no transfer to itself. The
+    /// outcome is known within two election timeouts.
     pub fn transfer(&mut self, now: Duration, to: Option<NodeId>) -> TransferId {
         let id = TransferId(self.requests.next_id());
         self.begin_commands(now);
@@ -102,8 +102,8 @@ impl Replica {
         id
     }
 
-    /// Returns whether this server hands over the leadership, or has done so and knows no leader yet.
-    pub fn is_handing_over(&self) -> bool {
+    /// Returns whether this server is transferring leadership, or has done so and knows no leader yet.
+    pub fn is_transferring_leadership(&self) -> bool {
         self.transfers.deadline().is_some()
     }
 
@@ -147,7 +147,7 @@ impl Replica {
     /// when the new configuration is committed, at the latest within
     /// [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     ///
-    /// A leader that is to leave hands over first, so that the cluster need not wait for an election timeout
+    /// A leader that is to leave transfers leadership first, so that the cluster need not wait for an election timeout
     /// (thesis, section 4.2.2). The request then has to be repeated at the next leader.
     pub fn change_member(&mut self, now: Duration, change: MemberChange) -> MemberChangeId {
         let id = MemberChangeId(self.requests.open(now, &self.cx, Kind::MemberChange));
@@ -168,7 +168,7 @@ impl Replica {
                 Ok(()) => self.member_changes.note_begun(&self.cx, id, change),
                 Err(error) => self.member_changes.refuse(id, error),
             }
-            self.member_changes.conclude(&self.cx, self.is_handing_over());
+            self.member_changes.conclude(&self.cx, self.is_transferring_leadership());
         }
     }
 
@@ -184,7 +184,7 @@ impl Replica {
             self.transfer(now, None);
         }
         // If nobody can take over yet, this server leads until the new configuration is committed.
-        if transfers && self.is_handing_over() {
+        if transfers && self.is_transferring_leadership() {
             Ok(())
         } else {
             Ok(self.change_members(now, wanted)?)
@@ -217,15 +217,15 @@ impl Replica {
     }
 
     /// Makes the server leave the leadership to others, or ends that. A draining server starts an election only after
-    /// [`PASSED_OVER`](super::PASSED_OVER) election timeouts in a row. If it leads after all, it tries to hand over, at most
-    /// once in as many timeouts.
+    /// [`MAX_SKIPPED_ELECTIONS`](super::MAX_SKIPPED_ELECTIONS) election timeouts in a row. If it leads after all, it
+    /// tries to transfer leadership, at most once in as many timeouts.
     pub fn drain(&mut self, draining: bool) {
         self.restrictions.set_draining(draining);
         self.elections.forget_skipped();
     }
 
-    /// Begins to stop, unless it has begun already. A leader hands over first, so that the cluster need not wait for an
-    /// election timeout.
+    /// Begins to stop, unless it has begun already. A leader transfers leadership first, so that the cluster need not
+    /// wait for an election timeout.
     pub fn begin_to_stop(&mut self, now: Duration) {
         if self.restrictions.stop_deadline().is_some() {
             return;
@@ -238,8 +238,8 @@ impl Replica {
         }
     }
 
-    /// Returns whether the server was asked to stop and may stop now: its disk is at rest, it does not hand over, and
-    /// no client waits for a command, here or `at_another_server`. After a time, only the disk counts.
+    /// Returns whether the server was asked to stop and may stop now: its disk is at rest, it does not transfer
+    /// leadership, and no client waits for a command, here or `at_another_server`. After a time, only the disk counts.
     pub fn may_stop(
         &self,
         now: Duration,
@@ -247,13 +247,14 @@ impl Replica {
         at_another_server: impl FnOnce() -> bool,
     ) -> bool {
         let Some(deadline) = self.restrictions.stop_deadline() else { return false };
-        let at_rest = !self.is_handing_over() && self.commands() == 0 && !at_another_server();
+        let at_rest =
+            !self.is_transferring_leadership() && self.commands() == 0 && !at_another_server();
         idle.disk && (at_rest || now >= deadline)
     }
 
     /// Adds the answers that are known, and those to requests that cannot end in time.
     pub(super) fn answer_clients(&mut self, now: Duration, effects: &mut Vec<ReplicaEffect>) {
-        let is_transferring = self.is_handing_over();
+        let is_transferring = self.is_transferring_leadership();
         for answer in self.cx.stepper.take_answers() {
             self.requests.answer(&self.cx, answer, is_transferring, effects);
         }

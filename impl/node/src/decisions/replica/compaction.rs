@@ -19,7 +19,7 @@ use super::backlog::blocks_commits;
 use super::context::Context;
 use super::disk_space::{self, DiskSpace};
 use super::effect::ReplicaEffect;
-use super::elections::PASSED_OVER;
+use super::elections::MAX_SKIPPED_ELECTIONS;
 use super::followers::Followers;
 use crate::types::{Bounds, SnapshotName};
 
@@ -114,8 +114,12 @@ impl Compaction {
     fn snapshot_is_due(&self, now: Duration, cx: &Context, space: &DiskSpace) -> bool {
         let node = cx.node();
         // Long before commands are refused because of the size of the log.
-        let most = cx.bounds.log_bytes / 4;
-        let of_last = if now < self.rests_until { most } else { most.min(self.snapshot_bytes / 4) };
+        let upper_bound = cx.bounds.log_bytes / 4;
+        let of_last = if now < self.rests_until {
+            upper_bound
+        } else {
+            upper_bound.min(self.snapshot_bytes / 4)
+        };
         let usual = cx.bounds.snapshot_log_bytes.min(cx.bounds.log_bytes / 2).max(of_last);
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
@@ -123,7 +127,7 @@ impl Compaction {
             0
         } else if node.peers().any(|id| cx.peers.of(now, id).is_some_and(|it| it.takes_snapshot)) {
             let is_slow = self.snapshot_bytes >= SLOW_SNAPSHOT;
-            own.saturating_add(usual / 2).max(if is_slow { most } else { 0 })
+            own.saturating_add(usual / 2).max(if is_slow { upper_bound } else { 0 })
         } else {
             own
         };
@@ -137,20 +141,20 @@ impl Compaction {
     /// any case. That is later if a follower fetches the entries after its snapshot: without them, it would need the next one.
     fn may_compact(&self, cx: &Context, keep: Retention<'_>, name: SnapshotName) -> bool {
         let Retention { followers, space, is_disputed, is_sending } = keep;
-        let Bounds { log_bytes, compaction_patience: least, .. } = cx.bounds;
+        let Bounds { log_bytes, compaction_patience: lower_bound, .. } = cx.bounds;
         let (index, now) = (name.last_included.index, cx.log.measured_at());
         let has_room = cx.log.bytes() < log_bytes / 2;
         // A former leader keeps its snapshot and log for a server that was sent a part of them. If each leader began with a
         // new snapshot, frequent elections would keep all of them from arriving.
         let needs_it = |(id, _)| cx.peers.of(now, id).is_some_and(|it| it.applied < index);
         let may_resume = followers.catching_up().any(needs_it) && has_room && !space.is_short();
-        let since = now.saturating_sub(cx.timing.election_max * PASSED_OVER);
+        let since = now.saturating_sub(cx.timing.election_max * MAX_SKIPPED_ELECTIONS);
         let lacks = |id| cx.matched(id).is_some_and(|matched| matched < index);
         let fetches = |id| lacks(id) && followers.was_heard(id, since);
         let is_needed = |id| if space.is_tight() { fetches(id) } else { lacks(id) };
         let catches_up =
-            least > 0 && followers.catching_up().any(|(id, moves)| moves && fetches(id));
-        let most = least.saturating_mul(RETENTION_FACTOR);
+            lower_bound > 0 && followers.catching_up().any(|(id, moves)| moves && fetches(id));
+        let upper_bound = lower_bound.saturating_mul(RETENTION_FACTOR);
         let limit = match () {
             () if self.is_urgent(cx) => 0,
             // A server that catches up from the log computes its own state, which can settle the dispute.
@@ -164,8 +168,8 @@ impl Compaction {
             }
             () if (is_sending || catches_up) && !space.is_short() => log_bytes - log_bytes / 8,
             () if is_sending || may_resume => log_bytes / 2,
-            () if catches_up => most.min(log_bytes / 2),
-            () => self.snapshot_bytes.clamp(least, most).min(log_bytes / 2),
+            () if catches_up => upper_bound.min(log_bytes / 2),
+            () => self.snapshot_bytes.clamp(lower_bound, upper_bound).min(log_bytes / 2),
         };
         cx.log.bytes() >= limit
     }

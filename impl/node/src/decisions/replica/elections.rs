@@ -5,8 +5,8 @@
 //!
 //! # Invariants
 //!
-//! - A server that would make a poor leader skips at most [`PASSED_OVER`] elections in a row. It may be the only server
-//!   that can win.
+//! - A server that would make a poor leader skips at most [`MAX_SKIPPED_ELECTIONS`] elections in a row. It may be the
+//!   only server that can win.
 //! - The last term with a known leader is not after the current term.
 
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::types::SkippedElection;
 /// The number of election timeouts in a row after which even a server that drains, restores a snapshot or does
 /// not vote starts an election, because nobody else has become leader. A server that does not vote starts none if it
 /// knows that its whole log is committed.
-pub const PASSED_OVER: u32 = 10;
+pub const MAX_SKIPPED_ELECTIONS: u32 = 10;
 
 /// The longest time of a write that election timeouts take into account.
 const LONGEST_WRITE: Duration = Duration::from_secs(1);
@@ -223,13 +223,14 @@ impl Elections {
         self.skipped
     }
 
-    /// Returns whether [`PASSED_OVER`] elections were left to other servers without a sign of a leader or a candidate.
+    /// Returns whether [`MAX_SKIPPED_ELECTIONS`] elections were left to other servers without a sign of a leader or a
+    /// candidate.
     pub(super) fn has_waited_for_others(&self) -> bool {
-        self.left_to_others >= PASSED_OVER
+        self.left_to_others >= MAX_SKIPPED_ELECTIONS
     }
 
     pub(super) fn assert_invariants(&self, cx: &Context) {
-        assert!(self.left_to_others <= PASSED_OVER);
+        assert!(self.left_to_others <= MAX_SKIPPED_ELECTIONS);
         assert!(self.last_led_term <= cx.node().current_term);
     }
 }
@@ -268,11 +269,14 @@ mod tests {
         let mut restrictions = Restrictions::NONE;
         assert_eq!(reasons(&restrictions), []);
         restrictions.set_draining(true);
-        assert_eq!(reasons(&restrictions), [SkippedElection::Draining; PASSED_OVER as usize]);
+        assert_eq!(
+            reasons(&restrictions),
+            [SkippedElection::Draining; MAX_SKIPPED_ELECTIONS as usize]
+        );
     }
 
     #[test]
-    fn a_server_that_its_lifecycle_holds_back_never_starts_an_election() {
+    fn a_server_that_its_lifecycle_restricts_never_starts_an_election() {
         let mut restrictions = Restrictions::NONE;
         restrictions.set_participation(Participation::Following, None);
         assert_eq!(reasons(&restrictions), [SkippedElection::Lifecycle; 100]);

@@ -16,7 +16,7 @@ use raft_core::{Index, NodeId, Term};
 use super::context::Context;
 use super::disk_space::{self, DiskSpace};
 use super::effect::{ReplicaEffect, TransferId};
-use super::elections::PASSED_OVER;
+use super::elections::MAX_SKIPPED_ELECTIONS;
 use super::followers::Followers;
 use super::former_leaders::FormerLeaders;
 use super::log_size::bytes_between;
@@ -123,7 +123,7 @@ impl Transfers {
 
     /// Commands wait during a transfer, so one that fails must not be repeated at once.
     pub(super) fn note_attempt(&mut self, now: Duration, cx: &Context) {
-        self.next_attempt = now + cx.timing.election_max * PASSED_OVER;
+        self.next_attempt = now + cx.timing.election_max * MAX_SKIPPED_ELECTIONS;
     }
 
     /// Handles a request. Returns the target of the transfer that has to begin, unless the request waits for a pending

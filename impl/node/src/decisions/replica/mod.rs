@@ -56,7 +56,7 @@ use context::Context;
 use disk_space::DiskSpace;
 use effect::{IdleWorkers, ReplicaEffect};
 use elections::Elections;
-pub use elections::PASSED_OVER;
+pub use elections::MAX_SKIPPED_ELECTIONS;
 use followers::Followers;
 use former_leaders::FormerLeaders;
 use granted_pre_vote::GrantedPreVote;
@@ -268,7 +268,7 @@ impl Replica {
             self.former_leaders.note_leader(now, self.cx.node().current_term, leader);
         }
         self.transfers.conclude(now, &self.cx);
-        self.member_changes.conclude(&self.cx, self.is_handing_over());
+        self.member_changes.conclude(&self.cx, self.is_transferring_leadership());
         if self.leads() {
             self.commands.note_committed(now, self.cx.node().commit_index);
         } else {
@@ -509,7 +509,7 @@ impl Replica {
                 self.transfer(now, None);
                 None
             }
-            View::AwaitsTransfer if self.is_handing_over() => None,
+            View::AwaitsTransfer if self.is_transferring_leadership() => None,
             View::Wanted | View::AwaitsTransfer => {
                 self.applying.set_view(View::Requested(now));
                 Some(ReplicaEffect::TakeView)

@@ -27,7 +27,8 @@
 //! `raftgate model requests` checks what callers can observe of these.
 //!
 //! - Every attempt of a command carries the same envelope, so the session table recognizes each copy.
-//! - The floor in an envelope is not above any open command of this process, so the table keeps their answers.
+//! - The lowest live sequence number in an envelope is not above any open command of this process, so the table keeps
+//!   their answers.
 //! - An error promises no effect only if every attempt was refused for good. That takes a refusal by this server's own
 //!   replica, or of a ticket that expires. The refusal of a retry says nothing about the attempts before it.
 //! - A read index is requested after all reads that share it have arrived.
@@ -115,7 +116,7 @@ impl<T: fmt::Debug, R> fmt::Debug for Router<T, R> {
 
 impl<T> Router<T> {
     /// Creates the router of a server that starts. While it is no member, it asks its `contacts` to add it, such as the
-    /// founders. `session` is a fresh random number.
+    /// initial members. `session` is a fresh random number.
     pub fn new(own: NodeId, contacts: BTreeSet<NodeId>, session: u64) -> Router<T> {
         Router::for_any_replica(own, contacts, session)
     }
@@ -158,8 +159,8 @@ impl<T, R: Consensus> Router<T, R> {
         }
         let wants_index = matches!(call, Call::IndexedCommand(..));
         let ask = match call {
-            Call::Command(name, command) | Call::IndexedCommand(name, command) => {
-                return self.open_command(now, name, command, wants_index, caller);
+            Call::Command(key, command) | Call::IndexedCommand(key, command) => {
+                return self.open_command(now, key, command, wants_index, caller);
             }
             Call::Snapshot => return self.snapshots.add(replica, now, caller),
             Call::Read => return self.calls.open_read(now, Caller::Program(caller)),
@@ -179,9 +180,9 @@ impl<T, R: Consensus> Router<T, R> {
         }
         let is_full = match call {
             _ if replica.is_stopping() => return Some(CallError::Stopped),
-            Call::Command(name, command) | Call::IndexedCommand(name, command) => {
+            Call::Command(key, command) | Call::IndexedCommand(key, command) => {
                 let bytes = command.as_slice().len();
-                if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
+                if bytes > MAX_CALL || key.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
                     return Some(CallError::TooLarge);
                 }
                 self.calls.bytes() + bytes > replica.bounds().client_bytes()
@@ -205,13 +206,13 @@ impl<T, R: Consensus> Router<T, R> {
     fn open_command(
         &mut self,
         now: Duration,
-        name: Option<Name>,
+        key: Option<Name>,
         command: Bytes,
         wants_index: bool,
         caller: T,
     ) {
-        let is_own = name.is_none();
-        let (client, serial, is_pair) = match name {
+        let is_own = key.is_none();
+        let (client, serial, is_pair) = match key {
             Some(Name { client, serial, is_pair }) => (Client::Named(client), serial, is_pair),
             None => (Client::Server(self.session.id()), self.session.open(), false),
         };
@@ -453,7 +454,8 @@ impl<T, R: Consensus> Router<T, R> {
             let retention = Retention { is_pair, expired, capacity };
             (self.has_seen_key_table || replica.members_read_format_2()).then_some(retention)
         };
-        let ask = call.attempt(self.session.floor(), replica.commit_index(), retention);
+        let ask =
+            call.attempt(self.session.lowest_live_serial(), replica.commit_index(), retention);
         if to == self.own {
             let id = CallId { server: to, session: self.session.id(), number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {

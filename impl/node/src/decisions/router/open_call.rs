@@ -88,11 +88,12 @@ impl<T> OpenCall<T> {
         }
     }
 
-    /// Counts an attempt, and returns what it asks for. `floor` is the lowest serial number that this server waits
-    /// for, and `committed` its commit index. `retention` gets whether the key is a pair, if the command has a key.
+    /// Counts an attempt, and returns what it asks for. `lowest_live_serial` is the lowest serial number that this
+    /// server waits for, and `committed` its commit index. `retention` gets whether the key is a pair, if the command
+    /// has a key.
     pub(super) fn attempt(
         &mut self,
-        floor: u64,
+        lowest_live_serial: u64,
         committed: Index,
         retention: impl FnOnce(bool) -> Option<Retention>,
     ) -> Ask {
@@ -100,11 +101,12 @@ impl<T> OpenCall<T> {
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
             Work::Unsent { client, serial, is_pair, command, wants_index } => {
-                let (floor, retention) = match self.own_serial {
-                    Some(_) => (floor, None),
+                let (lowest_live_serial, retention) = match self.own_serial {
+                    Some(_) => (lowest_live_serial, None),
                     None => (*serial, retention(*is_pair)),
                 };
-                let envelope = Envelope::new(client.clone(), *serial, floor, committed);
+                let envelope =
+                    Envelope::new(client.clone(), *serial, lowest_live_serial, committed);
                 let envelope = Envelope { retention, ..envelope };
                 let entry = envelope.around(command.as_slice());
                 Ask::Command(if *wants_index { asking_for_index(entry.as_slice()) } else { entry })

@@ -1,6 +1,7 @@
 //! The client session of this process, which numbers the commands that have no idempotency key of their own.
 //!
-//! Invariant: the floor is not above any open serial number, so the cluster keeps the results of all open commands.
+//! Invariant: the lowest live sequence number is not above any open serial number, so the cluster keeps the results of
+//! all open commands.
 
 use crate::types::QueueMap;
 
@@ -35,11 +36,11 @@ impl Session {
     }
 
     /// Returns the lowest serial number that this process waits for.
-    pub(super) fn floor(&self) -> u64 {
+    pub(super) fn lowest_live_serial(&self) -> u64 {
         self.open_serials.first().map_or(self.last_serial, |(serial, ())| serial)
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.last_serial >= self.floor() + WINDOW
+        self.last_serial >= self.lowest_live_serial() + WINDOW
     }
 }

@@ -66,15 +66,16 @@ impl NodeHandle {
     /// Has a command applied once, and returns its answer. The node finds the leader, and sends the command as often as
     /// that takes, within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     ///
-    /// A command with a name can be submitted again, at any server and after any error. The cluster remembers each
-    /// name for its [lifetime](crate::Bounds::key_lifetime), and the latest [`REMEMBERED`](crate::REMEMBERED) at any age.
+    /// A command with an idempotency key can be submitted again, at any server and after any error. The cluster
+    /// remembers each key for its [lifetime](crate::Bounds::key_lifetime), and the latest
+    /// [`REMEMBERED`](crate::REMEMBERED) at any age.
     ///
     /// # Errors
     ///
     /// [`CallError`] says whether the command can still take effect.
-    pub async fn submit(&self, name: Option<Name>, command: Bytes) -> Result<Bytes, CallError> {
+    pub async fn submit(&self, key: Option<Name>, command: Bytes) -> Result<Bytes, CallError> {
         let command = self.admit(command)?;
-        match self.call(Call::Command(name, command), CallError::Unknown).await? {
+        match self.call(Call::Command(key, command), CallError::Unknown).await? {
             Reply::Answer(answer) => Ok(answer),
             _ => Err(CallError::Unknown),
         }
@@ -88,11 +89,11 @@ impl NodeHandle {
     #[doc(hidden)]
     pub async fn submit_indexed(
         &self,
-        name: Option<Name>,
+        key: Option<Name>,
         command: Bytes,
     ) -> Result<(Index, Bytes), CallError> {
         let command = self.admit(command)?;
-        match self.call(Call::IndexedCommand(name, command), CallError::Unknown).await? {
+        match self.call(Call::IndexedCommand(key, command), CallError::Unknown).await? {
             Reply::IndexedAnswer(index, answer) => Ok((index, answer)),
             _ => Err(CallError::Unknown),
         }

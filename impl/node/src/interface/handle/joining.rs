@@ -8,7 +8,7 @@ use super::NodeHandle;
 use crate::decisions::lifecycle::{Fence, JoinStep, Member};
 use crate::types::{Address, Call, CallError, MemberChange, MemberChangeError};
 
-/// The time that a join waits for the state even without patience: enough for an election.
+/// The time that a join waits for the state even with a timeout of zero: enough for an election.
 const SHORTEST_JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time that a join waits for the leader to store a new address. It stores none while the former one still works.
@@ -16,20 +16,20 @@ const MOVE: Duration = Duration::from_secs(3);
 
 impl NodeHandle {
     /// Makes a server a member, and returns when it has caught up and votes. The server has to run. This can be called
-    /// at any member, and at that server itself while a founder is a member. It can be repeated.
+    /// at any member, and at that server itself while an initial member remains. It can be repeated.
     ///
     /// # Errors
     ///
-    /// The leader refuses the change, or `patience` has passed. If the server may have become a learner by then, the error
-    /// is [`CallError::Unknown`].
+    /// The leader refuses the change, or `timeout` has passed. If the server may have become a learner by then, the
+    /// error is [`CallError::Unknown`].
     pub async fn add_voter(
         &self,
         server: NodeId,
         address: Address,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), CallError> {
         let began = Instant::now();
-        self.add_and_promote(server, address, || began.elapsed() >= patience).await
+        self.add_and_promote(server, address, || began.elapsed() >= timeout).await
     }
 
     async fn add_and_promote(
@@ -61,15 +61,15 @@ impl NodeHandle {
     ///
     /// # Errors
     ///
-    /// It was removed, the others refuse it, or `patience` has passed.
+    /// It was removed, the others refuse it, or `timeout` has passed.
     #[doc(hidden)]
     pub async fn join(
         &self,
         own: NodeId,
         address: Option<Address>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), CallError> {
-        let gives_up = self.gives_up_joining(own, patience);
+        let gives_up = self.gives_up_joining(own, timeout);
         self.conclude_join(own, async {
             match address {
                 Some(address) if !self.members().membership.is_voter(own) => {
@@ -91,8 +91,8 @@ impl NodeHandle {
     ///
     /// As for `join`.
     #[doc(hidden)]
-    pub async fn take_seat(&self, own: NodeId, patience: Duration) -> Result<(), CallError> {
-        let (gives_up, mut may_have_effect) = (self.gives_up_joining(own, patience), false);
+    pub async fn join_discovered(&self, own: NodeId, timeout: Duration) -> Result<(), CallError> {
+        let (gives_up, mut may_have_effect) = (self.gives_up_joining(own, timeout), false);
         let next = || self.member().map_or(JoinStep::Wait, |it| it.join_step(&self.members()));
         let changes = async {
             loop {
@@ -134,10 +134,10 @@ impl NodeHandle {
     }
 
     /// Returns the test of whether a join that begins now has to end.
-    fn gives_up_joining(&self, own: NodeId, patience: Duration) -> impl Fn() -> bool + Copy {
+    fn gives_up_joining(&self, own: NodeId, timeout: Duration) -> impl Fn() -> bool + Copy {
         let began = Instant::now();
         move || {
-            began.elapsed() >= patience.max(SHORTEST_JOIN_TIMEOUT)
+            began.elapsed() >= timeout.max(SHORTEST_JOIN_TIMEOUT)
                 || self.members().have_removed(own)
                 || self.routing.ticked.borrow().as_ref().is_some_and(|it| it.is_final)
                 || self.fence().is_some_and(|it| it.is_permanent())

@@ -47,9 +47,9 @@ impl Silence {
 }
 
 /// Has `send` called twice a second, as a leader does. Whenever the first connection goes silent, something has to arrive
-/// afterwards. Returns the number of bytes that the first connection can carry, up to `most`.
-async fn sweep<S: FnMut()>(purpose: Purpose, most: usize, start: impl Fn(Dialler) -> S) -> usize {
-    for (bytes, swallows) in (0..most).flat_map(|it| [(it, true), (it, false)]) {
+/// afterwards. Returns the number of bytes that the first connection can carry, up to `max`.
+async fn sweep<S: FnMut()>(purpose: Purpose, max: usize, start: impl Fn(Dialler) -> S) -> usize {
+    for (bytes, swallows) in (0..max).flat_map(|it| [(it, true), (it, false)]) {
         let accepting = Transport::new(|_| async { Ok(tokio::io::empty()) });
         let mut one =
             One::listens_on(tempfile::tempdir().unwrap(), &Connector::Program(accepting.clone()));
@@ -72,7 +72,7 @@ async fn sweep<S: FnMut()>(purpose: Purpose, most: usize, start: impl Fn(Dialler
             let (has_arrived, is_silent) =
                 (one.inbox.try_recv().is_ok(), silence.has_begun.load(Relaxed));
             arrivals += u32::from(has_arrived && is_silent);
-            // The first ones may have been under way.
+            // The first ones may have been in flight.
             if arrivals == 3 {
                 break;
             } else if turn == 200 && !is_silent {
@@ -84,7 +84,7 @@ async fn sweep<S: FnMut()>(purpose: Purpose, most: usize, start: impl Fn(Dialler
             );
         }
     }
-    most
+    max
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::messages::wire::WireError;
-use crate::net::{Incoming, Opening, greet_unidentified};
+use crate::net::{Incoming, Opening, handshake_unidentified};
 
 /// Returns the way to a server that answers inquiries. Its cluster began with the disk `origin`.
 fn answering(id: NodeId, origin: u64) -> Transport {
@@ -48,45 +48,45 @@ fn closing_inquiries() -> Transport {
 }
 
 fn serving<F: Future<Output = Result<(), NetError>> + Send + 'static>(
-    greet: impl Fn(Incoming) -> F + Clone + Send + Sync + 'static,
+    accept: impl Fn(Incoming) -> F + Clone + Send + Sync + 'static,
 ) -> Transport {
     let accepting = Transport::new(|_| async { Ok(tokio::io::empty()) });
     let (port, _) =
         Connector::Program(accepting.clone()).listen("test", ([127, 0, 0, 1], 0).into()).unwrap();
-    tokio::spawn(port.serve(greet).unwrap());
+    tokio::spawn(port.serve(accept).unwrap());
     leading_to(accepting)
 }
 
 fn leading_to(accepting: Transport) -> Transport {
     Transport::new(move |_| {
-        let (near, far) = tokio::io::duplex(MAX_GREETING);
+        let (near, far) = tokio::io::duplex(MAX_HANDSHAKE_FRAME);
         accepting.accept(far, Peer::Trusted);
         std::future::ready(Ok(near))
     })
 }
 
-/// Greets n1 as n4, whose address leads to `transport`.
-async fn greet(transport: Transport, disk: u64, was_met: bool) -> Result<(), String> {
+/// Performs a handshake with n1 as n4, whose address leads to `transport`.
+async fn handshake(transport: Transport, disk: u64, was_met: bool) -> Result<(), String> {
     let one = One::listens_on(tempfile::tempdir().unwrap(), &Connector::Program(transport.clone()));
     assert!(!was_met || one.known_peers.store(&hello(FOUR, disk)).unwrap());
     let to_one = Connector::Program(leading_to(transport));
-    let greeted = greet_unidentified("host:1", &hello(FOUR, disk), &to_one).await;
-    assert_eq!(one.known_peers.disk(FOUR).is_some(), was_met || greeted.is_ok());
-    greeted.map(drop).map_err(|it| it.to_string())
+    let result = handshake_unidentified("host:1", &hello(FOUR, disk), &to_one).await;
+    assert_eq!(one.known_peers.disk(FOUR).is_some(), was_met || result.is_ok());
+    result.map(drop).map_err(|it| it.to_string())
 }
 
 #[tokio::test]
 async fn a_dialler_that_begins_with_its_hello_is_welcome_only_if_its_address_shows_the_same_cluster()
  {
     for (origin, disk, is_own) in [(1, 1, true), (0xbeef, 0xbeef, false), (1, 0xbeef, false)] {
-        assert_eq!(greet(answering(FOUR, origin), disk, false).await.is_ok(), is_own);
+        assert_eq!(handshake(answering(FOUR, origin), disk, false).await.is_ok(), is_own);
     }
 }
 
 #[tokio::test]
 async fn a_dialler_of_an_old_release_is_told_to_upgrade_even_if_it_was_met_before() {
     for transport in [of_old_release(FOUR), closing_inquiries()] {
-        let why = greet(transport, 1, true).await.unwrap_err();
+        let why = handshake(transport, 1, true).await.unwrap_err();
         assert!(why.contains("to 0.6.0 first"), "{why}");
     }
 }

@@ -11,8 +11,8 @@ use raft_core::{Index, NUMBER_LIMIT, Term};
 use serde::{Deserialize, Serialize};
 
 use super::restore::{Stored, begin_log};
-use crate::decisions::lifecycle::Seat;
-use crate::offline::discovery::seat_file;
+use crate::decisions::lifecycle::MemberIdentity;
+use crate::offline::discovery::identity_file;
 use crate::runtime::apply::fuse::Fuse;
 use crate::runtime::apply::session_snapshot::with_empty_sessions;
 use crate::runtime::error::NodeError;
@@ -107,8 +107,8 @@ fn open_latest(
     open().or_else(|_: NodeError| open())
 }
 
-/// Creates the data of the only founder of a new cluster, with its `seat` if it uses discovery. `first_index` gets the
-/// last index of the backup, and returns the first one behind the gap. Returns the former.
+/// Creates the data of the only initial member of a new cluster, with its `member_identity` if it uses discovery.
+/// `first_index` gets the last index of the backup, and returns the first one behind the gap. Returns the former.
 ///
 /// # Errors
 ///
@@ -117,12 +117,12 @@ fn open_latest(
 pub fn restore(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    seat: Option<&Seat>,
+    member_identity: Option<&MemberIdentity>,
     version: u32,
     backup: &mut dyn Read,
     first_index: fn(Index) -> Index,
 ) -> Result<Index, BackupError> {
-    create_cluster(directory, startup, seat, first_index, |staging| {
+    create_cluster(directory, startup, member_identity, first_index, |staging| {
         let name = unpack(startup, version, backup, staging)?;
         // The creation of the log syncs the directory.
         directory.create(RESTORED_FILE).map_err(NodeError::file(directory.path(RESTORED_FILE)))?;
@@ -138,7 +138,7 @@ pub fn restore(
 pub fn import(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    seat: Option<&Seat>,
+    member_identity: Option<&MemberIdentity>,
     view: Box<dyn SnapshotView>,
     first_index: fn(Index) -> Index,
 ) -> Result<Index, BackupError> {
@@ -151,7 +151,7 @@ pub fn import(
     }
     // The guard notices a write error that the view swallows.
     let view = with_empty_sessions(Fuse::default().guard(view))?;
-    create_cluster(directory, startup, seat, first_index, |staging| {
+    create_cluster(directory, startup, member_identity, first_index, |staging| {
         Ok(staging.store(&view, Term(1)).map_err(NodeError::from)?)
     })
 }
@@ -160,11 +160,11 @@ pub fn import(
 fn create_cluster(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    seat: Option<&Seat>,
+    member_identity: Option<&MemberIdentity>,
     first_index: fn(Index) -> Index,
     stage: impl FnOnce(&SnapshotStore) -> Result<SnapshotName, BackupError>,
 ) -> Result<Index, BackupError> {
-    let _lock = seat_file::lock(&**directory)?;
+    let _lock = identity_file::lock(&**directory)?;
     refuse_log(&**directory)?;
     let io = |error| NodeError::File { path: directory.path(UNFINISHED_FILE), error };
     let is_retry = directory.contains(UNFINISHED_FILE).map_err(io)?;
@@ -177,7 +177,7 @@ fn create_cluster(
     let restored = stage(&staging).and_then(|name| {
         let (staged, last) =
             (Stored { snapshots: staging.clone(), name }, name.last_included.index);
-        create(directory, startup, seat, staged, first_index(last))?;
+        create(directory, startup, member_identity, staged, first_index(last))?;
         Ok(last)
     });
     // Nothing else would remove a copy that a power loss brings back.
@@ -247,14 +247,16 @@ fn copy(
 fn create(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    seat: Option<&Seat>,
+    member_identity: Option<&MemberIdentity>,
     staged: Stored,
     first: Index,
 ) -> Result<(), NodeError> {
     let io = |error| NodeError::File { path: directory.path(""), error };
     // A server may have been started just before the restore.
     refuse_log(&**directory)?;
-    seat.map_or(Ok(()), |seat| seat_file::mark_taken(&**directory, seat))?;
+    member_identity.map_or(Ok(()), |member_identity| {
+        identity_file::mark_taken(&**directory, member_identity)
+    })?;
     let (snapshots, term) =
         (SnapshotStore::inside(directory, u64::MAX).map_err(io)?, staged.name.last_included.term);
     let name = snapshots.store(&Renumbered(Box::new(staged), first), term)?;

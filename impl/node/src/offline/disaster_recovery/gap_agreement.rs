@@ -1,9 +1,9 @@
-//! The agreement of the founders of a restored cluster on the index at which its log begins.
+//! The agreement of the initial members of a restored cluster on the index at which its log begins.
 //!
 //! All that they have in common is the backup and their configuration, and another cluster may have begun with the
 //! same. So they need a random number, and the same one. They get it from Raft: before their first start they form a
-//! cluster of another name, each of them proposes a number, and the first one in its log counts. A founder that comes
-//! when that cluster has ended finds the index in the greetings of the others.
+//! cluster of another name, each of them proposes a number, and the first one in its log counts. An initial member that
+//! comes when that cluster has ended finds the index in the handshakes of the others.
 
 use std::io::{self, Read, Write};
 use std::sync::{Arc, OnceLock};
@@ -15,7 +15,7 @@ use crate::interface::handle::NodeHandle;
 use crate::interface::options::Options;
 use crate::messages::digest::Digest;
 use crate::messages::wire::{Hello, Purpose};
-use crate::net::{Connector, Naming, greet_unidentified};
+use crate::net::{Connector, Naming, handshake_unidentified};
 use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{self, RunningNode};
 use crate::runtime::startup;
@@ -34,8 +34,8 @@ const AGREED: &str = "agreed";
 
 impl RunningNode {
     /// Completes [`create_data_from`](RunningNode::create_data_from): waits until a majority of the
-    /// founders has made this call, and moves the log to a random place on which they agree. Returns at once for any
-    /// other data. Must be called before the start, and not on an asynchronous runtime.
+    /// initial members has made this call, and moves the log to a random place on which they agree. Returns at once for
+    /// any other data. Must be called before the start, and not on an asynchronous runtime.
     ///
     /// # Errors
     ///
@@ -127,7 +127,7 @@ fn replace_log(
     end_agreement(&**directory).map_err(io)
 }
 
-/// Removes [`GAP_AGREEMENT`] in one step. With a part of it, the founders would agree once more.
+/// Removes [`GAP_AGREEMENT`] in one step. With a part of it, the initial members would agree once more.
 pub(super) fn end_agreement(directory: &dyn Directory) -> io::Result<()> {
     let ended = format!("{GAP_AGREEMENT}-ended");
     directory.rename(GAP_AGREEMENT, &ended)?;
@@ -195,15 +195,15 @@ impl Founder<'_> {
         }
     }
 
-    /// Waits for a founder that runs with this backup at another index, and accepts this server. One of an earlier
-    /// restore does not: it has met this id with another disk.
+    /// Waits for an initial member that runs with this backup at another index, and accepts this server. One of an
+    /// earlier restore does not: it has met this id with another disk.
     async fn learnt(&self, node: &NodeHandle) -> Index {
         let Options { founders, address, security, timing, .. } = self.options;
         let mut compared = None;
         loop {
             tokio::time::sleep(timing.heartbeat).await;
-            let greeted = std::mem::take(&mut node.monitor.lock().refused_backups);
-            for (from, name) in greeted {
+            let refused = std::mem::take(&mut node.monitor.lock().refused_backups);
+            for (from, name) in refused {
                 let is_ours = match compared {
                     Some((former, is_ours)) if former == name => is_ours,
                     _ => self.is_renumbered(name),
@@ -220,7 +220,7 @@ impl Founder<'_> {
                 let identity = Identity { backup: Some(name), ..self.identity.clone() };
                 let hello = Hello::new(&identity, address, from, Purpose::Snapshot);
                 let connector = Connector::Tcp(security.clone(), Naming::Id);
-                match greet_unidentified(theirs, &hello, &connector).await {
+                match handshake_unidentified(theirs, &hello, &connector).await {
                     Ok(_) => return name.last_included.index,
                     Err(why) => {
                         tracing::warn!(

@@ -2,9 +2,9 @@
 //! cluster, and the offline operations.
 
 mod error;
+pub mod identity_file;
 pub mod operations;
 mod search;
-pub mod seat_file;
 
 pub use error::LifecycleError;
-pub use search::find_seat;
+pub use search::find_identity;

@@ -9,10 +9,12 @@ use raft_core::{Log, Membership, NodeId};
 use tokio::runtime::Runtime;
 
 use super::error::LifecycleError;
+use super::identity_file;
 use super::search::{PAUSE, runtime};
-use super::seat_file;
 use crate::decisions::lifecycle::offline::{self, Refusal};
-use crate::decisions::lifecycle::{Answers, Member, Mode, NodeView, Obstacle, Record, Seat};
+use crate::decisions::lifecycle::{
+    Answers, Member, MemberIdentity, Mode, NodeView, Obstacle, Record,
+};
 use crate::interface::options::Options;
 use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer};
@@ -41,8 +43,9 @@ pub fn create_data(options: &Options) -> Result<(), NodeError> {
     let directory = directory(options)?;
     startup::refuse_existing(&*directory)?;
     // The record goes first, because a log without it counts as requested.
-    let seat = Seat::with_fixed_id(options.id, &options.address, &options.founders);
-    record_file::write(&SmallFiles::new(directory), &Record::of_empty_directory(&seat))?;
+    let member_identity =
+        MemberIdentity::with_fixed_id(options.id, &options.address, &options.founders);
+    record_file::write(&SmallFiles::new(directory), &Record::of_empty_directory(&member_identity))?;
     RunningNode::create_data(options)
 }
 
@@ -206,12 +209,16 @@ pub fn find_damage(options: &Options) -> Result<Option<Damaged>, NodeError> {
     let identity = startup::stored_identity(&*directory).ok().flatten();
     let mut founders = identity.as_ref().map(|it| it.founders.clone());
     let mut read = || {
-        let seat = match seat_file::taken(&*directory) {
+        let member_identity = match identity_file::taken(&*directory) {
             Err(NodeError::NoData { .. }) => return Ok(()),
-            seat => seat?,
+            member_identity => member_identity?,
         };
-        founders = Some(seat.founders.keys().copied().collect());
-        let options = Options { id: seat.id, founders: seat.founders, ..options.clone() };
+        founders = Some(member_identity.founders.keys().copied().collect());
+        let options = Options {
+            id: member_identity.id,
+            founders: member_identity.founders,
+            ..options.clone()
+        };
         let (_lock, state) = checked_startup(&directory, &options)?.open_log(&directory)?;
         read_small_files(&SmallFiles::new(directory.clone()))?;
         let snapshots =

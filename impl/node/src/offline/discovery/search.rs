@@ -8,8 +8,8 @@ use tokio::runtime::Runtime;
 use tracing::{info, warn};
 
 use super::error::LifecycleError;
-use super::seat_file::{self, Stored};
-use crate::decisions::lifecycle::{Newcomer, Obstacle, Seat};
+use super::identity_file::{self, Stored};
+use crate::decisions::lifecycle::{MemberIdentity, Newcomer, Obstacle};
 use crate::interface::options::Options;
 use crate::messages::inquiry::{Inquiry, Sender};
 use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening, WARNING};
@@ -23,19 +23,22 @@ pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// The time after which a server that has stopped calling no longer prevents a bootstrap. A member calls twice a second.
 const CALLER_LIFETIME: Duration = Duration::from_secs(30);
 
-/// Returns the stored seat of a server. With an empty disk, it blocks until it has found one, or `gives_up`. The id and
-/// the founders in `options` do not count. Must not be called on an asynchronous runtime.
+/// Returns the stored identity of a server. With an empty disk, it blocks until it has found one, or `gives_up`. The id
+/// and the initial members in `options` do not count. Must not be called on an asynchronous runtime.
 ///
 /// # Errors
 ///
 /// After any error it can be called again.
-pub fn find_seat(options: &Options, gives_up: &dyn Fn() -> bool) -> Result<Seat, LifecycleError> {
+pub fn find_identity(
+    options: &Options,
+    gives_up: &dyn Fn() -> bool,
+) -> Result<MemberIdentity, LifecycleError> {
     check(options)?;
     check_listener(options)?;
     let directory = directory(options)?;
-    let _lock = seat_file::lock(&*directory)?;
-    let id = match seat_file::open(&directory, &options.cluster, rand::random())? {
-        Stored::Seat(seat) => return Ok(seat),
+    let _lock = identity_file::lock(&*directory)?;
+    let id = match identity_file::open(&directory, &options.cluster, rand::random())? {
+        Stored::Member(identity) => return Ok(identity),
         Stored::Id(id) => id,
     };
     let search = Arc::new(Search {
@@ -48,14 +51,14 @@ pub fn find_seat(options: &Options, gives_up: &dyn Fn() -> bool) -> Result<Seat,
         .connector
         .listen(&options.cluster, options.listen)
         .map_err(NodeError::listen(options.listen))?;
-    let seat = runtime()?.block_on(async {
+    let identity = runtime()?.block_on(async {
         let answering = search.clone();
         let listening = port.serve(move |incoming| answering.clone().answer(incoming));
         tokio::spawn(listening.map_err(|error| NodeError::Listen { address, error })?);
         search.run(gives_up).await.map_err(LifecycleError::GaveUp)
     })?;
-    info!(%id, is_founder = seat.founders.contains_key(&id), "discovered the cluster");
-    Ok(seat_file::take(&directory, &options.cluster, seat, rand::random())?)
+    info!(%id, is_founder = identity.founders.contains_key(&id), "discovered the cluster");
+    Ok(identity_file::take(&directory, &options.cluster, identity, rand::random())?)
 }
 
 pub(super) fn runtime() -> Result<Runtime, NodeError> {
@@ -72,13 +75,13 @@ struct Search {
 }
 
 impl Search {
-    async fn run(&self, gives_up: &dyn Fn() -> bool) -> Result<Seat, Obstacle> {
+    async fn run(&self, gives_up: &dyn Fn() -> bool) -> Result<MemberIdentity, Obstacle> {
         let began = Instant::now();
         let mut next_warning = began + WARNING;
         loop {
             let has_listened = began.elapsed() >= LISTENING;
             match self.round(has_listened).await {
-                Ok(seat) => return Ok(seat),
+                Ok(identity) => return Ok(identity),
                 // A short timeout does not cut the listening short.
                 Err(Obstacle::Unconfirmed) if !has_listened => {}
                 Err(obstacle) if gives_up() => return Err(obstacle),
@@ -92,7 +95,7 @@ impl Search {
         }
     }
 
-    async fn round(&self, has_listened: bool) -> Result<Seat, Obstacle> {
+    async fn round(&self, has_listened: bool) -> Result<MemberIdentity, Obstacle> {
         self.calls.locked().retain(|_, time| time.elapsed() < CALLER_LIFETIME);
         self.newcomer.locked().retain_callers(|it| self.calls.locked().contains_key(it));
         self.newcomer.locked().begin_round();

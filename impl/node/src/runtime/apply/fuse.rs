@@ -25,9 +25,9 @@ pub(crate) struct Blown;
 pub(crate) struct Fuse(Arc<AtomicBool>);
 
 /// Blows the fuse if a panic drops it.
-struct UnderWay<'f>(Option<&'f Fuse>);
+struct InProgress<'f>(Option<&'f Fuse>);
 
-impl Drop for UnderWay<'_> {
+impl Drop for InProgress<'_> {
     fn drop(&mut self) {
         if let Some(fuse) = self.0 {
             fuse.blow();
@@ -47,9 +47,9 @@ impl Fuse {
     /// Makes a call, unless the fuse has blown. A panic of the call blows it.
     pub(crate) fn pass<T>(&self, call: impl FnOnce() -> T) -> Result<T, Blown> {
         self.check()?;
-        let mut under_way = UnderWay(Some(self));
+        let mut in_progress = InProgress(Some(self));
         let result = call();
-        under_way.0 = None;
+        in_progress.0 = None;
         Ok(result)
     }
 

@@ -88,14 +88,16 @@ impl EventLoop {
         }
     }
 
-    /// Greets a member at another address, in the background. The connection is for a snapshot, because one for
-    /// messages would take the place of the one that is in use.
+    /// Tries a handshake with a member at another address, in the background. The connection is for a snapshot, because
+    /// one for messages would take the place of the one that is in use.
     fn check_address(&self, change: MemberChangeId, server: NodeId, address: &str) {
         let dialler = self.peers.dial.dialler(server, address, Purpose::Snapshot);
         let events = self.workers.events.clone();
         self.workers.supervisor.task("raft-address-check", async move {
             // The send fails only if the node has stopped.
-            let _ = events.send(WorkerEvent::AddressChecked(change, dialler.greets().await)).await;
+            let _ = events
+                .send(WorkerEvent::AddressChecked(change, dialler.try_handshake().await))
+                .await;
         });
     }
 

@@ -94,8 +94,8 @@ impl Server {
         node
     }
 
-    /// Asserts what holds after every end, and that a new start has between `least` and `most` commands.
-    fn assert_ended_well(&self, least: u8, most: u8) {
+    /// Asserts what holds after every end, and that a new start has between `min` and `max` commands.
+    fn assert_ended_well(&self, min: u8, max: u8) {
         assert!(!self.witness.is_held(), "the node still has the state machine or a view");
         assert!(!self.memory.is_locked(), "the node still has its files");
         let mut notes = self.witness.notes();
@@ -105,10 +105,7 @@ impl Server {
         drop(self.start());
         let notes = self.witness.notes();
         let Counts { begun, ended, .. } = notes.memory;
-        assert!(
-            begun == ended && (least..=most).contains(&ended),
-            "{notes:?} after {least} answers"
-        );
+        assert!(begun == ended && (min..=max).contains(&ended), "{notes:?} after {min} answers");
         assert_eq!(notes.complaints, [""; 0]);
     }
 }

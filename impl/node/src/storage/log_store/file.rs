@@ -107,12 +107,12 @@ impl File {
         Ok(File { backend, salt: 0, end: 0, length, growth })
     }
 
-    /// Cuts the file, if it is longer than `most` bytes. A start reads all of it.
-    pub(super) fn shrink(&mut self, most: u64) -> io::Result<()> {
-        let most = most.next_multiple_of(SECTOR as u64);
-        if self.length > most {
-            self.backend.set_len(most)?;
-            self.length = most;
+    /// Cuts the file, if it is longer than `max` bytes. A start reads all of it.
+    pub(super) fn shrink(&mut self, max: u64) -> io::Result<()> {
+        let max = max.next_multiple_of(SECTOR as u64);
+        if self.length > max {
+            self.backend.set_len(max)?;
+            self.length = max;
         }
         Ok(())
     }

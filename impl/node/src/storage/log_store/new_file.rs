@@ -44,7 +44,7 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
 }
 
 /// Returns writes that build `state` from an empty state.
-pub(super) fn parts(state: &PersistentState, most: usize) -> VecDeque<Write> {
+pub(super) fn parts(state: &PersistentState, max: usize) -> VecDeque<Write> {
     let PersistentState { current_term, voted_for, log } = state;
     let (current_term, voted_for) = (*current_term, *voted_for);
     let vote = Some(VoteRecord { current_term, voted_for });
@@ -56,7 +56,7 @@ pub(super) fn parts(state: &PersistentState, most: usize) -> VecDeque<Write> {
         let mut bytes = 0;
         let fits = |entry: &&Entry| {
             bytes += entry_bytes(entry);
-            bytes <= most
+            bytes <= max
         };
         let count = rest.iter().take_while(fits).count().max(1);
         let (part, later) = rest.split_at(count);

@@ -179,13 +179,13 @@ mod tests {
     #[test]
     fn a_record_is_read_as_it_was_written_and_not_with_any_bit_changed() {
         let body = Body::Writes(vec![Write::default(), Write::default()]);
-        let sound = encode(7, 1 << 60, &body);
-        let found = read(&sound).expect("it is whole");
+        let intact = encode(7, 1 << 60, &body);
+        let found = read(&intact).expect("it is whole");
         assert_eq!((found.number, found.salt, found.size), (7, 1 << 60, SECTOR));
         assert_eq!(found.body(), Some(body));
-        let used = sound.iter().rposition(|byte| *byte != 0).expect("it is not empty") + 1;
+        let used = intact.iter().rposition(|byte| *byte != 0).expect("it is not empty") + 1;
         for bit in 0..used * 8 {
-            let mut damaged = sound.clone();
+            let mut damaged = intact.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert!(read(&damaged).is_none(), "bit {bit}");
         }

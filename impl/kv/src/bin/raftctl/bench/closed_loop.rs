@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::client_threads::{Operation, Target, Worker, spread};
 use super::report::Measurement;
 use super::tally::{Tally, per_second};
-use super::{INTERVAL, PATIENCE, PAUSE, cpu, progress_bar};
+use super::{INTERVAL, PAUSE, REQUEST_TIMEOUT, cpu, progress_bar};
 use crate::args::BenchArgs;
 use crate::failure::Failure;
 
@@ -82,7 +82,7 @@ async fn client<W: Worker>(mut worker: W, shared: Arc<Shared>, mut rng: SmallRng
         let key = rng.random_range(0..shared.keys);
         let reads = shared.reads > 0 && rng.random_range(0..100) < shared.reads;
         let operation = if reads { Operation::Get(key) } else { Operation::Put(key) };
-        let result = timeout(PATIENCE, worker.ask(operation)).await;
+        let result = timeout(REQUEST_TIMEOUT, worker.ask(operation)).await;
         let ended = Instant::now();
         let counts = begun >= window.begin;
         match result.unwrap_or_else(|_| Err("request timed out after 5 s".to_owned())) {

@@ -6,7 +6,7 @@ use etcd_client::{Client, ConnectOptions, Error, KvClient};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
-use super::PATIENCE;
+use super::REQUEST_TIMEOUT;
 use super::client_threads::{Done, Operation, Target, Worker, key_name};
 use crate::args::BenchArgs;
 use crate::failure::Failure;
@@ -98,7 +98,8 @@ impl Worker for EtcdWorker {
 }
 
 async fn connect(server: &str) -> Result<Client, Error> {
-    let options = ConnectOptions::new().with_connect_timeout(PATIENCE).with_timeout(PATIENCE);
+    let options =
+        ConnectOptions::new().with_connect_timeout(REQUEST_TIMEOUT).with_timeout(REQUEST_TIMEOUT);
     Client::connect([server], Some(options)).await
 }
 

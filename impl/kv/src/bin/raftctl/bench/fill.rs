@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use super::client_threads::{Operation, Target, Worker, spread};
 use super::tally::per_second;
-use super::{INTERVAL, PATIENCE, PAUSE, progress_bar};
+use super::{INTERVAL, PAUSE, REQUEST_TIMEOUT, progress_bar};
 use crate::args::BenchArgs;
 use crate::failure::Failure;
 use crate::output;
@@ -87,6 +87,6 @@ async fn client<W: Worker>(mut worker: W, shared: Arc<Shared>, wanted: u64) -> R
 }
 
 async fn write<W: Worker>(worker: &mut W, key: u64) -> Result<(), String> {
-    let answered = timeout(PATIENCE, worker.ask(Operation::Put(key))).await;
+    let answered = timeout(REQUEST_TIMEOUT, worker.ask(Operation::Put(key))).await;
     answered.unwrap_or_else(|_| Err("request timed out".to_owned())).map(drop)
 }

@@ -24,7 +24,7 @@ use client_threads::Target;
 use report::BenchReport;
 
 /// A request without an answer after this time is an error.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The pause of a client after an error, so that an unavailable cluster does not get thousands of
 /// requests per second.

@@ -241,11 +241,11 @@ fn buckets(histogram: &Histogram<u32>) -> Vec<Bucket> {
 /// Returns a bar for each bucket.
 fn bars(buckets: &[Bucket]) -> String {
     let all: u64 = buckets.iter().map(|bucket| bucket.2).sum();
-    let most = buckets.iter().map(|bucket| bucket.2).max().unwrap_or(0).max(1);
+    let largest = buckets.iter().map(|bucket| bucket.2).max().unwrap_or(0).max(1);
     let mut out = String::new();
     for (from, to, count) in buckets {
         // The bar of a bucket that is not empty has at least one character.
-        let length = (count * 50).div_ceil(most);
+        let length = (count * 50).div_ceil(largest);
         let bar = "#".repeat(usize::try_from(length).unwrap_or(50));
         let percent = 100.0 * share(*count, all);
         let (from, to) = (output::micros(*from), output::micros(*to));

@@ -105,7 +105,7 @@ impl Member {
         let expects_this = own.founders == other.founders
             || [&report.founders, &report.members]
                 .iter()
-                .any(|it| it.get(&self.seat.id) == Some(&own.address));
+                .any(|it| it.get(&self.identity.id) == Some(&own.address));
         own.id != other.id
             && expects_this
             && (report.has_removed_asker || other.knows_other_disk_of(own))
@@ -130,16 +130,16 @@ impl Member {
         let members = if other.last > own.last { &report.members } else { &self.members(node) };
         own.is_twin_of(other)
             && other.status != Status::Moving
-            && members.get(&self.seat.id) == Some(&other.address)
+            && members.get(&self.identity.id) == Some(&other.address)
     }
 
     /// Returns the address of a copy that has taken this server's place while it was away. A later log then has this
     /// server's id at an address that this directory never had.
     fn successor<'r>(&self, node: &NodeView, report: &'r Report) -> Option<&'r String> {
-        let (own, at) = (self.profile(node), report.members.get(&self.seat.id)?);
+        let (own, at) = (self.profile(node), report.members.get(&self.identity.id)?);
         let is_known = [&self.settings.address, &self.record.address].contains(&at)
             || self.record.past_addresses.contains(at)
-            || self.members(node).get(&self.seat.id) == Some(at);
+            || self.members(node).get(&self.identity.id) == Some(at);
         let is_later = own.shares_cluster(&report.profile) && report.profile.last > own.last;
         let is_witness = report.profile.id != own.id && !self.settings.assigns_address();
         (is_witness && is_later && !is_known).then_some(at)

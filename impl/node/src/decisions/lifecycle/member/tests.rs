@@ -28,8 +28,8 @@ impl Server {
             ..NodeView::default()
         };
         let settings = Settings::with_fixed_ids(address, &founders, [].into());
-        let seat = Seat::with_fixed_id(id, address, &founders);
-        Server { member: Member::new(settings.into(), seat.into(), None, &node), node }
+        let identity = MemberIdentity::with_fixed_id(id, address, &founders);
+        Server { member: Member::new(settings.into(), identity.into(), None, &node), node }
     }
 
     /// Returns the third server of a cluster that has data, and has met the other two.
@@ -44,7 +44,7 @@ impl Server {
     fn round(&mut self, running: &[(&str, &Server)]) -> Option<Fence> {
         self.member.begin_round(&self.node, |_| false);
         for (address, other) in running {
-            let answer = other.member.answer(&other.node, Some(self.member.seat.id));
+            let answer = other.member.answer(&other.node, Some(self.member.identity.id));
             self.member.receive(&self.node, address, answer);
         }
         self.member.end_round(&self.node);
@@ -128,8 +128,9 @@ fn an_alias_outlasts_a_restart_and_ends_when_the_configuration_has_that_address(
 fn a_new_member_on_the_host_of_an_initial_one_behind_nat_heeds_the_cluster_that_has_added_it() {
     let founders: Addresses = (1..).map(NodeId).zip(EAST.map(String::from)).collect();
     let settings = Settings::with_fixed_ids("east-3", &founders, [].into());
-    let (seat, node) = (Seat::with_fixed_id(NodeId(5), "east-3", &founders), NodeView::default());
-    let new = Member::new(settings.into(), seat.into(), None, &node);
+    let (identity, node) =
+        (MemberIdentity::with_fixed_id(NodeId(5), "east-3", &founders), NodeView::default());
+    let new = Member::new(settings.into(), identity.into(), None, &node);
     let leader = Server::new(1, WEST, 100, Index(9));
     for (added, is_heeded) in [(5, true), (4, false)] {
         let mut answer = leader.member.answer(&leader.node, None);

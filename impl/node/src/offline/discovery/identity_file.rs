@@ -6,11 +6,11 @@ use std::sync::Arc;
 use raft_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::decisions::lifecycle::{Seat, drawn_id, is_drawn};
+use crate::decisions::lifecycle::{MemberIdentity, drawn_id, is_drawn};
 use crate::runtime::error::NodeError;
 use crate::runtime::startup;
 use crate::storage::directory::{Directory, File};
-use crate::storage::{SEAT_FILE as FILE, checksummed};
+use crate::storage::{IDENTITY_FILE as FILE, checksummed};
 use crate::types::Identity;
 
 /// The file that a process locks until the log exists, which has a lock of its own.
@@ -21,9 +21,9 @@ const LOCK_FILE: &str = "seat-lock";
 enum Stage {
     Drawn(NodeId),
     /// The log may not exist yet, and the node has never run.
-    Chosen(Seat),
+    Chosen(MemberIdentity),
     /// The log has existed. If it is gone, the id must not be used again.
-    Taken(Seat),
+    Taken(MemberIdentity),
 }
 
 /// What a start finds on the disk.
@@ -31,13 +31,13 @@ enum Stage {
 pub enum Stored {
     /// The id of a server that has no log yet.
     Id(NodeId),
-    /// The seat of a server that has one.
-    Seat(Seat),
+    /// The identity of a server that has found its cluster.
+    Member(MemberIdentity),
 }
 
-/// Returns a seat with a new id, for the only founder of a restored cluster.
-pub fn sole_founder(address: &str) -> Seat {
-    Seat::of_sole_founder(drawn_id(rand::random()), address)
+/// Returns an identity with a new id, for the only initial member of a restored cluster.
+pub fn sole_founder(address: &str) -> MemberIdentity {
+    MemberIdentity::of_sole_founder(drawn_id(rand::random()), address)
 }
 
 /// Reads the file, and completes a step that was interrupted. An empty disk gets the id of `random`.
@@ -51,16 +51,18 @@ pub fn open(
     random: u64,
 ) -> Result<Stored, NodeError> {
     match read(&**directory)? {
-        Some(Stage::Taken(seat)) => Ok(Stored::Seat(seat)),
-        Some(Stage::Chosen(seat)) => take(directory, cluster, seat, random).map(Stored::Seat),
-        _ if startup::has_data(&**directory)? => Err(without_seat(&**directory)),
+        Some(Stage::Taken(member_identity)) => Ok(Stored::Member(member_identity)),
+        Some(Stage::Chosen(member_identity)) => {
+            take(directory, cluster, member_identity, random).map(Stored::Member)
+        }
+        _ if startup::has_data(&**directory)? => Err(missing_identity(&**directory)),
         Some(Stage::Drawn(id)) => Ok(Stored::Id(id)),
         None => write(&**directory, &Stage::Drawn(drawn_id(random)))
             .map(|()| Stored::Id(drawn_id(random))),
     }
 }
 
-/// Stores a seat, and creates the log for it. `random` is a fresh random number.
+/// Stores an identity, and creates the log for it. `random` is a fresh random number.
 ///
 /// # Errors
 ///
@@ -68,29 +70,34 @@ pub fn open(
 pub fn take(
     directory: &Arc<dyn Directory>,
     cluster: &str,
-    seat: Seat,
+    member_identity: MemberIdentity,
     random: u64,
-) -> Result<Seat, NodeError> {
-    write(&**directory, &Stage::Chosen(seat.clone()))?;
-    let (cluster, founders) = (cluster.to_owned(), seat.founders.keys().copied().collect());
-    let identity = Identity { cluster, node: seat.id, founders, backup: None, disk: random };
+) -> Result<MemberIdentity, NodeError> {
+    write(&**directory, &Stage::Chosen(member_identity.clone()))?;
+    let (cluster, founders) =
+        (cluster.to_owned(), member_identity.founders.keys().copied().collect());
+    let identity =
+        Identity { cluster, node: member_identity.id, founders, backup: None, disk: random };
     startup::create_log(directory, &identity, random)?;
-    mark_taken(&**directory, &seat).map(|()| seat)
+    mark_taken(&**directory, &member_identity).map(|()| member_identity)
 }
 
-pub(crate) fn mark_taken(directory: &dyn Directory, seat: &Seat) -> Result<(), NodeError> {
-    write(directory, &Stage::Taken(seat.clone()))
+pub(crate) fn mark_taken(
+    directory: &dyn Directory,
+    member_identity: &MemberIdentity,
+) -> Result<(), NodeError> {
+    write(directory, &Stage::Taken(member_identity.clone()))
 }
 
-/// Returns the seat of a server that has run.
+/// Returns the identity of a server that has run.
 ///
 /// # Errors
 ///
 /// It has none, or the file cannot be read.
-pub fn taken(directory: &dyn Directory) -> Result<Seat, NodeError> {
+pub fn taken(directory: &dyn Directory) -> Result<MemberIdentity, NodeError> {
     match read(directory)? {
-        Some(Stage::Taken(seat)) => Ok(seat),
-        None if startup::has_data(directory)? => Err(without_seat(directory)),
+        Some(Stage::Taken(member_identity)) => Ok(member_identity),
+        None if startup::has_data(directory)? => Err(missing_identity(directory)),
         _ => Err(NodeError::NoData { path: directory.path("") }),
     }
 }
@@ -106,7 +113,7 @@ pub(crate) fn lock(directory: &dyn Directory) -> Result<File, NodeError> {
     locked.map_err(NodeError::file(directory.path("")))
 }
 
-fn without_seat(directory: &dyn Directory) -> NodeError {
+fn missing_identity(directory: &dyn Directory) -> NodeError {
     if directory.contains(crate::storage::UNFINISHED_FILE).unwrap_or(false) {
         return NodeError::UnfinishedData { path: directory.path("") };
     }

@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use super::pace::{Evictions, Pace};
 
 #[derive(Debug)]
-pub(crate) struct Room(Mutex<Table>);
+pub(crate) struct Capacity(Mutex<Table>);
 
 #[derive(Debug, Default)]
 struct Table {
@@ -27,20 +27,20 @@ struct Holder {
     transfer: Option<(Pace, Arc<Notify>)>,
 }
 
-/// A part of the room, until it is dropped or has to give way.
+/// A part of the capacity, until it is dropped or has to give way.
 #[derive(Debug)]
 pub(crate) struct Share {
-    room: Arc<Room>,
+    capacity: Arc<Capacity>,
     id: u64,
 }
 
-/// There is no room, and nobody else has to give way.
+/// There is no capacity, and nobody else has to give way.
 #[derive(Debug)]
-pub(crate) struct NoRoom;
+pub(crate) struct NoCapacity;
 
-impl Room {
-    pub(crate) fn new(limit: usize) -> Arc<Room> {
-        Arc::new(Room(Mutex::new(Table { limit, ..Table::default() })))
+impl Capacity {
+    pub(crate) fn new(limit: usize) -> Arc<Capacity> {
+        Arc::new(Capacity(Mutex::new(Table { limit, ..Table::default() })))
     }
 
     pub(crate) fn limit_to(&self, bytes: usize) {
@@ -48,13 +48,13 @@ impl Room {
     }
 
     /// Returns an empty share. With `evicted`, it is that of a transfer, which has to end when that is notified.
-    pub(crate) fn share(self: &Arc<Room>, evicted: Option<Arc<Notify>>) -> Share {
+    pub(crate) fn share(self: &Arc<Capacity>, evicted: Option<Arc<Notify>>) -> Share {
         let holder = Holder { bytes: 0, transfer: evicted.map(|it| (Pace::new(), it)) };
         let mut table = self.0.locked();
         table.next += 1;
         let id = table.next;
         table.holders.insert(id, holder);
-        Share { room: self.clone(), id }
+        Share { capacity: self.clone(), id }
     }
 }
 
@@ -72,20 +72,20 @@ impl Table {
 }
 
 impl Share {
-    /// Takes more room, from slower transfers if necessary.
-    pub(crate) fn grow(&self, bytes: usize) -> Result<(), NoRoom> {
-        let mut table = self.room.0.locked();
+    /// Takes more capacity, from slower transfers if necessary.
+    pub(crate) fn grow(&self, bytes: usize) -> Result<(), NoCapacity> {
+        let mut table = self.capacity.0.locked();
         while table.used + bytes > table.limit && table.holders.contains_key(&self.id) {
-            table.evict().ok_or(NoRoom)?;
+            table.evict().ok_or(NoCapacity)?;
         }
-        table.holders.get_mut(&self.id).ok_or(NoRoom)?.bytes += bytes;
+        table.holders.get_mut(&self.id).ok_or(NoCapacity)?.bytes += bytes;
         table.used += bytes;
         Ok(())
     }
 
     /// Counts bytes that the client has just sent or read.
     pub(crate) fn note(&self, bytes: usize) {
-        let mut table = self.room.0.locked();
+        let mut table = self.capacity.0.locked();
         if let Some(Holder { transfer: Some((pace, _)), .. }) = table.holders.get_mut(&self.id) {
             pace.note(bytes);
         }
@@ -94,6 +94,6 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.room.0.locked().remove(self.id);
+        self.capacity.0.locked().remove(self.id);
     }
 }
