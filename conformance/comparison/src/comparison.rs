@@ -34,7 +34,7 @@ impl AddAssign for Counts {
     }
 }
 
-/// The result of a part of the comparison.
+/// The result of a part of the differential test.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Outcome {
@@ -176,7 +176,7 @@ fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
 }
 
 /// Returns the first small cases among the far ones of the sample, each followed by the answer of this program's
-/// raft-core. A core that answers one of them differently fails the comparison, if this one passes it.
+/// raft-core. A core that answers one of them differently fails the differential test, if this one passes it.
 pub fn record(count: usize) -> Vec<u8> {
     const LARGEST: usize = 1000;
     let (mut recording, mut left) = (Vec::new(), count);

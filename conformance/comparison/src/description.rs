@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::comparison::Difference;
 
-/// The most writes under way that get a line each.
+/// The most writes in flight that get a line each.
 const MAX_WRITES: u64 = 5000;
 
 /// A field in which two answers differ.

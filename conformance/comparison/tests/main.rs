@@ -1,4 +1,4 @@
-//! The tests of the comparison that need no Lean, as one program.
+//! The tests of differential testing that need no Lean, as one program.
 
 mod differences;
 mod far_states;

@@ -32,7 +32,7 @@ impl StateMachine for Counting {
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
         self.applied = first.plus(entries.len()).prev();
-        // The first entry is the blank entry of the new leader.
+        // The first entry is the no-op entry of the new leader.
         assert!(
             self.applied == Index(1) || self.panics != PanicsIn::Apply,
             "the state is inconsistent"

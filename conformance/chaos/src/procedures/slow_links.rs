@@ -50,7 +50,8 @@ pub(super) fn cross(cluster: &mut Cluster) -> Checked<bool> {
     Ok(has_caught_up && has_committed)
 }
 
-/// Clients on very slow links take all the room for request bodies at the leader. Another client has to get through.
+/// Clients on very slow links take all the capacity for request bodies at the leader. Another client has to get
+/// through.
 pub(super) fn trickle(cluster: &mut Cluster) -> Checked<bool> {
     let leader = cluster.leader()?.0;
     let written = cluster.servers[leader].ask(&Request::WriteBesideTrickles);

@@ -1,4 +1,4 @@
-//! Uploads that fill the room for request bodies, and then trickle.
+//! Uploads that fill the capacity for request bodies, and then trickle.
 
 use std::io;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt as _;
 
 use crate::protocol::{CLIENT_TIMEOUT, Error, Reply, Response};
 
-/// So many uploads fill the default room, if each lacks only a few bytes. None ever ends.
+/// So many uploads fill the default capacity, if each lacks only a few bytes. None ever ends.
 const UPLOADS: usize = 64;
 const LACKING: usize = 100;
 
@@ -17,7 +17,8 @@ const LACKING: usize = 100;
 const ATTEMPTS: usize = 30;
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Writes a value that does not fit beside the uploads. The answer is wrong if each attempt is refused for lack of room.
+/// Writes a value that does not fit beside the uploads. The answer is wrong if each attempt is refused for lack of
+/// capacity.
 pub(super) async fn write_beside(
     client: &mut Client,
     server: &Address,

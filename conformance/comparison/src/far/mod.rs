@@ -74,7 +74,7 @@ fn walk_from(
         {
             return false;
         }
-        // A step may use up what the state was made for: its role, its log, its reads, its writes under way.
+        // A step may use up what the state was made for: its role, its log, its reads, its writes in flight.
         let is_alike = discriminant(&after.role) == discriminant(&node.role)
             && after.log.last() == node.log.last();
         if !is_long && dice.percent(if is_alike { 50 } else { 15 }) {

@@ -22,7 +22,7 @@ pub(super) struct Configuration {
     pub(super) name: &'static str,
     /// The calls and their servers. They begin in this order, each at any moment.
     pub(super) calls: &'static [(u64, Request)],
-    /// The room for commands without a key, and the number of keys of each kind that stay at any age.
+    /// The capacity for commands without a key, and the number of keys of each kind that stay at any age.
     pub(super) capacity: usize,
     /// A run has at most this many actions of these kinds together.
     pub(super) bounds: Vec<(u8, &'static [Kind])>,

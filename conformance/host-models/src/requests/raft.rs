@@ -28,7 +28,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(100);
 /// The lifetime of a key. The timeouts of a run add up to a negligible part of it.
 pub(super) const KEY_LIFETIME: Duration = Duration::from_hours(100);
 
-/// The room for keys of each kind.
+/// The capacity for keys of each kind.
 pub(super) const MAX_KEYS: usize = 2;
 
 /// What a server knows of the replicated log.

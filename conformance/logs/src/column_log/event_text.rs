@@ -118,7 +118,7 @@ pub(super) fn log_indexes(write: &LogWrite) -> Option<(Index, Index)> {
     }
 }
 
-/// Describes why a leadership is not handed over.
+/// Describes why leadership is not transferred.
 pub(super) fn transfer_refusal(refusal: TransferRefusal) -> String {
     match refusal {
         TransferRefusal::NotLeader { leader: Some(leader) } => format!("{leader} is leader"),

@@ -110,7 +110,7 @@ impl Merge {
         std::mem::take(&mut self.errors)
     }
 
-    /// Returns the next record. With `patient`, a record that waits for a message is held back as
+    /// Returns the next record. With `patient`, a record that waits for a message is delayed as
     /// long as a log may still grow. Without it, the record is returned as it is.
     pub fn next_record(&mut self, patient: bool) -> Next {
         self.fill();

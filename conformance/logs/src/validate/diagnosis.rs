@@ -1,7 +1,7 @@
 //! Finds out why a server waits for a message forever.
 //!
 //! The explained records show only that the message has not left. Its sender may never ask to send
-//! it, may hold it back, or may send it later. To find out, the sender's log is read once more.
+//! it, may delay it, or may send it later. To find out, the sender's log is read once more.
 
 use raft_core::{Effect, Input, Mark, Message, NodeId};
 use raft_trace::NodeRecord;
@@ -56,7 +56,7 @@ fn receipt(reading: &ExplainedPrefix, to: NodeId) -> Option<Receipt<'_>> {
     }
 }
 
-/// A message that its sender holds back, and the write for which it waits.
+/// A message that its sender delays, and the write for which it waits.
 #[derive(Clone, Copy)]
 struct Held {
     line: u64,

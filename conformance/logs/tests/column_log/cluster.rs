@@ -46,7 +46,7 @@ impl Cluster {
         Cluster { members, network: Vec::new(), reads: 0 }
     }
 
-    /// Creates a cluster in which a server has won an election, and nothing is under way.
+    /// Creates a cluster in which a server has won an election, and nothing is in flight.
     pub(crate) fn led_by(leader: usize, servers: u64) -> Cluster {
         let mut cluster = Cluster::new(servers);
         cluster.input(leader, Input::ElectionTimeout);

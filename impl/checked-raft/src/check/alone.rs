@@ -1,7 +1,7 @@
 //! The state machine of one server against a fresh copy.
 //!
 //! The fresh copy applies each entry by itself, and nothing else happens to it. The server gets all that a node may do
-//! to its state machine. Such a run costs a hundredth of one in a cluster, and its steps name the mistake.
+//! to its state machine. Such a run costs a hundredth of one in a cluster, and its steps name the bug.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl Snapshot {
     }
 }
 
-/// A run that is under way.
+/// A run that is in progress.
 struct Trial<'s, S: Checkable> {
     subject: &'s Subject<S>,
     steps: &'s [StepOf<S>],

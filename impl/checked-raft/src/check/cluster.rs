@@ -62,7 +62,7 @@ struct Open {
 struct Trial<'s, S: Checkable> {
     steps: &'s [StepOf<S>],
     cluster: Cluster<Tested>,
-    /// Whether commands can be named. With few sessions, names would be forgotten.
+    /// Whether commands can have idempotency keys. With few sessions, keys would be forgotten.
     has_names: bool,
     open: BTreeMap<ExchangeId, Open>,
     /// The calls that their clients will make again.

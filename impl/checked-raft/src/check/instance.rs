@@ -1,4 +1,4 @@
-//! One copy of the state under test, whose calls are held to the contract of [`StateMachine`].
+//! One copy of the state under test, whose calls are checked against the contract of [`StateMachine`].
 
 use raft_core::{Bytes, Entry, Index};
 use raft_node::{CallError, SnapshotView, StateMachine};

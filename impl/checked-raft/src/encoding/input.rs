@@ -19,7 +19,7 @@ pub(super) trait Input<'de> {
 
     fn next(&mut self) -> Result<Token<Self::Data>>;
 
-    /// Passes over the next byte if it is this one, and returns whether it is.
+    /// Skips the next byte if it is this one, and returns whether it is.
     fn eat(&mut self, byte: u8) -> Result<bool>;
 
     fn place(&self) -> Place;
@@ -27,7 +27,7 @@ pub(super) trait Input<'de> {
     /// Returns the bytes that have not been read, as far as they stay in memory.
     fn rest(&self) -> Tokens<'de>;
 
-    /// Returns bytes that begin with the next token, without passing over it.
+    /// Returns bytes that begin with the next token, without skipping it.
     fn peek(&mut self) -> Result<Tokens<'_>>;
 
     /// Reads a text of up to 31 bytes, if one is next and that is faster than `next`. Most tokens are such names.
@@ -35,7 +35,7 @@ pub(super) trait Input<'de> {
         None
     }
 
-    /// Passes over a value of any depth, and returns its part of the [rest](Input::rest).
+    /// Skips a value of any depth, and returns its part of the [rest](Input::rest).
     fn skip(&mut self) -> Result<&'de [u8]> {
         let (start, mut missing) = (self.rest(), 1_u64);
         while missing > 0 {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 pub use raft_node::AlarmKind;
 use serde::{Deserialize, Serialize};
 
-/// A comparison of the states of all members.
+/// A consistency check, which compares the states of all members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
     /// The index at which the states are compared.
@@ -55,7 +55,7 @@ pub struct Status {
     /// `None` on others, and if neither pre-vote nor check quorum is on.
     #[serde(default)]
     pub in_contact: Option<bool>,
-    /// The id of the server to which the server is handing over the leadership.
+    /// The id of the server to which the server is transferring leadership.
     #[serde(default)]
     pub transfer_to: Option<u64>,
     /// Whether the server leaves the leadership to others.
@@ -136,7 +136,7 @@ pub enum Vote {
     Votes,
     /// It receives the log, and does not vote.
     Learns,
-    /// It votes, and will not be a member when the change under way is complete.
+    /// It votes, and will not be a member when the change in progress is complete.
     Leaves,
 }
 

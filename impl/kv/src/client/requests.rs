@@ -123,7 +123,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// No server answered in time, or the leader is of a release without comparisons.
+    /// No server answered in time, or the leader is of a release without consistency checks.
     pub async fn compare_states(&mut self) -> Result<ComparisonStarted, Error> {
         self.ask(&Call::read(Method::POST, "/v1/verify".to_owned()))
             .await?
@@ -164,12 +164,12 @@ impl Client {
         }
     }
 
-    /// Makes the leader hand over to server `to`, or to the server that can take over soonest. Returns
+    /// Transfers leadership to server `to`, or to the server that can take over soonest. Returns
     /// the server that leads then.
     ///
     /// # Errors
     ///
-    /// No server answered in time, or the leadership was not handed over. It may still be: see
+    /// No server answered in time, or leadership was not transferred. It may still be: see
     /// [`Error::outcome`].
     pub async fn transfer(&mut self, to: Option<u64>) -> Result<LeadershipTransferred, Error> {
         let path = to.map_or_else(|| "/v1/transfer".to_owned(), |to| format!("/v1/transfer/{to}"));
@@ -222,7 +222,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// The server did not answer in time, or could not hand over its leadership. See [`Error::outcome`].
+    /// The server did not answer in time, or could not transfer its leadership. See [`Error::outcome`].
     pub async fn drain(&mut self, draining: bool) -> Result<Drained, Error> {
         let method = if draining { Method::POST } else { Method::DELETE };
         self.operate(method, "/v1/drain".to_owned(), Bytes::new()).await

@@ -1,11 +1,11 @@
-//! The latest comparison of the servers' states, as clients see it.
+//! The latest consistency check, as clients see it.
 
 use raft_node::NodeHandle;
 use raft_node::internal::Digest;
 
 use crate::api::{Comparison, StateDigest};
 
-/// Returns the latest comparison, for clients.
+/// Returns the latest consistency check, for clients.
 pub(super) fn latest(node: &NodeHandle) -> Option<Comparison> {
     let latest = node.comparison()?;
     let differing = latest.differing();

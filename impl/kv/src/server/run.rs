@@ -47,7 +47,7 @@ pub enum Phase<'t> {
     Starting(&'t str),
     /// It answers clients and other servers, with or without a leader.
     Serving,
-    /// It hands over, answers what is under way, and closes its data.
+    /// It transfers leadership, answers the requests in flight, and closes its data.
     Stopping,
 }
 
@@ -263,7 +263,7 @@ impl Server {
 
         (self.report)(Phase::Stopping);
         health.begin_to_stop();
-        // A leader hands over while it still serves, so that its clients are sent to the next leader.
+        // A leader transfers leadership while it still serves, so that its clients are sent to the next leader.
         // The node logs the outcome.
         handle.drain(true).await;
         let _ = handle.transfer(None).await;

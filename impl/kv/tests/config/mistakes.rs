@@ -1,4 +1,4 @@
-//! The error messages for mistakes in the configuration file.
+//! The error messages for invalid configuration files.
 
 use raft_kv::config::ConfigError;
 

@@ -1,4 +1,4 @@
-//! The configuration: the descriptions of all keys are correct, mistakes are explained, and the
+//! The configuration: the descriptions of all keys are correct, errors are explained, and the
 //! pages that are generated from the descriptions are up to date.
 
 mod keys;

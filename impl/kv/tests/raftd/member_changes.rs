@@ -45,7 +45,7 @@ fn a_server_joins_and_votes_and_another_one_leaves() {
         "{listed}"
     );
 
-    // The leader hands over before it leaves.
+    // The leader transfers leadership before it leaves.
     let leader = cluster.leader();
     let left = member(&cluster, &["remove", &leader.to_string()]);
     assert!(left.starts_with(&format!("n{leader} was removed")), "{left}");

@@ -356,7 +356,7 @@ impl NodeStepper {
         self.granted_pre_vote.take()
     }
 
-    /// Returns the server to which this server is handing over the leadership.
+    /// Returns the server to which this server is transferring leadership.
     pub fn transfer_target(&self) -> Option<NodeId> {
         match &self.node.role {
             Role::Leader(leadership) => leadership.transfer,
@@ -364,7 +364,7 @@ impl NodeStepper {
         }
     }
 
-    /// Returns why the leadership is not handed over, if a transfer was refused, and forgets it.
+    /// Returns why leadership is not transferred, if a transfer was refused, and forgets it.
     pub fn take_transfer_refusal(&mut self) -> Option<TransferRefusal> {
         self.transfer_refusal.take()
     }

@@ -68,7 +68,7 @@ impl Waiting {
         self.readers.insert(replica.read(now), answer);
     }
 
-    /// Makes the replica hand over the leadership.
+    /// Makes the replica transfer leadership.
     pub fn transfer(
         &mut self,
         replica: &mut Replica,

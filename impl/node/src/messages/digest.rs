@@ -3,7 +3,7 @@
 use raft_core::Index;
 use serde::{Deserialize, Serialize};
 
-/// Identifies one comparison.
+/// Identifies one consistency check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ComparisonId {
     /// The index at which the states are compared.

@@ -17,7 +17,7 @@ const FORMAT_WITH_RETENTION: u8 = 2;
 /// Whose commands a session has.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Client {
-    /// Those without a name at one server, from its start to its end. The number is random.
+    /// The commands without an idempotency key at one server, from its start to its end. The number is random.
     Server(u64),
     /// Those of a client in a [`Name`](crate::Name).
     Named(String),
@@ -28,7 +28,7 @@ pub(crate) enum Client {
 pub(crate) struct Envelope {
     pub(crate) client: Client,
     pub(crate) serial: u64,
-    /// The client waits for no command with a lower serial number.
+    /// The lowest live sequence number: the client waits for no command with a lower one.
     pub(crate) floor: u64,
     /// An index that was committed before the command was first sent. So every copy has a later one.
     pub(crate) since: Index,
@@ -62,7 +62,7 @@ pub(crate) enum Verdict {
     Overtaken,
     /// It may have been applied, and has left the table.
     Forgotten,
-    /// There is no room for its key. No copy of it was applied, or will be.
+    /// There is no capacity for its key. No copy of it was applied, or will be.
     Full,
 }
 

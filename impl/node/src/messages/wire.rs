@@ -71,7 +71,7 @@ pub enum Frame {
 /// The encoding of [`Frame::Ping`]. Nobody leads term 0.
 const PING: Frame = Frame::LeaderAlive(Term::ZERO);
 
-/// The greeting of the server that dials: its identity, and the purpose of the connection.
+/// The handshake message of the server that dials: its identity, and the purpose of the connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     /// The name of the cluster that the dialling server belongs to.
@@ -83,7 +83,7 @@ pub struct Hello {
     /// The address at which others reach the dialling server. A server that does not know yet that this one
     /// has joined has no other address for its answers.
     pub address: String,
-    /// The founders of the dialling server's cluster.
+    /// The initial members of the dialling server's cluster.
     pub founders: BTreeSet<NodeId>,
     /// The backup with which the dialling server's log began; none if it began empty.
     pub backup: Option<SnapshotName>,
@@ -95,7 +95,7 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Returns the greeting of the server that others reach at `address`.
+    /// Returns the handshake message of the server that others reach at `address`.
     pub(crate) fn new(identity: &Identity, address: &str, to: NodeId, purpose: Purpose) -> Hello {
         let Identity { cluster, node: from, founders, backup, disk } = identity.clone();
         Hello { cluster, from, to, address: address.to_owned(), founders, backup, disk, purpose }
@@ -265,7 +265,7 @@ pub fn split(message: Message, batch: usize) -> Vec<Message> {
 ///
 /// A follower answers entries when they are durable, and a heartbeat at once. The leader's own heartbeat cannot
 /// overtake the entries in a queue, because it names the last of them. Without one in between, a leader would hear
-/// nothing while a burst of large entries is under way, and step down.
+/// nothing while a burst of large entries is in flight, and step down.
 pub(crate) fn heartbeat_after(message: &Message, bytes: usize) -> Option<Message> {
     let Message::AppendEntries(request) = message else { return None };
     let AppendEntries { term, prev_log, ref entries, leader_commit, read_round } = *request;

@@ -1,6 +1,6 @@
 //! The other addresses at which a server may be, if it does not answer at its usual one.
 //!
-//! A wrong one does no harm: whoever listens there refuses a greeting that is meant for another server.
+//! A wrong one does no harm: whoever listens there refuses a handshake that is meant for another server.
 
 use std::sync::Mutex;
 

@@ -1,4 +1,4 @@
-//! The peers that this server has accepted, with the disk and the address that each named in its greeting.
+//! The peers that this server has accepted, with the disk and the address that each named in its handshake.
 //!
 //! A server whose data is gone has forgotten its votes, and could vote twice. It comes back with another disk
 //! and is refused. So the disks are kept in a file: this server may be restarted in the meantime.
@@ -14,13 +14,13 @@ use crate::storage::checksummed::{decode_lines, encode_lines};
 use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
 
-/// The maximum number of servers that are remembered. Without certificates, anybody can greet under any id.
+/// The maximum number of servers that are remembered. Without certificates, anybody can connect under any id.
 const SERVERS: usize = 1024;
 
 /// The name of the file in the data directory that holds the disks of the other servers.
 pub(crate) const PEERS_FILE: &str = "peers";
 
-/// The peers whose greetings were accepted.
+/// The peers whose handshakes were accepted.
 #[derive(Debug)]
 pub(crate) struct KnownPeers {
     files: Arc<SmallFiles>,
@@ -49,8 +49,8 @@ impl KnownPeers {
         Ok(KnownPeers { files, known, writing: Mutex::default() })
     }
 
-    /// Stores the greeting of a server, unless that server has greeted with another disk before. Returns
-    /// whether it is stored. The first greeting of a server is on this server's disk before it is accepted.
+    /// Stores the hello of a server, unless that server has connected with another disk before. Returns
+    /// whether it is stored. The first handshake of a server is on this server's disk before it is accepted.
     ///
     /// # Errors
     ///

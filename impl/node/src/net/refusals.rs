@@ -1,4 +1,4 @@
-//! The recent refusals of greetings, by this server and by its peers: for `status`.
+//! The recent refusals of handshakes, by this server and by its peers: for `status`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,18 +18,18 @@ const LATELY: Duration = Duration::from_secs(5);
 /// The maximum number of characters of a reason that are kept. The text comes from other servers.
 const LONGEST: usize = 300;
 
-/// The side that refused a greeting of the other side.
+/// The side that refused a handshake of the other side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum By {
-    /// This server refused a greeting of the peer.
+    /// This server refused a handshake of the peer.
     Us,
-    /// The peer refused a greeting of this server.
+    /// The peer refused a handshake of this server.
     Them,
-    /// Some server at the peer's address refused a greeting of this server.
+    /// Some server at the peer's address refused a handshake of this server.
     Stranger,
 }
 
-/// The sender of a greeting that this server has refused.
+/// The sender of a handshake that this server has refused.
 #[derive(Clone, Debug)]
 pub(crate) struct Origin {
     /// The address at which it says that it is reached.
@@ -83,7 +83,7 @@ impl Refusals {
         self.reasons.locked().insert((peer, by), (now, printable(reason)));
     }
 
-    /// Records who has sent the greeting that this server has refused last under the id of a peer.
+    /// Records who has sent the handshake that this server has refused last under the id of a peer.
     pub(crate) fn note_origin(&self, peer: NodeId, origin: Origin) {
         self.origins.locked().insert(peer, origin);
     }
@@ -92,13 +92,13 @@ impl Refusals {
         self.origins.locked().get(&peer).cloned()
     }
 
-    /// Forgets a peer's refusal after it has accepted a later greeting. Our own refusals only expire: if two
+    /// Forgets a peer's refusal after it has accepted a later handshake. Our own refusals only expire: if two
     /// servers use one id, this server accepts one of them while it still refuses the other.
     pub(crate) fn note_welcome(&self, peer: NodeId) {
         self.reasons.locked().retain(|(id, by), _| *id != peer || *by == By::Us);
     }
 
-    /// Returns why a greeting to a peer was refused lately, whoever has answered at its address.
+    /// Returns why a handshake with a peer was refused lately, whoever has answered at its address.
     pub(crate) fn at_address_of(&self, peer: NodeId, now: Instant) -> Option<String> {
         self.lately(peer, By::Them, now).or_else(|| self.lately(peer, By::Stranger, now))
     }

@@ -42,8 +42,8 @@ impl<State> Parking<State> {
     }
 }
 
-/// Calls `turn` until it breaks, and runs the inline jobs that it returns. Returns when no inline job is under way any
-/// more.
+/// Calls `turn` until it breaks, and runs the inline jobs that it returns. Returns when no inline job is in progress
+/// any more.
 pub(crate) fn run<State: Send, End: Send>(
     state: State,
     turn: impl Fn(State) -> ControlFlow<End, (State, InlineJob)> + Sync,

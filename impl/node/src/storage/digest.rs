@@ -12,7 +12,7 @@ pub fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bool) -> 
         Hashed { checksum: crc32fast::Hasher::new(), limit: RateLimit::new(rate), wanted };
     match view.write_canonical(&mut out) {
         Ok(()) => Digest::Known { length: out.limit.passed, checksum: out.checksum.finalize() },
-        // A later comparison has begun, or the server stops. Nothing has failed.
+        // A later consistency check has begun, or the server stops. Nothing has failed.
         Err(_) if !wanted() => Digest::Missing,
         Err(error) => {
             tracing::warn!(

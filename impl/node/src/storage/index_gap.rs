@@ -2,7 +2,7 @@
 //!
 //! The former cluster has used indexes that the backup, or the recovered server, knows nothing of, and it may still
 //! run. Its clients hold them, for example as versions. So the new history leaves a gap: it begins with a snapshot
-//! of the same state at a much later index. For Raft, the gap consists of blank entries that are compacted.
+//! of the same state at a much later index. For Raft, the gap consists of no-op entries that are compacted.
 
 use std::fs;
 use std::io;
@@ -16,7 +16,7 @@ use super::{checksummed, small_files};
 use crate::messages::index_gap::GAP;
 use crate::types::{SnapshotView, StateMachineError};
 
-/// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
+/// Returns a view of the same state at a later index, as if no-op entries had been applied up to there.
 pub type Renumber = fn(Box<dyn SnapshotView>, Index) -> Box<dyn SnapshotView>;
 
 /// A new history begins at a multiple of this, so that people can read its indexes.

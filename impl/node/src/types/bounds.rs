@@ -22,7 +22,7 @@ pub struct Bounds {
     /// Commands are delayed when half of this many bytes of the log are in no snapshot, and refused when the log takes all.
     /// This is half of the [memory budget](Bounds::set_memory_budget), and the limits of all queues follow from it.
     pub log_bytes: u64,
-    /// Commands are refused when this many are under way.
+    /// Commands are refused when this many are in flight.
     pub unanswered: usize,
     /// How many proofs of leadership may be open at a time. Later reads wait, and share the next one.
     pub read_groups: usize,
@@ -39,8 +39,9 @@ pub struct Bounds {
     pub disk_timeout: Duration,
     /// How long every idempotency key is remembered at least. The default of 90 s covers a retry that begins within a minute.
     pub key_lifetime: Duration,
-    /// The room for string keys, and as much again for clients with sequence numbers. If all of them are within their lifetime, a
-    /// new one is [refused](crate::CallError::Overloaded). The [memory budget](Bounds::set_memory_budget) sets it to one for each KiB.
+    /// The capacity for string keys, and as much again for clients with sequence numbers. If all of them are within
+    /// their lifetime, a new one is [refused](crate::CallError::Overloaded). The [memory
+    /// budget](Bounds::set_memory_budget) sets it to one for each KiB.
     pub max_keys: usize,
 }
 

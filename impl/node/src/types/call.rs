@@ -8,7 +8,8 @@ use super::{MAX_COMMAND, NoSpace};
 /// The maximum length of the client in a [`Name`], in bytes.
 pub const MAX_NAME: usize = 128;
 
-/// The maximum length of the command of a call, and of its answer, in bytes. The rest of an entry names the command.
+/// The maximum length of the command of a call, and of its answer, in bytes. The rest of an entry identifies the
+/// command.
 pub const MAX_CALL: usize = MAX_COMMAND - 2 * MAX_NAME;
 
 /// An idempotency key for a command.
@@ -24,7 +25,7 @@ pub struct Name {
     pub client: String,
     /// The sequence number.
     pub serial: u64,
-    /// Pairs have room of their own, and their numbers may begin at 0.
+    /// Pairs have their own capacity, and their numbers may begin at 0.
     pub(crate) is_pair: bool,
 }
 
@@ -95,8 +96,8 @@ pub enum CallError {
          majority of the servers is running and can reach this server"
     )]
     Unavailable,
-    /// Backpressure: this server has too many requests, or too many command bytes, in flight. Or the cluster has
-    /// no [room](crate::Bounds::max_keys) for another idempotency key yet. Retry later.
+    /// Backpressure: this server has too many requests, or too many command bytes, in flight. Or the cluster has no
+    /// [capacity](crate::Bounds::max_keys) for another idempotency key yet. Retry later.
     #[error(
         "too many requests in flight, or too many recent idempotency keys; nothing was changed. \
          Retry later"

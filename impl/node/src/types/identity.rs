@@ -19,7 +19,7 @@ pub struct Identity {
     /// The servers that formed the cluster. They vote until the log says otherwise. Two lists of voters can
     /// have majorities without a common server, so a server never changes from one list to another.
     pub founders: BTreeSet<NodeId>,
-    /// The backup of another cluster with which this server's log began; none if it began empty. Founders
+    /// The backup of another cluster with which this server's log began; none if it began empty. Initial members
     /// with different backups would disagree on what is committed.
     pub backup: Option<SnapshotName>,
     /// The name of the disk, chosen at random when it was first used.

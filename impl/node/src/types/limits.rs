@@ -8,7 +8,7 @@ pub const MAX_COMMAND: usize = 2 << 20;
 /// The maximum length of the name of a cluster, in bytes.
 pub const MAX_CLUSTER_NAME: usize = 64;
 
-/// The maximum number of voters in a cluster. Their ids have to fit into a greeting, and into the
+/// The maximum number of voters in a cluster. Their ids have to fit into a handshake, and into the
 /// first sector of a log file.
 pub const MAX_VOTERS: usize = 32;
 

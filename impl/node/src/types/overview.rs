@@ -33,8 +33,9 @@ pub struct RestoreProgress {
 
 /// The reason why an election timeout has started no election.
 ///
-/// The last five reasons leave the election to better candidates, for at most [`PASSED_OVER`](crate::internal::PASSED_OVER) timeouts in a row.
-/// A learner that knows its whole log to be committed skips every election.
+/// The last five reasons leave the election to better candidates, for at most
+/// [`MAX_SKIPPED_ELECTIONS`](crate::internal::MAX_SKIPPED_ELECTIONS) timeouts in a row. A learner that knows its whole
+/// log to be committed skips every election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]

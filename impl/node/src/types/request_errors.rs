@@ -69,7 +69,7 @@ pub enum ReadError {
     Stopped,
 }
 
-/// The reason why the leadership was not handed over.
+/// The reason why leadership was not transferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransferError {
@@ -88,7 +88,7 @@ pub enum TransferError {
         "cannot transfer leadership: the target has not responded recently, or is not ready to lead"
     )]
     NobodyAnswers,
-    /// The leadership is being handed over to another server.
+    /// Leadership is being transferred to another server.
     #[error("a leadership transfer to {to} is already in progress")]
     UnderWay {
         /// The target of that transfer.

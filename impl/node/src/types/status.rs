@@ -18,7 +18,7 @@ pub struct NodeStatus {
     /// On a follower, whether it has heard from the leader within the shortest election timeout.
     /// None on others, and if neither pre-vote nor check quorum is on.
     pub in_contact: Option<bool>,
-    /// The server to which this server is handing over the leadership.
+    /// The server to which this server is transferring leadership.
     pub transfer: Option<NodeId>,
     /// Whether this server leaves the leadership to others ([`drain`](crate::NodeHandle::drain)).
     pub draining: bool,
@@ -46,15 +46,15 @@ pub struct NodeStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerStatus {
     /// The time since this server last received a message from the other server. None if it has
-    /// received none since it was started. A refused greeting does not count.
+    /// received none since it was started. A refused handshake does not count.
     pub last_heard: Option<Duration>,
     /// On a leader, the progress of replication to the other server.
     pub progress: Option<Progress>,
     /// Whether this server is sending a snapshot to the other server.
     pub receives_snapshot: bool,
-    /// The reason why this server recently refused a greeting of the other server, if it did.
+    /// The reason why this server recently refused a handshake of the other server, if it did.
     pub refused: Option<String>,
-    /// The reason why the other server recently refused a greeting of this server, if it did. For a server that has
+    /// The reason why the other server recently refused a handshake of this server, if it did. For a server that has
     /// learnt of its removal, it stays.
     pub refuses: Option<String>,
     /// On a leader, whether the other server keeps up with the replication.
@@ -73,6 +73,6 @@ pub enum Replication {
     /// The leader is sending a snapshot to the follower. The follower need not answer before it has
     /// received the whole snapshot.
     Snapshot,
-    /// The follower refuses the leader's greetings, or the leader refuses the follower's greetings.
+    /// The follower refuses the leader's handshakes, or the leader refuses the follower's handshakes.
     Refused,
 }

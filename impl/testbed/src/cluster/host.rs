@@ -252,7 +252,7 @@ impl<A: Application> Host<A> {
         }))
     }
 
-    /// Ends the transaction that is under way, and reports this.
+    /// Ends the transaction that is in progress, and reports this.
     pub(super) fn commit(&mut self, now: Duration) -> Result<(), Failure> {
         let count = std::mem::take(&mut self.volatile.committing);
         let Some((running, clock)) = self.up(now) else { return Ok(()) };

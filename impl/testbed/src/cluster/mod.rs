@@ -315,7 +315,7 @@ impl<A: Application> Cluster<A> {
         Ok(proposal)
     }
 
-    /// Lets an operator ask every server that believes to lead to hand over: to a server, or to the one
+    /// Lets an operator ask every server that believes to lead to transfer leadership: to a server, or to the one
     /// that can take over soonest.
     pub fn transfer(&mut self, to: Option<NodeId>) {
         for leader in self.leaders() {

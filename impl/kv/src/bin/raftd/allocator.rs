@@ -12,7 +12,7 @@ use raft_kv::config::Settings;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Below this budget, what mimalloc holds back can be more than the half that the manual allows for it.
+/// Below this budget, what mimalloc retains can be more than the half that the manual allows for it.
 const SMALL_BUDGET_MIB: u64 = 2048;
 
 /// These make it return freed memory at once, and in small pages. That is slower, but a lesser harm than being killed.

@@ -177,7 +177,7 @@ pub(crate) fn not_read(error: ReadError) -> Refusal {
     }
 }
 
-/// Returns the refusal for a leadership that was not handed over. Callers handle
+/// Returns the refusal for a failed leadership transfer. Callers handle
 /// [`TransferError::NotLeader`] before.
 pub(crate) fn not_transferred(error: TransferError) -> Refusal {
     match error {

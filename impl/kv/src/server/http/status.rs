@@ -78,7 +78,7 @@ fn replication(replication: Replication) -> api::Replication {
     }
 }
 
-/// Puts an alarm of server `here` into words, with what to do about it.
+/// Formats an alarm of server `here`, with what to do about it.
 pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> api::Alarm {
     let kind = alarm.kind();
     let message = match alarm {

@@ -1,4 +1,4 @@
-//! The consistency check: a comparison of the servers' states.
+//! The consistency check, which compares the servers' states.
 //!
 //! Equal states are written as equal bytes. So the leader names an index, and each server computes a digest of the
 //! snapshot that it would take at that index. A state may leave the [`Order`] of its lists out of the digest. That is
@@ -6,7 +6,7 @@
 //!
 //! # Invariants
 //!
-//! - There is a comparison only while this server has a part in one.
+//! - There is a consistency check only while this server has a part in one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,10 +20,10 @@ use crate::messages::digest::{ComparisonId, Digest};
 use crate::messages::health_report::HealthReport;
 use crate::types::{Alarm, Order, StoredAlarms};
 
-/// The time that a server has to learn of a comparison and to reach its index.
+/// The time that a server has to learn of a consistency check and to reach its index.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The time for which a regular comparison waits for the end of snapshots, which read the whole state too.
+/// The time for which a regular consistency check waits for the end of snapshots, which read the whole state too.
 const SNAPSHOT_WAIT: Duration = Duration::from_mins(1);
 
 /// The digests of all members at one index.
@@ -84,12 +84,12 @@ impl Comparison {
 /// This server's part in the consistency checks.
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyCheck {
-    /// Whether a comparison was asked for and has not begun.
+    /// Whether a consistency check was asked for and has not begun.
     is_wanted: bool,
-    /// Whether this server begins comparisons by itself while it leads, and when the next one is due.
+    /// Whether this server begins consistency checks by itself while it leads, and when the next one is due.
     repeats: bool,
     next_round: Duration,
-    /// The latest comparison, the time at which it began here, and this server's result.
+    /// The latest consistency check, the time at which it began here, and this server's result.
     round: Option<(ComparisonId, Digest)>,
     began: Duration,
     order: Order,
@@ -105,7 +105,7 @@ impl ConsistencyCheck {
         self.repeats = true;
     }
 
-    /// Returns the latest comparison, unless another one is about to begin.
+    /// Returns the latest consistency check, unless another one is about to begin.
     pub(crate) fn latest(&self) -> Option<&Comparison> {
         self.comparison.as_ref().filter(|_| !self.is_wanted)
     }
@@ -122,7 +122,7 @@ impl ConsistencyCheck {
         self.is_pending() && now >= self.began + DIGEST_TIMEOUT
     }
 
-    /// Returns whether this server works on its digest for a comparison.
+    /// Returns whether this server works on its digest for a consistency check.
     pub(crate) fn awaits(&self, round: ComparisonId) -> bool {
         self.round == Some((round, Digest::Pending))
     }
@@ -153,7 +153,7 @@ impl ConsistencyCheck {
         self.round = None;
     }
 
-    /// Returns the comparison that begins now, if one does. `start` is the random number of this process.
+    /// Returns the consistency check that begins now, if one does. `start` is the random number of this process.
     pub(super) fn advance(
         &mut self,
         now: Duration,
@@ -179,7 +179,7 @@ impl ConsistencyCheck {
         Some(round)
     }
 
-    /// Asks for a comparison if a regular one is due. The longer the state takes to read, the rarer they are.
+    /// Asks for a consistency check if a regular one is due. The longer the state takes to read, the rarer they are.
     fn plan_regular_round(&mut self, now: Duration, replica: &Replica) {
         let node = replica.stepper().node();
         let takes_snapshot = |id| replica.health_of(now, id).is_some_and(|it| it.takes_snapshot);
@@ -239,7 +239,7 @@ impl ConsistencyCheck {
         let contradicts = |id: &&NodeId| match stored.differing.get(id) {
             _ if agrees(id) => false,
             Some(alarm) => matches!(alarm, Alarm::Disputed(_)),
-            // Without regular comparisons, a snapshot may have been copied months ago.
+            // Without regular consistency checks, a snapshot may have been copied months ago.
             None => self.repeats && matches!(comparison.digests[id], Digest::Known { .. }),
         };
         let agreeing = || members.voters.iter().copied().filter(agrees);

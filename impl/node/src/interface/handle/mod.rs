@@ -37,7 +37,7 @@ pub enum Request {
     Status(oneshot::Sender<NodeStatus>),
     /// Begin to take a snapshot.
     TakeSnapshot(oneshot::Sender<Index>),
-    /// Hand over the leadership to this server, or to the one that can take over soonest.
+    /// Transfer leadership to this server, or to the one that can take over soonest.
     Transfer(Option<NodeId>, oneshot::Sender<Result<NodeId, TransferError>>),
     /// Change a member, and report when the cluster has agreed.
     ChangeMember(MemberChange, oneshot::Sender<Result<(), MemberChangeError>>),
@@ -108,7 +108,7 @@ impl NodeHandle {
     /// Changes a member of the cluster. This server must lead. Returns when the change is committed. A
     /// request that is repeated after that changes nothing.
     ///
-    /// A leader that is to leave hands over first. The request then has to be repeated at the next leader.
+    /// A leader that is to leave transfers leadership first. The request then has to be repeated at the next leader.
     ///
     /// # Errors
     ///
@@ -252,7 +252,7 @@ impl NodeHandle {
         self.monitor.lock().compare_regularly();
     }
 
-    /// Returns the latest comparison, which may not be complete. Returns none while one is about to begin.
+    /// Returns the latest consistency check, which may not be complete. Returns none while one is about to begin.
     pub fn comparison(&self) -> Option<Comparison> {
         self.monitor.lock().consistency.latest().cloned()
     }
@@ -281,9 +281,9 @@ impl NodeHandle {
         self.answer(answered).await
     }
 
-    /// Hands over the leadership to server `to`, or, if none is named, to the follower that can take
+    /// Transfers leadership to server `to`, or, if none is named, to the follower that can take
     /// over soonest. Returns the new leader. Until then, commands wait. A call for the target of a
-    /// transfer that is under way waits for the same outcome.
+    /// transfer that is in progress waits for the same outcome.
     ///
     /// # Errors
     ///
@@ -297,9 +297,9 @@ impl NodeHandle {
     }
 
     /// Makes the node leave the leadership to other servers, or ends that. A draining node votes and
-    /// replicates as usual, and starts an election only after [`PASSED_OVER`](crate::internal::PASSED_OVER)
-    /// election timeouts in a row. The call does not hand over a leadership:
-    /// [`transfer`](NodeHandle::transfer) does.
+    /// replicates as usual, and starts an election only after
+    /// [`MAX_SKIPPED_ELECTIONS`](crate::internal::MAX_SKIPPED_ELECTIONS) election timeouts in a row. The call does not
+    /// transfer leadership: [`transfer`](NodeHandle::transfer) does.
     pub async fn drain(&self, draining: bool) {
         // The send fails only if the node has stopped already.
         let _ = self.requests.send(Request::Drain(draining)).await;
@@ -311,7 +311,7 @@ impl NodeHandle {
         self.requests.closed().await;
     }
 
-    /// Asks the node to stop cleanly. A leader hands over first, if a follower answers.
+    /// Asks the node to stop cleanly. A leader transfers leadership first, if a follower answers.
     /// [`RunningNode::join`](crate::RunningNode::join) waits until it has stopped.
     pub async fn shutdown(&self) {
         // The send fails only if the node has stopped already.

@@ -97,8 +97,8 @@ pub(crate) fn begin_log(
     directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)
 }
 
-/// Replaces a snapshot by one of the same state at a much later index. The founders do this without each other, so
-/// the index depends only on what they have in common.
+/// Replaces a snapshot by one of the same state at a much later index. The initial members do this without each other,
+/// so the index depends only on what they have in common.
 fn behind_gap(
     snapshots: &SnapshotStore,
     name: SnapshotName,

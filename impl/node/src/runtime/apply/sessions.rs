@@ -1,6 +1,6 @@
 //! Sessions: a state machine around that of a program, which passes each command on once (thesis, section 6.3).
 //!
-//! The inner state machine gets a repetition as a blank entry, and knows nothing of sessions. The [`Table`] is in
+//! The inner state machine gets a repetition as a no-op entry, and knows nothing of sessions. The [`Table`] is in
 //! memory and in each snapshot. A state on a disk may be ahead of the snapshot at a start. Then the table follows from
 //! the log, but the answers do not. So they are written into a file before each sync. A crash can lose the answers to
 //! commands that the state made durable by itself, and never the knowledge that they were applied.
@@ -31,7 +31,8 @@ use crate::types::{
 };
 
 /// The number of string [keys](crate::Name), and of clients with sequence numbers, that a cluster remembers beyond their
-/// [lifetime](crate::Bounds::key_lifetime). There is as much room for the commands without a key that are in flight.
+/// [lifetime](crate::Bounds::key_lifetime). There is as much capacity for the commands without a key that are in
+/// flight.
 pub const REMEMBERED: usize = 100_000;
 
 /// The bytes of answers that a server remembers at most.

@@ -69,7 +69,7 @@ impl EventLoop {
         self.overview.send_modify(|shown| (shown.role, shown.leader) = (Role::Follower, None));
     }
 
-    /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
+    /// Computes the digest of a view on a new thread, which ends early if another consistency check begins.
     pub(super) fn digest(&mut self, round: ComparisonId, view: Option<Box<dyn SnapshotView>>) {
         self.replica.digest_captured(self.now(), view.is_some());
         let (monitor, rate) = (self.lifecycle.monitor.clone(), self.replica.bounds().snapshot_rate);

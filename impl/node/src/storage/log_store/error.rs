@@ -33,7 +33,7 @@ pub enum LogStoreError {
         "the log's identity header does not fit into {SECTOR} bytes; choose a shorter cluster name"
     )]
     IdentityTooLong,
-    /// The log belongs to the right server, but to a cluster with other founders.
+    /// The log belongs to the right server, but to a cluster with other initial members.
     #[error(
         "the log belongs to a cluster with the initial members {}, but the configuration lists \
          {}. Nothing was changed; configure the original ids, and add or remove members while the \
@@ -42,9 +42,9 @@ pub enum LogStoreError {
         ids(wanted)
     )]
     OtherFounders {
-        /// The founders on the disk.
+        /// The initial members on the disk.
         found: BTreeSet<NodeId>,
-        /// The founders that were wanted.
+        /// The initial members that were wanted.
         wanted: BTreeSet<NodeId>,
     },
     /// The log was written in another layout.

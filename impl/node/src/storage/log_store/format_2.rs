@@ -1,6 +1,6 @@
 //! The conversion of a log of layout 2, which the first release wrote.
 //!
-//! Its records are framed as today's. Its identity names no founders, and its snapshots name no members. And the
+//! Its records are framed as today's. Its identity names no initial members, and its snapshots name no members. And the
 //! file that counts is the one that has got further, even without a `TakesOver` record.
 //!
 //! The conversion is one more transaction, and a change of files. Each step is durable before the next begins:
@@ -43,7 +43,7 @@ enum FormerLogWrite {
 
 impl From<FormerLogWrite> for LogWrite {
     fn from(write: FormerLogWrite) -> LogWrite {
-        // The members could not change, so they are the founders.
+        // The members could not change, so they are the initial members.
         let snapshot = |last_included_index, last_included_term, handle| Snapshot {
             last_included_index,
             last_included_term,
@@ -62,7 +62,7 @@ impl From<FormerLogWrite> for LogWrite {
     }
 }
 
-/// Decodes a first record: the identity, with the wanted founders, and the number of parts.
+/// Decodes a first record: the identity, with the wanted initial members, and the number of parts.
 fn start(record: &Record<'_>, wanted: &Identity) -> Option<(Identity, u64)> {
     let FormerBody::Start { cluster, node, disk, parts, .. } = record.decode()? else {
         return None;

@@ -26,7 +26,7 @@ impl LogStore {
         Ok(false)
     }
 
-    /// Completes a change of files that is under way, so that the next start does not read what was compacted.
+    /// Completes a change of files that is in progress, so that the next start does not read what was compacted.
     ///
     /// # Errors
     ///

@@ -1,9 +1,9 @@
 //! The addresses of servers that joined after the cluster was formed. They travel with the members, in
 //! the context of each configuration (`Membership::context`).
 //!
-//! Every server knows the founders' addresses from its own configuration file, and files may differ: a
-//! server behind a gateway has another address for each side. An address in the book comes first, so a
-//! founder that has moved gets one too.
+//! Every server knows the initial members' addresses from its own configuration file, and files may differ: a
+//! server behind a gateway has another address for each side. An address in the book comes first, so an initial member
+//! that has moved gets one too.
 //!
 //! An id is used once. A server whose data is gone has forgotten its votes and its acknowledgements, and
 //! could elect a second leader together with servers that do not know yet that they were removed. So the

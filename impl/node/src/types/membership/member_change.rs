@@ -100,7 +100,7 @@ pub enum MemberChangeError {
     /// Another change is not complete.
     #[error("another membership change is in progress; retry when it completes")]
     UnderWay,
-    /// The leader cannot change members at this moment: it was just elected, or hands over.
+    /// The leader cannot change members at this moment: it was just elected, or is transferring leadership.
     #[error("the leader was just elected or is transferring leadership; retry shortly")]
     NotNow,
     /// The change may have taken effect, or may still do so: it was not committed in time, or this server
