@@ -12,6 +12,8 @@ mod large_states;
 #[path = "../examples/locks.rs"]
 #[expect(dead_code, reason = "only its test is used here")]
 mod locks;
+#[path = "../../../release/manual/service.rs"]
+mod manual_of_the_last_release;
 mod members;
 mod mistakes;
 mod proptest_variables;

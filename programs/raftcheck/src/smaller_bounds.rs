@@ -38,7 +38,7 @@ pub(crate) fn alternatives(
     is_cheap: &dyn Fn(&BoundedConfig) -> bool,
 ) -> Vec<BoundedConfig> {
     let Some(least) = smallest(wanted).filter(is_cheap) else { return Vec::new() };
-    let raising = Raising { wanted: &wanted, is_cheap };
+    let raising = Raising { wanted, is_cheap };
     // Most features are of little interest without a change of leader.
     let two_terms = raising.once(&least, Bound::Terms).unwrap_or_else(|| least.clone());
     let every_bound = [&[Bound::Terms][..], &FEATURES[..], &[Bound::Servers][..]].concat();

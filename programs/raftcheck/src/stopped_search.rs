@@ -53,7 +53,7 @@ fn paragraph(text: &str) -> String {
 
 fn resume(config: &BoundedConfig, search: &ChosenSearch<'_>) -> String {
     let scale = &search.args.scale;
-    match (scale.checkpoint.as_ref().or(scale.resume.as_ref()), search.network(&config)) {
+    match (scale.checkpoint.as_ref().or(scale.resume.as_ref()), search.network(config)) {
         (Some(folder), _) => format!(
             "A checkpoint was written. To resume, repeat the command with --resume {} and without --checkpoint.",
             shell_word(&folder.to_string_lossy())
@@ -75,7 +75,7 @@ fn bounds(
     spent: f64,
     is_out_of_memory: bool,
 ) -> String {
-    let BoundedConfig { name, script, .. } = &config;
+    let BoundedConfig { name, script, .. } = config;
     if !script.is_empty() {
         return paragraph(&format!(
             "For a smaller search of {name}, lower the bounds that its script does not use up."
@@ -107,7 +107,7 @@ fn bounds(
     out += &paragraph(&format!(
         "These smaller bounds for {name} are likely to finish in about a minute on two cores:"
     ));
-    out.extend(all.iter().map(|it| alternative(&config, it)));
+    out.extend(all.iter().map(|it| alternative(config, it)));
     if !config.queries.is_empty() {
         out += &paragraph("Within smaller bounds, a query may be vacuous or unreachable.");
     }

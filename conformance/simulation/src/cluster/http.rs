@@ -285,7 +285,7 @@ impl HttpServer {
                 let _ = answer.send(replica.stepper().node().last_applied);
             }
             node::internal::Request::Transfer(to, answer) => {
-                self.waiting.transfer(replica, now, to, answer)
+                self.waiting.transfer(replica, now, to, answer);
             }
             node::internal::Request::ChangeMember(change, answer) => {
                 self.waiting.change_member(replica, now, change, answer);

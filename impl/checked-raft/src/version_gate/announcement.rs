@@ -1,6 +1,6 @@
 //! The bytes by which a server announces its command type.
 //!
-//! They begin with an *outline*: what release 0.3.0 would announce for the type. That release ignores the bytes behind it. If the
+//! They begin with an *outline* of the type, which is all that a build with `panic = "abort"` compares. If the
 //! outline does not say everything, the full [`Schema`] follows, then whether values were invented to derive it, and its hash
 //! before it was cut to size. [`LISTS_WRITES`] comes last.
 
@@ -21,7 +21,7 @@ use crate::encoding::{decode_known_fields, encode};
 /// An upper bound on the bytes of the two lengths, the flag and the hash.
 const FRAMING: usize = 20;
 
-/// Says that the schema includes the write-only parts. Release 0.4.0 ignores these bytes, because no schema begins with them.
+/// Says that the schema includes the write-only parts. No schema begins with these bytes.
 pub(super) const LISTS_WRITES: &[u8] = b"\x01writes";
 
 /// A type in the outline. Its names are fixed.
@@ -84,7 +84,7 @@ pub(super) struct Announced {
 }
 
 impl Announced {
-    /// Bytes that are no announcement, such as the empty ones of release 0.2.0, describe a type that accepts anything.
+    /// Bytes that are no announcement describe a type that accepts anything.
     ///
     /// A server that may not invent values reads only the outline of one that may. It would otherwise see unlisted names in parts
     /// that its own schema hides, and take them for new.

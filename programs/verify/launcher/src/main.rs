@@ -1,7 +1,8 @@
-//! The target of the alias `cargo verify`. It runs `cargo run --example verify` for the workspace's root manifest.
+//! The target of the aliases `cargo verify` and `cargo gate`. It runs `cargo run` for the workspace's root manifest.
+//! Its first argument selects the program, and the others are that program's.
 //!
-//! Below the root, cargo selects only the package of the current directory, which has no such example. An alias cannot
-//! name the root manifest, because its path would be relative. It could name the example's package, but that package alone
+//! Below the root, cargo selects only the package of the current directory, which has no such program. An alias cannot
+//! name the root manifest, because its path would be relative. It could name the program's package, but that package alone
 //! gets other features, and so would not share the build of `cargo test`.
 
 use std::env;
@@ -12,15 +13,14 @@ fn main() -> ExitCode {
     // Read at run time, because the clone may have been copied or moved since it was built.
     let (Some(cargo), Some(package)) = (env::var_os("CARGO"), env::var_os("CARGO_MANIFEST_DIR"))
     else {
-        eprintln!("error: start this program with `cargo verify`");
+        eprintln!("error: start this program with `cargo verify` or `cargo gate`");
         return ExitCode::from(2);
     };
     let root = Path::new(&package).ancestors().nth(3).unwrap_or(Path::new(""));
     let mut command = Command::new(cargo);
-    command
-        .args(["run", "--locked", "--example", "verify", "--manifest-path"])
-        .arg(root.join("Cargo.toml"));
-    command.arg("--").args(env::args_os().skip(1));
+    let mut arguments = env::args_os().skip(1);
+    command.args(["run", "--locked", "--manifest-path"]).arg(root.join("Cargo.toml"));
+    command.args(arguments.next()).arg("--").args(arguments);
     // To a build script, the variables that describe this package would look like a change.
     for (name, _) in env::vars_os() {
         if name
