@@ -5,7 +5,6 @@ mod baselines;
 mod checkpoints;
 mod configurations;
 mod drivers;
-mod explore;
 mod files;
 #[cfg(unix)]
 mod hunt;
@@ -28,6 +27,7 @@ mod scenarios;
 mod shards;
 #[cfg(unix)]
 mod signals;
+mod step_through;
 mod support;
 #[cfg(unix)]
 mod tla;

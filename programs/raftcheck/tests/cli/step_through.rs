@@ -30,7 +30,7 @@ fn ask(address: &str, request: &str) -> String {
 #[test]
 fn the_page_is_served_at_the_address_that_is_printed() {
     let (folder, _) = folder_with("small.toml", SMALL);
-    let arguments = ["explore", "small.toml", "--address", "127.0.0.1:0"];
+    let arguments = ["step-through", "small.toml", "--address", "127.0.0.1:0"];
     let mut served = Served(start(&arguments, folder.path()));
     let mut line = String::new();
     let out = served.0.stdout.as_mut().expect("a pipe");
@@ -56,7 +56,7 @@ fn the_page_is_served_at_the_address_that_is_printed() {
     let page = ask(address, &format!("GET / {}\r\n", head(address)));
     assert!(page.starts_with("HTTP/1.1 200 "), "it goes on: {page}");
 
-    let taken = raftcheck(&["explore", "--address", address], folder.path());
+    let taken = raftcheck(&["step-through", "--address", address], folder.path());
     assert_exit(&taken, 2);
     assert!(stderr(&taken).contains("cannot listen on"), "{}", stderr(&taken));
 }
