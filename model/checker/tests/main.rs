@@ -19,6 +19,7 @@ mod fair_runs;
 mod features;
 mod graphs;
 mod invariants;
+mod layered;
 mod layers;
 mod merged;
 mod node_log;

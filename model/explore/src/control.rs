@@ -49,7 +49,9 @@ pub enum Phase {
     Cells,
     /// The same with a finer key, after an alarm.
     FinerCells,
-    /// It looks for real runs to the witnesses or the alarm of a merged search. The counts are those of steps.
+    /// It expands the cells of a layered search. The counts are those of cells, and the depth is the term.
+    Layers,
+    /// It looks for real runs to a violation or to the witnesses. The counts are those of steps.
     RandomRuns,
 }
 
@@ -86,7 +88,7 @@ impl Progress {
     pub fn enter(&self, phase: Phase) {
         let before = std::mem::replace(&mut *lock(&self.phase), phase);
         let has_own_counts =
-            |it| matches!(it, Phase::Cells | Phase::FinerCells | Phase::RandomRuns);
+            |it| matches!(it, Phase::Cells | Phase::FinerCells | Phase::Layers | Phase::RandomRuns);
         if before != phase && (has_own_counts(before) || has_own_counts(phase)) {
             for count in [&self.distinct, &self.depth, &self.queue] {
                 count.store(0, Ordering::Relaxed);

@@ -13,19 +13,27 @@ pub(crate) fn all<T: Sync>(items: &[T], holds: impl Fn(&T) -> bool + Sync) -> bo
 }
 
 /// Returns the result for each item, in the order of the items.
-pub(crate) fn map<T: Sync, R: Send + Sync>(items: &[T], result: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn map<T: Sync, R: Send + Sync>(items: &[T], result: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let results: Vec<OnceLock<R>> = items.iter().map(|_| OnceLock::new()).collect();
     all_below(items.len(), &|place| results[place].set(result(&items[place])).is_ok());
     results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
 /// Starts the threads of a search.
-pub(crate) fn pool(threads: usize) -> ThreadPool {
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn pool(threads: usize) -> ThreadPool {
     rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("threads can be started")
 }
 
 /// Does some work, whose loops use the threads of a pool.
-pub(crate) fn in_pool<R: Send>(pool: &ThreadPool, work: impl FnOnce() -> R + Send) -> R {
+///
+/// # Panics
+///
+/// If the work does.
+pub fn in_pool<R: Send>(pool: &ThreadPool, work: impl FnOnce() -> R + Send) -> R {
     let mut result = None;
     install(pool, Box::new(|| result = Some(work())));
     result.expect("the pool has done the work")

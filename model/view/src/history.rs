@@ -8,7 +8,7 @@ use raft_core::{Entry, Index, Membership, NodeId, ReadId, Term};
 use serde::{Deserialize, Serialize};
 
 /// An event at a server that the history records.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Fact {
     /// The server became leader of a term.
     Won(Term),

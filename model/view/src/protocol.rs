@@ -33,6 +33,15 @@ pub type SharedProtocol = Arc<dyn Protocol + Send + Sync>;
 /// paper's rules. A mutant keeps data in it that a correct node would discard.
 pub type Memory = BTreeMap<NodeId, Index>;
 
+/// Returns whether two processes agree in all that a step reads and changes.
+///
+/// The layered search asks this after every step. Here it is compiled together with the iterators of the maps. In the
+/// checker, whose codegen units part them, it would take several times as long.
+#[inline(never)]
+pub fn are_equal(one: (&Node, &Memory), other: (&Node, &Memory)) -> bool {
+    one == other
+}
+
 impl<R: Rules> Protocol for R {
     fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
         DynRules(self).step(node, input, effects);

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use itertools::Itertools as _;
-use raft_checker::check::Options;
+use raft_checker::check::{Options, obstacle_to_cells};
 use raft_checker::config::{BoundedConfig, Catalog, Strategy};
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
@@ -25,7 +25,14 @@ use crate::table;
 /// The configurations that are explored if the user names none.
 const CONFIGS: [&str; 2] = ["election-3", "snapshot-3"];
 
-const ENGINES: [EngineArg; 4] = [EngineArg::Any, EngineArg::Level, EngineArg::Dfs, EngineArg::Bfs];
+const ENGINES: [EngineArg; 6] = [
+    EngineArg::Any,
+    EngineArg::Merged,
+    EngineArg::Layered,
+    EngineArg::Level,
+    EngineArg::Dfs,
+    EngineArg::Bfs,
+];
 
 const THREADS: [usize; 2] = [1, 2];
 
@@ -34,12 +41,13 @@ pub(crate) fn run(folder: Option<&Path>, args: &BenchArgs) -> Result<Exit, Failu
     if names.is_empty() {
         names = CONFIGS.map(str::to_owned).to_vec();
     }
-    let configs = Catalog::open(folder)?.choose(&names, None)?;
+    let catalog = Catalog::open(folder)?;
+    let configs: Vec<_> = names.iter().map(|it| catalog.find(it)).try_collect()?;
     if let (Some(engine), [config]) = (args.engine, &configs[..]) {
         return measure_here(config, engine, args.threads.unwrap_or(1));
     }
     let (mut out, json) = args.json.open()?;
-    let (all, complete) = measure_all(folder, &names)?;
+    let (all, complete) = measure_all(folder, &names, &configs)?;
     let written = json.write(&all);
     out.print(&table::measurements(&all));
     written?;
@@ -64,12 +72,16 @@ fn measure_here(
     engine: EngineArg,
     threads: usize,
 ) -> Result<Exit, Failure> {
+    let options = &options(engine, threads);
     // With any number of crashes, the bounded network would take minutes.
-    let config =
-        &if engine == EngineArg::Any { config.clone() } else { config.for_shortest_runs() };
+    let config = &if options.network == Some(Network::Any) {
+        config.clone()
+    } else {
+        config.for_shortest_runs()
+    };
     let limits = SearchArgs::default();
     let mut watch = Watch::new(&limits);
-    let report = watch.check(&config.name, config, &options(engine, threads))?.summary;
+    let report = watch.check(&config.name, config, options)?.summary;
     let measurement = Measurement {
         config: report.name,
         engine,
@@ -88,8 +100,12 @@ fn measure_here(
 fn measure_all(
     folder: Option<&Path>,
     names: &[String],
+    configs: &[BoundedConfig],
 ) -> Result<(Vec<Measurement>, bool), Failure> {
-    let runs: Vec<_> = names.iter().cartesian_product(ENGINES).cartesian_product(THREADS).collect();
+    let engines = names.iter().zip(configs).cartesian_product(ENGINES);
+    let engines = engines.filter(|((_, config), engine)| suits(*engine, config));
+    let runs: Vec<_> =
+        engines.map(|((name, _), engine)| (name, engine)).cartesian_product(THREADS).collect();
     let (interrupt, mut progress) = (Interrupt::listen(), Progress::new());
     let mut all = Vec::new();
     for (done, ((name, engine), threads)) in runs.iter().enumerate() {
@@ -107,6 +123,16 @@ fn measure_all(
     Ok((all, true))
 }
 
+/// Returns whether an engine would check a configuration itself, and not leave it to another.
+fn suits(engine: EngineArg, config: &BoundedConfig) -> bool {
+    let has_cells = obstacle_to_cells(config, &Options::default()).is_none();
+    match engine {
+        EngineArg::Merged => has_cells,
+        EngineArg::Layered => has_cells && config.obstacle_to_layers().is_none(),
+        EngineArg::Any | EngineArg::Level | EngineArg::Dfs | EngineArg::Bfs => true,
+    }
+}
+
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
     std::fs::write(path, text)
         .map_err(|source| FileError::Write { path: path.to_owned(), source }.into())
@@ -115,6 +141,8 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
 fn options(engine: EngineArg, threads: usize) -> Options<'static> {
     let (network, strategy) = match engine {
         EngineArg::Any => (Network::Any, Strategy::Exact),
+        EngineArg::Merged => (Network::Any, Strategy::Merged),
+        EngineArg::Layered => (Network::Any, Strategy::Layered),
         EngineArg::Level => (Network::Bounded, Strategy::Level),
         EngineArg::Dfs => (Network::Bounded, Strategy::Dfs),
         EngineArg::Bfs => (Network::Bounded, Strategy::Bfs),
@@ -167,7 +195,8 @@ fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {
          exploration ran in a\nprocess of its own.\n\n\
          A state over any network stands for all states with fewer messages, so it needs fewer states and\n\
          more bytes for each. In the plot their number falls at the end: states that became part of \
-         others are not\ncounted. Over the bounded network, all engines visit the same states, and a bound of `any` is 1.\n"
+         others are not\ncounted. Over the bounded network, all engines visit the same states, and a bound of `any` is 1.\n\
+         The merged and the layered search count cells, which are sets of states. Their times include the random runs to the witnesses.\n"
     );
     let mut last = "";
     for measured in all {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use raft_checker::any_network::AllToAll;
-use raft_checker::check::{MergedReport, Options, Report};
+use raft_checker::check::{CellReport, Options, Report};
 use raft_checker::config::claim::claim;
 use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
@@ -81,7 +81,8 @@ pub(crate) fn run_watched(
 ) -> Result<Exit, Failure> {
     let is_alone = processes.is_none();
     let is_silent = processes.as_ref().is_some_and(|it| it.place().0 > 0);
-    let (catalog, registry) = (Catalog::open(folder)?, raft_checker::evidence::mutants::all());
+    let (catalog, registry) =
+        (Catalog::open(folder)?.with_large_clusters(), raft_checker::evidence::mutants::all());
     let mut chosen = chosen_configs::choose(&catalog, args)?;
     let tier = args.tier.map(Tier::from).or(args.names.is_empty().then_some(Tier::Smoke));
     let tier = tier.filter(|_| args.transitions.is_some() && folder.is_none());
@@ -114,8 +115,8 @@ pub(crate) fn run_watched(
             break;
         }
         let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, chosen.len());
-        if let Some(warning) = &warning {
-            writeln!(out, "{warning}");
+        for line in warning.iter().chain(&search.slower_engine(config)) {
+            writeln!(out, "{line}");
         }
         let is_built_in = !args.has_overrides() && built_in.contains(config);
         let options = search.options(config);
@@ -224,7 +225,7 @@ impl Results<'_> {
                 .join(", ");
             format!("{names}: {sentence}")
         };
-        let notes = all().flat_map(MergedReport::sentences).unique().map(with_names).collect_vec();
+        let notes = all().flat_map(CellReport::sentences).unique().map(with_names).collect_vec();
         self.notes.extend(notes);
     }
 

@@ -1,10 +1,10 @@
-//! Decides whether `raftcheck check` runs the exact or the merged search, and refuses a `--strategy` that cannot be obeyed.
+//! Decides which strategy `raftcheck check` asks for, and refuses a `--strategy` that cannot be obeyed.
 
 use std::sync::Arc;
 
 use raft_checker::any_network::Scale;
-use raft_checker::check::{Options, obstacle_to_merging};
-use raft_checker::config::{BoundedConfig, Network, Strategy};
+use raft_checker::check::{Options, obstacle_to_cells};
+use raft_checker::config::{BoundedConfig, ConfigError, Network, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_view::properties::PropertySet;
 
@@ -48,7 +48,9 @@ impl ChosenSearch<'_> {
         match named.find(|it| it.suits(network)) {
             named if network == Network::Bounded || named == Some(Strategy::Simulation) => named,
             // The baseline leaves out the built-in configurations that are too large for the exact search.
-            named @ Some(Strategy::Merged) if self.only_compares() && self.is_built_in(config) => {
+            named @ Some(Strategy::Merged | Strategy::Layered)
+                if self.only_compares() && self.is_built_in(config) =>
+            {
                 named
             }
             _ if self.option_for_exact_search().is_some() => Some(Strategy::Exact),
@@ -61,32 +63,76 @@ impl ChosenSearch<'_> {
         self.args.network.map_or(config.network, Network::from)
     }
 
-    /// Returns whether the merged search checks a configuration, at least if it is large.
-    pub(crate) fn merges(&self, config: &BoundedConfig) -> bool {
-        matches!(self.strategy(config), Some(Strategy::Merged | Strategy::Automatic))
-            && obstacle_to_merging(config, &self.options(config)).is_none()
+    /// Returns the search that checks a configuration, at least if it is large and no alarm is false.
+    pub(crate) fn engine(&self, config: &BoundedConfig) -> Strategy {
+        let options = self.options(config);
+        match options.strategy_for(config) {
+            Strategy::Merged | Strategy::Layered | Strategy::Automatic
+                if obstacle_to_cells(config, &options).is_some() =>
+            {
+                Strategy::Exact
+            }
+            Strategy::Layered | Strategy::Automatic if config.obstacle_to_layers().is_none() => {
+                Strategy::Layered
+            }
+            Strategy::Layered | Strategy::Automatic => Strategy::Merged,
+            other => other,
+        }
     }
 
-    /// Refuses `--strategy exact`, `merged` and `simulation` where they would be ignored.
+    /// Returns a sentence if an option forces the exact search on bounds that another could check sooner.
+    pub(crate) fn slower_engine(&self, config: &BoundedConfig) -> Option<String> {
+        let option =
+            self.option_for_exact_search().or(self.args.coverage.then_some("--coverage"))?;
+        let options = Options { counts_actions: false, ..self.options(config) };
+        let has_choice = self.network(config) == Network::Any
+            && self.args.strategy.is_none()
+            && config.strategy != Some(Strategy::Exact)
+            && !self.is_built_in(config)
+            && obstacle_to_cells(config, &options).is_none();
+        has_choice.then(|| format!("The exact search runs, because of {option}. For large bounds, the default search is far faster."))
+    }
+
+    /// Refuses a strategy where it would be ignored, and a cluster that is too large for the search that has to run.
     pub(crate) fn refuse_useless_strategy(&self, chosen: &[BoundedConfig]) -> Result<(), Failure> {
+        let (asked, is_any) =
+            (self.args.strategy, |it: &&BoundedConfig| self.network(it) == Network::Any);
         refuse_without_effect(
-            self.args.strategy == Some(StrategyArg::Simulation) && !self.scale.is_plain(),
+            asked == Some(StrategyArg::Simulation) && !self.scale.is_plain(),
             "--strategy simulation",
             "with checkpoints or several processes",
         )?;
-        let is_any = |it: &&BoundedConfig| self.network(it) == Network::Any;
-        let is_merged = self.args.strategy == Some(StrategyArg::Merged);
+        let is_too_large = |it: &&BoundedConfig| {
+            it.needs_layers()
+                && !matches!(self.engine(it), Strategy::Layered | Strategy::Simulation)
+        };
+        if let Some(config) = chosen.iter().find(is_too_large) {
+            return Err(ConfigError::TooLarge(config.name.clone()).into());
+        }
+        let option = match asked {
+            Some(StrategyArg::Exact) => "--strategy exact",
+            Some(StrategyArg::Merged) => "--strategy merged",
+            Some(StrategyArg::Layered) => "--strategy layered",
+            _ => return Ok(()),
+        };
         refuse_without_effect(
-            self.args.strategy_for_any_network().is_some() && !chosen.iter().any(|it| is_any(&it)),
-            if is_merged { "--strategy merged" } else { "--strategy exact" },
+            !chosen.iter().any(|it| is_any(&it)),
+            option,
             "with a bounded network",
         )?;
-        let obstacle = chosen.iter().filter(is_any).find_map(|it| {
-            let what =
-                self.option_for_exact_search().or(obstacle_to_merging(it, &self.options(it)))?;
-            Some(Failure::NeedsExactSearch { config: it.name.clone(), what })
-        });
-        obstacle.filter(|_| is_merged).map_or(Ok(()), Err)
+        let refusal = chosen
+            .iter()
+            .filter(|it| is_any(it) && asked != Some(StrategyArg::Exact))
+            .find_map(|it| {
+                let for_exact =
+                    self.option_for_exact_search().or(obstacle_to_cells(it, &self.options(it)));
+                let for_merged =
+                    it.obstacle_to_layers().filter(|_| asked == Some(StrategyArg::Layered));
+                let (search, what) =
+                    for_exact.map(|it| ("exact", it)).or(for_merged.map(|it| ("merged", it)))?;
+                Some(Failure::NeedsOtherSearch { option, config: it.name.clone(), search, what })
+            });
+        refusal.map_or(Ok(()), Err)
     }
 
     fn only_compares(&self) -> bool {

@@ -5,7 +5,7 @@
 //! factors that fit them.
 
 use raft_checker::cluster::budget::ANY;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::query::Kind;
 use raft_trace::{ApplyMode, DiskMode};
 
@@ -26,9 +26,19 @@ const MERGED: Numbers = [
     1.0, 1.0, 1.0,
 ];
 
+/// The same for the layered search.
+const LAYERED: Numbers = [
+    2.84e-3, 1.0, 2.34, 1.34, 1.0, 1.48, 1.24, 3.2, 1.77, 2.38, 1.5, 19.8, 1.0, 1.5, 2.26, 2.39,
+    1.0, 1.0, 1.0,
+];
+
 /// Returns the CPU seconds that a check is likely to take, with the engine that would run it. A script is ignored.
 pub(crate) fn cpu_seconds(search: &ChosenSearch<'_>, config: &BoundedConfig) -> f64 {
-    let factors = if search.merges(config) { &MERGED } else { &EXACT };
+    let factors = match search.engine(config) {
+        Strategy::Layered => &LAYERED,
+        Strategy::Merged => &MERGED,
+        _ => &EXACT,
+    };
     product(factors, &quantities(search, config))
 }
 
@@ -145,6 +155,38 @@ mod tests {
         ),
     ];
 
+    /// The same with the layered search.
+    const LAYERED_TIMES: &[(&str, f64)] = &[
+        ("--servers=3 --terms=3 --commands=2", 3.9),
+        ("--servers=3 --terms=4 --commands=1", 5.9),
+        ("--servers=3 --terms=5 --commands=0", 3.8),
+        ("--servers=3 --terms=4 --commands=3", 125.0),
+        ("--servers=4 --terms=4 --commands=0", 2.9),
+        ("--servers=5 --terms=2 --commands=2", 6.5),
+        ("--servers=5 --terms=3 --commands=1", 13.0),
+        ("--servers=5 --terms=4 --commands=0", 8.2),
+        ("--servers=7 --terms=2 --commands=1", 6.7),
+        ("--servers=7 --terms=3 --commands=0", 6.1),
+        ("--servers=3 --terms=3 --commands=1 --crashes=any --snapshots=any", 3.0),
+        ("--servers=5 --terms=3 --commands=1 --crashes=any --snapshots=any", 54.0),
+        ("--servers=5 --terms=2 --commands=1 --reads=1", 3.8),
+        ("--servers=5 --terms=3 --commands=0 --pre-vote", 2.5),
+        ("--servers=4 --terms=2 --commands=1 --members=1,2,3", 10.0),
+        ("--servers=5 --terms=2 --commands=0 --crashes=any --members=1,2,3,4", 5.9),
+        (
+            "--servers=5 --terms=2 --commands=0 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
+            3.5,
+        ),
+        (
+            "--servers=5 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
+            54.0,
+        ),
+        (
+            "--servers=3 --terms=3 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
+            11.0,
+        ),
+    ];
+
     /// Fits the factors by least squares on the logarithms. A weak pull towards the old factors keeps those that the
     /// measurements leave open. A factor of at least 1 stays at least 1, so that no bound makes a search cheaper.
     fn fitted(old: &Numbers, rows: &[(Numbers, f64)]) -> Numbers {
@@ -188,5 +230,10 @@ mod tests {
     #[test]
     fn the_estimates_of_the_merged_search_are_near_its_measured_times() {
         assert_reproduces(&MERGED, MERGED_TIMES);
+    }
+
+    #[test]
+    fn the_estimates_of_the_layered_search_are_near_its_measured_times() {
+        assert_reproduces(&LAYERED, LAYERED_TIMES);
     }
 }

@@ -1,7 +1,7 @@
 //! Advice after a search that a limit or an interrupt has stopped.
 
 use itertools::Itertools as _;
-use raft_checker::check::{Report, obstacle_to_merging};
+use raft_checker::check::{Report, obstacle_to_cells};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_cli::options::shell_word;
@@ -35,10 +35,10 @@ pub(crate) fn advice(
     let is_out_of_memory = reason == StopReason::MemoryLimit;
     let memory = is_out_of_memory
         .then(|| "To allow more memory, use --memory-limit SIZE, and raise any ulimit.".to_owned());
-    let obstacle = obstacle_to_merging(config, &search.options(config))
+    let obstacle = obstacle_to_cells(config, &search.options(config))
         .filter(|_| report.network == Network::Any)
         .map(|it| {
-            format!("The merged search is far faster, but the exact search is needed for {it}.")
+            format!("Other searches are far faster, but the exact search is needed for {it}.")
         });
     let others = [obstacle, memory, Some(resume(config, search)), Some(SIMULATION.to_owned())];
     let others: String = others.iter().flatten().map(|it| paragraph(it)).collect();
@@ -58,7 +58,7 @@ fn resume(config: &BoundedConfig, search: &ChosenSearch<'_>) -> String {
             "A checkpoint was written. To resume, repeat the command with --resume {} and without --checkpoint.",
             shell_word(&folder.to_string_lossy())
         ),
-        (None, Network::Any) if search.merges(config) => {
+        (None, Network::Any) if search.engine(config).has_cells() => {
             "A search with --checkpoint DIR can be resumed, but checkpoints use the slower exact search.".to_owned()
         }
         (None, Network::Any) => "With --checkpoint DIR, you can resume a stopped search with --resume DIR.".to_owned(),

@@ -92,7 +92,8 @@ impl Work<'_> {
         let (names, threads) = (&self.args.names, self.args.threads.number());
         let mut configs = self.catalog.choose(names, None)?;
         let all = self.catalog.all().iter().cloned();
-        let merged: Vec<_> = all.filter(|it| it.strategy == Some(Strategy::Merged)).collect();
+        let merged: Vec<_> =
+            all.filter(|it| it.strategy.is_some_and(Strategy::has_cells)).collect();
         if names.is_empty() {
             // A folder of the user's need not have them, or may have them as default ones.
             let larger = LARGER.iter().filter_map(|name| self.catalog.find(name).ok());

@@ -121,7 +121,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
     // The cells of the merged search contain transitions that no run takes, so they cannot be replayed.
     let all = catalog.all().iter().filter(|_| args.configs.is_none());
-    let merged = all.filter(|it| it.strategy == Some(Strategy::Merged)).cloned().collect_vec();
+    let merged =
+        all.filter(|it| it.strategy.is_some_and(Strategy::has_cells)).cloned().collect_vec();
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();

@@ -35,6 +35,7 @@ use crate::search::simulation::{Aim, Simulated, Simulation};
 pub(super) type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
 
 /// A run that a search has found. It starts at the first boot of the cluster, so it includes the script.
+#[derive(Clone)]
 pub(super) struct FoundRun {
     pub(super) actions: Vec<Action>,
     /// The properties and invariants that its last step breaks, as bits.
@@ -44,6 +45,8 @@ pub(super) struct FoundRun {
 }
 
 /// The result of a search, whichever engine ran it.
+#[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Explored {
     pub(super) network: Network,
     pub(super) counts: Counts,
@@ -58,6 +61,8 @@ pub(super) struct Explored {
     /// Further runs that may decide a query.
     pub(super) other_runs: Vec<Vec<Action>>,
     pub(super) complete: bool,
+    /// Whether the counts are the steps of random runs.
+    pub(super) is_random: bool,
     /// Whether a step of one of several processes depends on the names of the servers.
     pub(super) is_asymmetric: bool,
     /// The field of a server that grows without bound, if the search detected one.
@@ -81,6 +86,7 @@ impl Explored {
             run: None,
             other_runs: Vec::new(),
             complete: false,
+            is_random: false,
             is_asymmetric: false,
             growing_counter: None,
             outcome_elsewhere: Outcome::REACHED,
@@ -127,6 +133,7 @@ pub(super) fn by_simulation(
         findings,
         violated: findings.broken != 0,
         run: run.cloned().map(|(broken, actions)| FoundRun { actions, broken, shortest: false }),
+        is_random: true,
         other_runs: runs.into_iter().map(|(_, run)| run).collect(),
         ..Explored::nothing(network)
     };

@@ -37,11 +37,11 @@ pub struct Options<'a> {
     pub demands_all_actions: bool,
     /// Checkpoints and other processes. They apply only over any network, and force the exact search.
     pub scale: Scale,
-    /// Receives the local transitions. After a merged search, it gets only some, and no run need reach them.
+    /// Receives the local transitions. After a search of cells, it gets only some, and no run need reach them.
     pub on_transitions: Option<&'a OnTransitions<'a>>,
-    /// The number of states after which [`Strategy::Automatic`] switches to the merged search.
+    /// For up to three servers, the number of states after which [`Strategy::Automatic`] switches to a search of cells.
     pub max_exact_states: u64,
-    /// The number of random steps that may confirm a suspicion of the merged search. The coarse key gets a fifth.
+    /// The number of random steps that may confirm a suspicion of the last search of cells. Earlier ones get fewer.
     pub max_random_steps: u64,
 }
 

@@ -7,6 +7,7 @@ use raft_core::{Entry, Index, Log, Membership, Node, NodeId, Role, Term};
 use raft_view::snapshot_data::decode;
 use raft_view::{LogView, View};
 
+use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
 
 /// The part of a server's state that the cluster-wide properties need. Snapshots are *unfolded*, that is, expanded into
@@ -54,6 +55,23 @@ impl UnfoldedServer {
     /// Returns a [`View`] of the term and the unfolded log on disk.
     pub fn disk(&self) -> View<'_> {
         View::new(self.id, raft_view::Role::Stopped, self.disk_term, LogView::whole(&self.durable))
+    }
+
+    /// Returns the projection of a server that is down, with an empty disk.
+    pub(crate) fn blank(id: NodeId) -> UnfoldedServer {
+        let (disk, state_machine) = Default::default();
+        UnfoldedServer::of(&Server { id, disk, state_machine, process: None, released_vote: None })
+    }
+
+    /// Renames the servers that it names, except those of its configuration.
+    pub(crate) fn renamed(&self, renaming: &Renaming) -> UnfoldedServer {
+        UnfoldedServer {
+            id: renaming.id(self.id),
+            disk_vote: self.disk_vote.map(|it| renaming.id(it)),
+            votes: self.votes.iter().map(|it| renaming.id(*it)).collect(),
+            matches: self.matches.iter().map(|(id, index)| (renaming.id(*id), *index)).collect(),
+            ..self.clone()
+        }
     }
 
     /// Computes the projection of a server.

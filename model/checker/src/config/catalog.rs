@@ -13,6 +13,7 @@ use crate::config::embedded::embedded;
 /// A set of configurations, sorted by tier and then by name.
 pub struct Catalog {
     configs: Vec<BoundedConfig>,
+    allows_large: bool,
 }
 
 impl Catalog {
@@ -71,7 +72,20 @@ impl Catalog {
 
     fn sorted(mut all: Vec<BoundedConfig>) -> Catalog {
         all.sort_by_key(|it| (it.tier, it.name.clone()));
-        Catalog { configs: all }
+        Catalog { configs: all, allows_large: false }
+    }
+
+    /// Also hands out the configurations that [only the layered search](BoundedConfig::needs_layers) can explore.
+    #[must_use]
+    pub fn with_large_clusters(self) -> Catalog {
+        Catalog { allows_large: true, ..self }
+    }
+
+    fn admit(&self, config: BoundedConfig) -> Result<BoundedConfig, ConfigErrors> {
+        if config.needs_layers() && !self.allows_large {
+            return Err(ConfigError::TooLarge(config.name).into());
+        }
+        Ok(config)
     }
 
     fn matching(&self, is_wanted: impl Fn(&BoundedConfig) -> bool) -> Vec<BoundedConfig> {
@@ -117,7 +131,7 @@ impl Catalog {
         let mut once = Vec::new();
         for config in configs {
             if !once.contains(&config) {
-                once.push(config);
+                once.push(self.admit(config)?);
             }
         }
         Ok(once)
@@ -131,14 +145,16 @@ impl Catalog {
     #[inline]
     pub fn find(&self, name: &str) -> Result<BoundedConfig, ConfigErrors> {
         let unknown = |nearest| ConfigError::Unknown { name: name.to_owned(), nearest }.into();
-        match name_or_file(name, self.configs.iter().map(|config| config.name.as_str())) {
+        let found = match name_or_file(name, self.configs.iter().map(|config| config.name.as_str()))
+        {
             Meant::Known(known) => {
                 let found = self.matching(|config| config.name == known);
                 found.into_iter().next().ok_or_else(|| unknown(Vec::new()))
             }
             Meant::File(path) => BoundedConfig::read(path),
             Meant::Nothing(nearest) => Err(unknown(nearest)),
-        }
+        };
+        self.admit(found?)
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) mod script;
 mod strategy;
 pub(crate) mod trivial_queries;
 
-pub use bounded_config::{BoundedConfig, ConfigError, Tier};
+pub use bounded_config::{BoundedConfig, ConfigError, MAX_LAYERED_SERVERS, Tier};
 pub(crate) use bounded_config::{READS_WAITING, wrong_members};
 pub use catalog::Catalog;
 pub use file::ConfigErrors;

@@ -11,7 +11,9 @@ pub enum Strategy {
     Exact,
     /// Over any network: covers every state by merging runs that agree on the disks. Far faster for large bounds.
     Merged,
-    /// Over any network: exact while the search is small, and merged otherwise.
+    /// Over any network: covers every state, one term after the other. Fastest for many servers or terms.
+    Layered,
+    /// Over any network: exact while the search is small, and then the fastest search that can decide.
     Automatic,
     /// Over a bounded network: breadth first, one level at a time.
     #[serde(skip)]
@@ -28,10 +30,17 @@ pub enum Strategy {
 }
 
 impl Strategy {
+    /// Returns whether the search visits cells, which may contain states and steps that no run has.
+    pub fn has_cells(self) -> bool {
+        matches!(self, Strategy::Merged | Strategy::Layered)
+    }
+
     /// Returns whether the search can explore this network.
     pub fn suits(self, network: Network) -> bool {
         match self {
-            Strategy::Exact | Strategy::Merged | Strategy::Automatic => network == Network::Any,
+            Strategy::Exact | Strategy::Merged | Strategy::Layered | Strategy::Automatic => {
+                network == Network::Any
+            }
             Strategy::Level | Strategy::Bfs | Strategy::Dfs => network == Network::Bounded,
             Strategy::Simulation => true,
         }

@@ -21,7 +21,7 @@
 //! | `goal` | the interface that a liveness property implements |
 //! | `scheduler` | **the fair runs, as code**: the successors of a state |
 //! | `normal_form` | how the graph becomes finite, and why that is sound |
-//! | `tables`, `interner` | interned servers and messages, and the cache of steps |
+//! | `tables` | interned servers and messages, and the cache of steps |
 //! | `components` | Tarjan's algorithm |
 //! | `search` | the entry point, and its limits |
 //! | `continuation` | builds a counterexample from a component |
@@ -33,7 +33,6 @@ mod components;
 mod continuation;
 mod fairness;
 mod goal;
-mod interner;
 mod normal_form;
 mod scheduler;
 mod search;

@@ -13,9 +13,9 @@ use raft_trace::Action;
 use super::components::{Edge, EdgeKind, Outcome};
 use super::fairness::{Deliveries, Servers};
 use super::goal::{Case, Question, Seen, Start, Turn, at_start};
-use super::interner::Interner;
 use super::normal_form::{Changes, Idle, Unbounded};
 use super::tables::{Memory, Tables, Timer};
+use crate::cluster::interner::Interner;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 

@@ -8,9 +8,9 @@ use rustc_hash::FxHashMap;
 
 use super::fairness::Servers;
 use super::goal::{Question, local_work};
-use super::interner::Interner;
 use super::normal_form::Changes;
 use crate::cluster::fingerprint::fingerprint;
+use crate::cluster::interner::Interner;
 use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;

@@ -16,10 +16,13 @@ pub fn broken(node: &Node) -> bool {
     let entries = node.log.entries().iter();
     let named =
         entries.rev().find_map(Entry::membership).or(node.log.snapshot().membership.as_ref());
-    match named {
-        Some(named) => node.membership != *named,
-        None => *node.membership != Membership::of_voters(node.config.voters.clone()),
+    if let Some(named) = named {
+        return node.membership != *named;
     }
+    // Every step runs this, so it builds no membership to compare with.
+    let Membership { voters, old_voters, learners, context } = &*node.membership;
+    let is_plain = old_voters.is_empty() && learners.is_empty() && context.as_slice().is_empty();
+    !is_plain || *voters != node.config.voters
 }
 
 /// Returns whether a server uses a configuration that it does not know to be committed.

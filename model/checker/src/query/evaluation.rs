@@ -142,7 +142,7 @@ impl<'s> State<'s> {
         }
     }
 
-    fn is_quorum(&self, of: Server, agrees: impl Fn(NodeId) -> bool) -> bool {
+    pub(super) fn is_quorum(&self, of: Server, agrees: impl Fn(NodeId) -> bool) -> bool {
         if let Some(membership) = self.membership(of) {
             return membership.has_majority(agrees);
         }

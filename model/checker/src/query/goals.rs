@@ -12,6 +12,7 @@ use raft_view::properties::Property;
 use super::closeness::{Closeness, closeness};
 use super::evaluation::State;
 use super::formula::{Formula, Liveness};
+use super::possibility::Choices;
 use crate::fair_runs::cancellation::Cancellation;
 
 /// The maximum number of goals in one search. Each needs one of the 64 bits that the built-in properties leave free.
@@ -85,6 +86,15 @@ impl Goals {
         }
         let reached = bits(&self.targets).filter(|(_, it)| is_true(it));
         Findings { broken: reached.map(|(bit, _)| bit).sum(), witnessed }
+    }
+
+    /// Returns the targets that may be true in a set of states, and the witnesses that may, unless they are `known`.
+    pub(crate) fn possible_findings(&self, choices: &Choices<'_>, known: u64) -> Findings {
+        let possible = |formulas, known| {
+            let open = bits(formulas).filter(|(bit, _)| bit & known == 0);
+            open.filter(|(_, it)| choices.may_satisfy(it)).map(|(bit, _)| bit).sum()
+        };
+        Findings { broken: possible(&self.targets, 0), witnessed: possible(&self.witnesses, known) }
     }
 
     /// Returns the liveness properties with their bits.

@@ -26,6 +26,7 @@ pub(crate) mod goals;
 pub(crate) mod liveness;
 pub(crate) mod notation;
 pub(crate) mod parser;
+pub(crate) mod possibility;
 mod precision;
 pub(crate) mod projection;
 mod ranges;

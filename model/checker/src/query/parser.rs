@@ -417,7 +417,11 @@ impl<'a> Parser<'a> {
                 self.word_about(server, &["at", "committed", "applied", "disk"])?;
             self.sequence(server, word)
         } else {
-            return Ok(Formula::Entries(place, are_equal, Operand::Literal(self.entry()?)));
+            let entry = self.entry()?;
+            if matches!(entry.payload, raft_core::Payload::Command(_)) {
+                self.sees(&[Aspect::Values]);
+            }
+            return Ok(Formula::Entries(place, are_equal, Operand::Literal(entry)));
         };
         Ok(Formula::Entries(place, are_equal, Operand::At(Place(sequence, self.index()?))))
     }

@@ -18,6 +18,7 @@ use crate::cluster::viewed_server::ViewedServer;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     Role,
+    Vote,
     Membership,
     Storing,
     Commit,
@@ -35,7 +36,7 @@ pub(crate) struct Parts(BTreeSet<Part>);
 /// What formulas can see of a server. A part that they do not read is `None`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Projection {
-    /// The term, vote and log, in memory and on disk. Every quantifier over terms or indexes reads these.
+    /// The term, vote and log, in memory and on disk. Every quantifier over terms or indexes reads the terms and logs.
     state: [(Term, Option<NodeId>, Vec<Entry>); 2],
     /// The last indexes. They differ from the lengths of the logs only if a bug has damaged a snapshot.
     last: [Index; 2],
@@ -68,6 +69,11 @@ impl Parts {
     pub(crate) fn with_built_in(mut self) -> Parts {
         self.0.extend([Part::Role, Part::Commit]);
         self
+    }
+
+    /// Returns whether a projection depends on the ids of the server's peers.
+    pub(crate) fn name_peers(&self) -> bool {
+        [Part::Vote, Part::Match, Part::Next].iter().any(|it| self.0.contains(it))
     }
 
     fn formula(&mut self, formula: &Formula) {
@@ -108,10 +114,8 @@ impl Parts {
                 self.place(left);
                 self.place(right);
             }
-            Formula::VotedFor(..)
-            | Formula::Same(..)
-            | Formula::ReadServed
-            | Formula::StaleReadServed => {}
+            Formula::VotedFor(..) => _ = self.0.insert(Part::Vote),
+            Formula::Same(..) | Formula::ReadServed | Formula::StaleReadServed => {}
         }
     }
 
@@ -168,8 +172,12 @@ impl Parts {
         });
         Projection {
             state: [
-                (server.current_term(), vote, view.log.clone()),
-                (view.disk_term, view.disk_vote, view.durable.clone()),
+                (server.current_term(), vote.filter(|_| reads(Part::Vote)), view.log.clone()),
+                (
+                    view.disk_term,
+                    view.disk_vote.filter(|_| reads(Part::Vote)),
+                    view.durable.clone(),
+                ),
             ],
             last: [server.log(), &server.disk.log].map(Log::last_index),
             local: self.local(viewed),

@@ -1,6 +1,6 @@
 //! Which engine runs, and how a suspicion of the merged search becomes a verdict.
 
-use raft_checker::check::{Report, Verdict, check};
+use raft_checker::check::{Options, Report, Verdict, check};
 use raft_checker::config::Strategy;
 use raft_checker::control::{Control, StopReason};
 use raft_checker::query::Kind;
@@ -38,21 +38,48 @@ fn a_larger_search_switches_and_says_so() {
 }
 
 #[test]
-fn the_counts_after_a_switch_are_those_of_the_merged_search_alone() {
-    let [automatic, merged] = [Strategy::Automatic, Strategy::Merged].map(|engine| {
+fn the_counts_after_a_switch_are_those_of_the_layered_search_alone() {
+    let [automatic, layered] = [Strategy::Automatic, Strategy::Layered].map(|engine| {
         let report = checked(&config(SMALL), &tiny(engine)).summary;
         (report.distinct_states, report.transitions, report.local_transitions)
     });
-    assert_eq!(automatic, merged);
+    assert_eq!(automatic, layered);
 }
 
 #[test]
 fn the_finer_key_clears_a_false_alarm() {
     let asked = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
-    let Report { summary: report, merged, .. } = checked(&asked, &tiny(Strategy::Merged));
+    let options = Options { max_exact_states: 0, ..tiny(Strategy::Merged) };
+    let Report { summary: report, merged, .. } = checked(&asked, &options);
     let merged = merged.unwrap();
     assert_eq!(report.verdict, Verdict::Holds);
     assert!(merged.is_refined && merged.counts_cells && merged.suspicion.is_none(), "{merged:?}");
+}
+
+#[test]
+fn an_exact_search_that_finishes_after_a_false_alarm_gives_the_verdict() {
+    let asked = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
+    let options = Options { max_exact_states: 1000, ..tiny(Strategy::Layered) };
+    let Report { summary: report, merged, .. } = checked(&asked, &options);
+    assert!(report.verdict == Verdict::Holds && report.states_hash.is_some());
+    assert!(!merged.unwrap().is_refined);
+}
+
+#[test]
+fn random_runs_refute_an_easy_invariant_before_any_cells_are_searched() {
+    let file = "servers = 3\ndisk = 'queued'\nbounds = { terms = 3 }";
+    let asked = with_query(file, Kind::Invariant, "not (n1 commit > 0)");
+    let found = checked(&asked, &tiny(Strategy::Automatic));
+    assert_eq!((found.summary.verdict, found.strategy), (Verdict::Violated, Strategy::Simulation));
+    assert!(found.merged.is_none() && found.queries[0].run.is_some());
+}
+
+#[test]
+fn a_script_that_ends_within_an_election_raises_no_alarm() {
+    let script = "script = ['n1 election timeout', 'n3 election timeout', 'n2 <- n3 vote?']";
+    let asked = config(&format!("{script}\nservers = 3\nbounds = {{ terms = 2, commands = 0 }}"));
+    let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Merged) });
+    assert!(is_by_cells(&found) && !found.merged.unwrap().is_refined);
 }
 
 #[test]

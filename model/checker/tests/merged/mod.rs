@@ -14,9 +14,9 @@ mod containment;
 mod counts;
 mod features;
 mod flow;
-mod mutants;
+pub(crate) mod mutants;
 mod queries;
-mod samples;
+pub(crate) mod samples;
 
 use raft_checker::check::{self, Report};
 use raft_checker::config::{BoundedConfig, Catalog, Network, Strategy};
@@ -42,11 +42,11 @@ fn mutated_cluster(config: &BoundedConfig, mutant: &Mutant) -> BoundedCluster {
     cluster.with_restarts_apart().without_futures().watching_growth()
 }
 
-fn built_in(name: &str) -> BoundedConfig {
+pub(crate) fn built_in(name: &str) -> BoundedConfig {
     Catalog::embedded().unwrap().find(name).unwrap()
 }
 
-fn mutant(id: &str) -> Mutant {
+pub(crate) fn mutant(id: &str) -> Mutant {
     all_mutants().into_iter().find(|it| it.id == id).expect(id)
 }
 
@@ -62,11 +62,11 @@ fn search(
 }
 
 /// Returns options whose limits suit tiny configurations.
-fn tiny(strategy: Strategy) -> check::Options<'static> {
+pub(crate) fn tiny(strategy: Strategy) -> check::Options<'static> {
     check::Options { max_exact_states: 10, max_random_steps: 25_000, ..over_any_network(strategy) }
 }
 
-fn over_any_network(strategy: Strategy) -> check::Options<'static> {
+pub(crate) fn over_any_network(strategy: Strategy) -> check::Options<'static> {
     check::Options {
         strategy: Some(strategy),
         network: Some(Network::Any),
@@ -74,7 +74,7 @@ fn over_any_network(strategy: Strategy) -> check::Options<'static> {
     }
 }
 
-fn checked(config: &BoundedConfig, options: &check::Options<'_>) -> Report {
+pub(crate) fn checked(config: &BoundedConfig, options: &check::Options<'_>) -> Report {
     check::check(config, options, &Control::default()).unwrap()
 }
 

@@ -14,8 +14,8 @@ use super::{ONE_THREAD, checked, mutant, mutated_cluster, search};
 
 const KILL_MATRIX: &str = include_str!("../../../../specs/kill-matrix.md");
 
-const SMOKE: &str = "What the smoke tier kills";
-const NIGHTLY: &str = "What needs the nightly tier";
+pub(crate) const SMOKE: &str = "What the smoke tier kills";
+pub(crate) const NIGHTLY: &str = "What needs the nightly tier";
 
 /// The properties that run the cluster forward from a whole state, which a cell does not have.
 const WITH_FUTURES: [Property; 5] = [
@@ -28,7 +28,7 @@ const WITH_FUTURES: [Property; 5] = [
 
 /// Returns the mutants of a section of the kill matrix that break a safety property, each with the configuration that
 /// kills it.
-fn safety_kills(section: &str) -> Vec<(Mutant, BoundedConfig)> {
+pub(crate) fn safety_kills(section: &str) -> Vec<(Mutant, BoundedConfig)> {
     let catalog = Catalog::embedded().unwrap();
     let rows = KILL_MATRIX.split("\n## ").find(|it| it.starts_with(section)).expect(section);
     let kill = |row: &str| {
@@ -55,9 +55,9 @@ fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
     assert!(missed.is_empty(), "{missed:?}");
 }
 
-fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>) {
+pub(crate) fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>, strategy: Strategy) {
     for (mutant, config) in kills {
-        let mut options = super::over_any_network(Strategy::Merged);
+        let mut options = super::over_any_network(strategy);
         options.skipped = WITH_FUTURES.into_iter().collect();
         options.mutant = Some(Arc::new(mutant.clone()));
         let (checked, id) = (checked(&config, &options), &mutant.id);
@@ -73,7 +73,7 @@ fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>) {
 #[test]
 #[ignore = "sweep: a whole check of each mutant"]
 fn every_safety_mutant_of_the_default_configurations_is_violated_with_a_run_that_replays() {
-    assert_violated_with_runs(safety_kills(SMOKE));
+    assert_violated_with_runs(safety_kills(SMOKE), Strategy::Merged);
 }
 
 #[test]
@@ -83,5 +83,5 @@ fn every_safety_mutant_of_the_nightly_configurations_is_violated_with_a_run_that
     assert!(kills.len() >= 30, "only {} rows of the kill matrix were understood", kills.len());
     // A few of the others need minutes.
     kills.truncate(raft_testing::at_night(8, usize::MAX));
-    assert_violated_with_runs(kills);
+    assert_violated_with_runs(kills, Strategy::Merged);
 }

@@ -89,6 +89,11 @@ fn compare(file: &str, situations: &[&str]) {
         if exact.summary.verdict == Verdict::Violated {
             assert_alarm(&config, &about);
         }
+        if config.obstacle_to_layers().is_none() {
+            let outcome = crate::layered::of_raft_core(&config);
+            let is_refuted = exact.summary.verdict == Verdict::Violated;
+            assert!(outcome.alarm.is_some() || !is_refuted, "no layered alarm for {about}");
+        }
         by_cells += usize::from(is_by_cells(&merged));
     }
     assert!(3 * by_cells >= 2 * queries.len(), "cells decide {by_cells} of {}", queries.len());

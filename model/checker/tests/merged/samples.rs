@@ -22,9 +22,9 @@ use crate::invariants::config;
 const MAX_DRAWS: usize = 40;
 
 /// Keys of a configuration file, with their values.
-type Feature = &'static [(&'static str, &'static str)];
+pub(crate) type Feature = &'static [(&'static str, &'static str)];
 
-const FEATURES: [Feature; 17] = [
+pub(crate) const FEATURES: [Feature; 17] = [
     &[("servers", "3")],
     &[("servers", "4"), ("bounds.terms", "1"), ("bounds.commands", "0")],
     &[("bounds.terms", "3"), ("bounds.commands", "0"), ("servers", "2")],
@@ -87,7 +87,7 @@ pub(super) static SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(|| {
 });
 
 /// Returns the file of a configuration with this feature, and up to two others.
-fn draw(feature: Feature, rng: &mut Rng) -> String {
+pub(crate) fn draw(feature: Feature, rng: &mut Rng) -> String {
     let mut keys = BTreeMap::from([
         ("servers", ["2", "2", "3"][rng.usize(..3)]),
         ("bounds.terms", ["1", "2"][rng.usize(..2)]),
@@ -100,7 +100,7 @@ fn draw(feature: Feature, rng: &mut Rng) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).join("\n")
 }
 
-pub(super) fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     FxBuildHasher.hash_one(value)
 }
 

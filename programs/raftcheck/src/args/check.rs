@@ -324,8 +324,10 @@ pub(crate) enum StrategyArg {
     Simulation,
     /// Over any network: visit every state, however many there are
     Exact,
-    /// Over any network: merge runs that agree on the disks. Far faster for large bounds, and used for them by default
+    /// Over any network: merge runs that agree on the disks. Far faster for large bounds
     Merged,
+    /// Over any network: one term after the other, for atomic disks and up to 7 servers. The default for large bounds
+    Layered,
 }
 
 impl From<StrategyArg> for Strategy {
@@ -337,6 +339,7 @@ impl From<StrategyArg> for Strategy {
             StrategyArg::Simulation => Strategy::Simulation,
             StrategyArg::Exact => Strategy::Exact,
             StrategyArg::Merged => Strategy::Merged,
+            StrategyArg::Layered => Strategy::Layered,
         }
     }
 }

@@ -126,6 +126,8 @@ pub(crate) struct BenchArgs {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum EngineArg {
     Any,
+    Merged,
+    Layered,
     Level,
     Dfs,
     Bfs,
@@ -136,6 +138,8 @@ impl EngineArg {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             EngineArg::Any => "any",
+            EngineArg::Merged => "merged",
+            EngineArg::Layered => "layered",
             EngineArg::Level => "level",
             EngineArg::Dfs => "dfs",
             EngineArg::Bfs => "bfs",
@@ -146,6 +150,8 @@ impl EngineArg {
     pub(crate) const fn title(self) -> &'static str {
         match self {
             EngineArg::Any => "any network",
+            EngineArg::Merged => "any network, merged",
+            EngineArg::Layered => "any network, layered",
             EngineArg::Level => "bounded, level order",
             EngineArg::Dfs => "bounded, stateright DFS",
             EngineArg::Bfs => "bounded, stateright BFS",

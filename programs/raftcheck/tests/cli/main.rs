@@ -2,6 +2,7 @@
 
 mod baselines;
 #[cfg(unix)]
+mod cell_searches;
 mod checkpoints;
 mod configurations;
 mod drivers;
@@ -13,7 +14,7 @@ mod init;
 mod invariants;
 mod keep;
 mod liveness;
-mod merged;
+
 mod obligations;
 mod options;
 mod output;

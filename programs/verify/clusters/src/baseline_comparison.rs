@@ -75,7 +75,7 @@ impl Comparison {
     }
 
     /// Model-checks one configuration and, if its verdict is HOLDS, compares the result with the baseline. `place` is
-    /// the label shown in the progress line. The search is exact, unless the merged one is demanded.
+    /// the label shown in the progress line. The search is exact, unless one of cells is demanded.
     pub fn explore(
         &mut self,
         config: &BoundedConfig,
@@ -99,7 +99,7 @@ impl Comparison {
                 all.iter().filter(|_| differs).map(|(it, action)| ((*it).clone(), action.clone()));
             observed.get_or_init(|| (behaviour, kept.collect_vec()));
         };
-        let on_transitions = (strategy != Strategy::Merged).then_some(&observe as _);
+        let on_transitions = (!strategy.has_cells()).then_some(&observe as _);
         let options = Options { strategy: Some(strategy), on_transitions, ..options.clone() };
         let checked = watch.check(place, config, &options)?;
         let (mut behaviour, transitions) = observed.into_inner().unwrap_or_default();
@@ -146,7 +146,7 @@ impl Comparison {
             watch.growth_limit = accepted.and_then(GrowthLimit::of);
             // It has no baseline to limit its growth.
             watch.default_memory_limit =
-                (config.strategy == Some(Strategy::Merged)).then(memory::default_limit);
+                (config.strategy.is_some_and(Strategy::has_cells)).then(memory::default_limit);
             let report = self.explore(config, &place, &options, watch)?;
             let idle: String =
                 queries::idle_actions(&report).map(|it| wrap(&it, "") + "\n").collect();
@@ -288,7 +288,9 @@ pub fn skip_merged(
     tier: Option<Tier>,
 ) -> String {
     let is_skipped = |it: &mut BoundedConfig| {
-        it.strategy == Some(Strategy::Merged) && Some(it.tier) == tier && !names.contains(&it.name)
+        it.strategy.is_some_and(Strategy::has_cells)
+            && Some(it.tier) == tier
+            && !names.contains(&it.name)
     };
     let skipped = chosen.extract_if(.., is_skipped).map(|it| it.name).join(", ");
     if skipped.is_empty() {

@@ -229,7 +229,9 @@ impl Verification<'_> {
         let names = if self.is_quick { QUICK.map(str::to_owned).to_vec() } else { Vec::new() };
         let mut chosen = self.catalog.choose(&names, None)?;
         // The exact searches come first, because they find a run to a violation sooner.
-        chosen.sort_by_key(|it| (it.name != figure_3::NAME, it.strategy == Some(Strategy::Merged)));
+        chosen.sort_by_key(|it| {
+            (it.name != figure_3::NAME, it.strategy.is_some_and(Strategy::has_cells))
+        });
         Ok(chosen)
     }
 

@@ -5,7 +5,7 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
-use raft_checker::check::{LivenessReport, MergedReport, QueryReport, Report};
+use raft_checker::check::{CellReport, LivenessReport, QueryReport, Report};
 use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::evidence::baseline::Changes;
 use raft_checker::fair_runs::Answer;
@@ -70,7 +70,7 @@ pub struct Json<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     recovery: Vec<&'a LivenessReport>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    merged: Vec<&'a MergedReport>,
+    merged: Vec<&'a CellReport>,
 }
 
 impl<'a> Total<'a> {
@@ -106,7 +106,7 @@ impl<'a> Total<'a> {
         self.reports.iter().flat_map(|it| &it.queries)
     }
 
-    fn merged(&self) -> impl Iterator<Item = &'a MergedReport> + use<'a> {
+    fn merged(&self) -> impl Iterator<Item = &'a CellReport> + use<'a> {
         self.reports.iter().flat_map(|it| &it.merged)
     }
 
@@ -136,13 +136,13 @@ impl<'a> Total<'a> {
         PropertySet::all().without(self.tested)
     }
 
-    /// Returns the properties that apply, but that a merged search could not check, and that no other search has tested.
+    /// Returns the properties that apply, but that a search of cells could not check, and that no other search has tested.
     fn unchecked(&self) -> PropertySet {
         let of_merged: PropertySet = self.merged().flat_map(|it| &it.unchecked).copied().collect();
         of_merged.without(self.tested)
     }
 
-    /// Returns a line about the properties that only the other configurations check, if some used the merged search.
+    /// Returns a line about the properties that only the other configurations check, if some used a search of cells.
     pub(crate) fn merged_note(&self) -> String {
         let merged = self.merged().filter(|it| !it.unchecked.is_empty()).collect_vec();
         if merged.is_empty() {
@@ -150,7 +150,10 @@ impl<'a> Total<'a> {
         }
         let unchecked = names(merged.iter().flat_map(|it| &it.unchecked).copied().collect());
         wrap(
-            &format!("{} with the merged search, which does not check {unchecked}.", merged.len()),
+            &format!(
+                "{} with the layered or the merged search, which do not check {unchecked}.",
+                merged.len()
+            ),
             "",
         ) + "\n"
     }
@@ -219,7 +222,7 @@ impl<'a> Total<'a> {
         let probable = probable.map(|(_, property)| property).unique().join(", ");
         let limit = if probable.is_empty() { "" } else { "; only with probability 1: " };
         let unchecked = self.unchecked().iter().map(Property::name).join(", ");
-        let gap = if unchecked.is_empty() { "" } else { "; not checked by the merged search: " };
+        let gap = if unchecked.is_empty() { "" } else { "; not checked in every state: " };
         wrap(&format!("{claim}{limit}{probable}{gap}{unchecked}."), "") + "\n"
     }
 
@@ -253,10 +256,13 @@ impl<'a> Total<'a> {
         }
         let odds: f64 = reports.iter().map(|report| report.collision_odds).sum();
         let blocked = count(sum(|report| report.blocked_by_in_flight));
-        let folded = if reports.iter().any(|it| it.symmetry.is_some()) {
-            format!("{unfolded} without symmetry reduction")
-        } else {
+        let folded = if reports.iter().all(|it| it.symmetry.is_none()) {
             "no symmetry reduction".to_owned()
+        } else if self.reports.iter().all(|it| it.strategy == Strategy::Layered) {
+            // Its sets have no names, so it cannot count their renamings.
+            "with symmetry reduction".to_owned()
+        } else {
+            format!("{unfolded} without symmetry reduction")
         };
         let any = reports.iter().filter(|report| report.network == Network::Any).count();
         let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
@@ -290,9 +296,8 @@ impl<'a> Total<'a> {
 
     /// Returns the total numbers of states and of cells, as text.
     fn size(&self) -> String {
-        let part = |(is_merged, unit): (bool, &str)| {
-            let reports =
-                self.reports.iter().filter(|it| (it.strategy == Strategy::Merged) == is_merged);
+        let part = |(has_cells, unit): (bool, &str)| {
+            let reports = self.reports.iter().filter(|it| it.strategy.has_cells() == has_cells);
             let sum = reports.map(|it| it.summary.distinct_states).reduce(|sum, it| sum + it)?;
             Some(format!("{} {unit}", count(sum)))
         };

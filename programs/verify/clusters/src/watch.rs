@@ -120,7 +120,7 @@ impl<'a> Watch<'a> {
         let look = || {
             has_merged |= matches!(
                 control.progress.phase(),
-                Phase::Cells | Phase::FinerCells | Phase::RandomRuns
+                Phase::Cells | Phase::FinerCells | Phase::Layers | Phase::RandomRuns
             );
             let (memory, elapsed) = (self.memory.in_use(), started.elapsed());
             peak = peak.max(memory);
@@ -275,6 +275,13 @@ impl fmt::Display for Line<'_> {
             Phase::Counterexample => format!("{distinct} states  building the counterexample"),
             Phase::Cells => format!("merged search  {distinct} cells{queue}"),
             Phase::FinerCells => format!("merged search  {distinct} finer cells{queue}"),
+            Phase::Layers => {
+                let (term, steps) = (
+                    unless_zero("term", &progress.depth),
+                    unless_zero("steps", &progress.transitions),
+                );
+                format!("layered search  {distinct} cells{term}{steps}")
+            }
             Phase::RandomRuns => format!("{distinct} random steps"),
             _ if self.has_merged => format!("exact search  {distinct} states{depth}{queue}"),
             _ => {

@@ -3,8 +3,10 @@
 //! A search takes the steps of one state of each class, and lets them stand for all renamings. So each step that raft-core
 //! takes in the search is noted (`noted_steps`), and afterwards repeated under every renaming (`repetition`). If all agree,
 //! then by induction over a run every reachable state is a renaming of an explored one. Code that compares ids fails this
-//! check, and so does a new field with an id that [`Renaming`] does not know.
+//! check, and so does a new field with an id that [`Renaming`] does not know. The layered search takes only a sample
+//! of this check (`mirror`).
 
+mod mirror;
 mod noted_steps;
 mod repetition;
 
@@ -16,6 +18,8 @@ use raft_explore::control::Control;
 use raft_view::protocol::{Memory, Protocol, SharedProtocol};
 
 use super::rename::Renaming;
+pub(crate) use mirror::{Mirror, Reflection};
+pub(crate) use noted_steps::Volatile;
 use noted_steps::{NotedSteps, fingerprint};
 pub use repetition::Asymmetry;
 use repetition::Repetition;
@@ -92,11 +96,10 @@ impl SymmetryCheck {
     }
 
     /// Makes each configuration anew, because a field of it may depend on the id.
-    fn check_restart(
+    fn compare_restarts(
         &self,
-        config: &Config,
-        disk: &PersistentState,
-        applied: Index,
+        renamings: &[Renaming],
+        (config, disk, applied): (&Config, &PersistentState, Index),
         node: Option<&Node>,
     ) {
         let Config { id, limits, stability, .. } = *config;
@@ -105,9 +108,7 @@ impl SymmetryCheck {
             let restarted = self.protocol.restart(config, renaming.disk(disk), applied);
             restarted.ok() != node.map(|it| renaming.node(it))
         };
-        if self.steps.may_be_new(fingerprint((id, disk, applied)))
-            && let Some(renaming) = self.renamings.iter().find(differs)
-        {
+        if let Some(renaming) = renamings.iter().find(differs) {
             self.asymmetry
                 .get_or_init(|| Asymmetry { servers: [id, renaming.id(id)], input: None });
         }
@@ -126,7 +127,13 @@ impl Protocol for Watched {
         applied: Index,
     ) -> Result<Node, HaltReason> {
         let node = self.0.restart(config.clone(), disk.clone(), applied);
-        self.1.check_restart(&config, &disk, applied, node.as_ref().ok());
+        if self.1.steps.may_be_new(fingerprint((config.id, &disk, applied))) {
+            self.1.compare_restarts(
+                &self.1.renamings,
+                (&config, &disk, applied),
+                node.as_ref().ok(),
+            );
+        }
         node
     }
 }

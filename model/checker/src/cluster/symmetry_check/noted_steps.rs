@@ -12,7 +12,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 const RECENT: usize = 1 << 16;
 
 /// All that a step of raft-core reads and changes.
-pub(super) type Volatile = (Node, Memory);
+pub(crate) type Volatile = (Node, Memory);
 
 /// Every step of a search pays for this, so it is not the checker's usual hash, which takes five times as long.
 pub(super) fn fingerprint(value: impl Hash) -> u64 {

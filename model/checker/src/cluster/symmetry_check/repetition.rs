@@ -128,7 +128,7 @@ fn bits_of(swaps: &[Swap<'_>], applies: impl Fn(&Swap<'_>) -> bool) -> u32 {
 }
 
 fn volatile(renaming: &Renaming, (node, memory): &Volatile) -> Volatile {
-    (renaming.node(node), renaming.memory(memory))
+    renaming.volatile(node, memory)
 }
 
 /// Returns the one id of an input that a renaming can change. All of them keep the sets of a membership change.
@@ -140,7 +140,7 @@ fn peer_of(input: &Input) -> Option<NodeId> {
 }
 
 /// Returns whether effects are the renamed ones of another step. The order of messages does not matter.
-fn are_renamed(effects: &[Effect], originals: &[Effect], renaming: &Renaming) -> bool {
+pub(super) fn are_renamed(effects: &[Effect], originals: &[Effect], renaming: &Renaming) -> bool {
     let is_send = |it: &&Effect| matches!(it, Effect::Send { .. });
     let agree = |(effect, original): (&Effect, &Effect)| is_renamed(effect, original, renaming);
     let is_sent_as_often = |send: &Effect| {

@@ -100,7 +100,7 @@ impl Change {
 
 impl Key {
     /// Records that a server leads a term.
-    pub(super) fn note_leader(&mut self, place: usize, lead: Lead) {
+    fn note_leader(&mut self, place: usize, lead: Lead) {
         let record = &mut self.led[usize::from(lead.term) % TERMS];
         let acks = if record.lead.term == lead.term { record.acks } else { Default::default() };
         *record = Led { lead, leader: name(place), acks };

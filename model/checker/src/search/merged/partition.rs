@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use itertools::Itertools as _;
 use raft_core::{AppendOutcome, Entry, Index, Membership, Message, NodeId, Term};
 use raft_explore::merged::{Features, Partition, Rank};
-use raft_explore::{Initial, MAX_SERVERS, ServerStep};
+use raft_explore::{Findings, Initial, MAX_SERVERS, ServerStep};
 use raft_view::history::History;
 use raft_view::notation::describe_entry;
 use rustc_hash::FxHashMap;
@@ -14,9 +14,9 @@ use rustc_hash::FxHashMap;
 use super::key::{Change, Disk, Key, Lead};
 use crate::cluster::budget::Used;
 use crate::cluster::fingerprint::fingerprint;
-use crate::cluster::place;
-use crate::cluster::server::leadership;
+use crate::cluster::server::{Reaction, leadership};
 use crate::cluster::unfolded_server::UnfoldedServer;
+use crate::cluster::{Cluster, place};
 use crate::query::projection::{Parts, Projection};
 use crate::search::bounded_cluster::{BoundedCluster, ViewedServer};
 
@@ -32,6 +32,7 @@ pub enum Detail {
 
 /// The [`Partition`] of one cluster.
 pub struct RaftPartition {
+    start: Key,
     size: usize,
     detail: Detail,
     /// The parts of a server's state that the cluster's queries read.
@@ -71,7 +72,8 @@ impl RaftPartition {
     /// Creates the partition for a cluster and its queries.
     pub fn new(cluster: &BoundedCluster, detail: Detail) -> RaftPartition {
         let bounds = &cluster.config().bounds;
-        RaftPartition {
+        let mut partition = RaftPartition {
+            start: Key::default(),
             size: usize::try_from(cluster.config().settings.servers).unwrap_or(MAX_SERVERS),
             detail,
             parts: Parts::of(cluster.goals().formulas()),
@@ -79,7 +81,32 @@ impl RaftPartition {
                 + u64::from(bounds.proposals)
                 + 2 * u64::from(bounds.changes),
             contents: Mutex::default(),
+        };
+        partition.start = partition.key_after_script(cluster);
+        partition
+    }
+
+    /// Takes the steps of the script as the search would, so that the key gets their ghost variables.
+    fn key_after_script(&self, cluster: &BoundedCluster) -> Key {
+        let (config, protocol, mut key) = (cluster.config(), cluster.protocol(), Key::default());
+        let servers = Cluster::boot(&config.settings, protocol).servers;
+        let mut servers = servers.into_iter().map(ViewedServer::from).collect_vec();
+        for (slot, server) in key.slots.iter_mut().zip(&servers) {
+            (slot.disk, slot.detail) = (self.disk(&server.view), self.detail(server));
         }
+        for action in config.script().start(protocol).actions {
+            let Some(at) = action.server().map(place) else { continue };
+            let mut after = servers[at].server.clone();
+            let Reaction { sent, facts } =
+                after.run(&config.settings, protocol, &action).unwrap_or_default();
+            let step =
+                ServerStep { server: after.into(), sent, facts, findings: Findings::default() };
+            if let Some(change) = self.change(&servers[at], &step) {
+                key.apply(self.size, at, &change);
+            }
+            servers[at] = step.server;
+        }
+        key
     }
 
     fn contents(&self) -> MutexGuard<'_, FxHashMap<(Term, Vec<Entry>), u32>> {
@@ -130,25 +157,8 @@ impl Partition<BoundedCluster> for RaftPartition {
     type Change = Change;
     type Feature = Feature;
 
-    fn initial_key(&self, initial: &Initial<BoundedCluster>) -> Key {
-        // If the initial state results from a script, some terms may have had a leader that has since stepped down.
-        // Recover those leaders from their followers and from the messages in flight.
-        let nodes = initial.servers.iter().filter_map(|it| it.server.node());
-        let followed = nodes.filter_map(|it| Some((it.known_leader()?, it.current_term)));
-        let requests =
-            initial.sent.iter().filter(|it| matches!(it.message, Message::AppendEntries(_)));
-        let mut key = Key::default();
-        for (leader, term) in followed.chain(requests.map(|it| (it.from, it.message.term()))) {
-            key.note_leader(place(leader), Lead { term: small(term.0), ..Lead::default() });
-        }
-        for (place, server) in initial.servers.iter().enumerate() {
-            (key.slots[place].disk, key.slots[place].detail) =
-                (self.disk(&server.view), self.detail(server));
-            if let Some(lead) = lead(server) {
-                key.note_leader(place, lead);
-            }
-        }
-        key
+    fn initial_key(&self, _: &Initial<BoundedCluster>) -> Key {
+        self.start.clone()
     }
 
     fn change(&self, before: &ViewedServer, step: &ServerStep<BoundedCluster>) -> Option<Change> {

@@ -1,4 +1,4 @@
-//! The merged search: its verdicts and reports, and the options that need the exact search.
+//! The merged and the layered search: their verdicts and reports, and the options that need the exact search.
 
 use std::path::Path;
 use std::process::Output;
@@ -42,12 +42,16 @@ fn a_small_search_stays_exact() {
 }
 
 #[test]
-#[ignore = "sweep: the exact search up to its limit, and then the merged search"]
+#[ignore = "sweep: the exact search up to its limit, and then the layered search"]
 fn a_large_search_switches_and_says_so() {
     let folder = tempfile::tempdir().unwrap();
     let output = check("--servers 4 --json r.json", folder.path());
     assert_exit(&output, 0);
-    assert!(words(&stdout(&output)).contains("the merged search took over"), "{}", stdout(&output));
+    assert!(
+        words(&stdout(&output)).contains("the layered search took over"),
+        "{}",
+        stdout(&output)
+    );
     assert!(json(&folder.path().join("r.json"))["merged"][0]["switched_after"].is_u64());
 }
 
@@ -69,7 +73,7 @@ fn the_verdict_names_the_properties_that_cells_cannot_check() {
     let output = check("own.toml --pre-vote --strategy merged --json r.json", folder.path());
     assert_exit(&output, 0);
     let said = words(&stdout(&output));
-    assert!(said.ends_with("not checked by the merged search: undisturbed."), "{said}");
+    assert!(said.ends_with("not checked in every state: undisturbed."), "{said}");
     let report = json(&folder.path().join("r.json"));
     assert_eq!(report["merged"][0]["unchecked"], serde_json::json!(["undisturbed"]));
     assert!(!report["properties_tested"].as_array().unwrap().contains(&"undisturbed".into()));
@@ -98,6 +102,9 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
         ("own.toml --strategy merged --recovery all", "needed for can-recover"),
         ("own.toml --strategy merged --coverage", "needed for the counts of actions"),
         ("live.toml --strategy merged", "needed for a liveness query"),
+        ("own.toml --strategy layered --disk queued", "merged search is needed for a queued disk"),
+        ("--servers 6 --disk queued", "layered search"),
+        ("--servers 7 --checkpoint saved", "layered search"),
     ] {
         let output = check(line, folder.path());
         assert_exit(&output, 2);
@@ -133,4 +140,29 @@ fn a_stopped_merged_search_suggests_whole_bounds_and_warns_that_checkpoints_are_
     let said = words(&stdout(&output));
     assert!(said.contains("--servers=3 --terms=") && !said.contains("--terms=9"), "{said}");
     assert!(said.contains("checkpoints use the slower exact search"), "{said}");
+}
+
+#[test]
+fn seven_servers_hold_with_the_layered_search() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = check("--servers 7 --terms 1 --commands 0 --json r.json", folder.path());
+    assert_exit(&output, 0);
+    assert!(words(&stdout(&output)).contains("custom layered any HOLDS"), "{}", stdout(&output));
+    assert_eq!(json(&folder.path().join("r.json"))["merged"][0]["is_layered"], true);
+}
+
+#[test]
+fn a_stopped_layered_search_is_incomplete_and_suggests_smaller_bounds() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = check("--servers 7 --terms 9 --strategy layered --time-limit 0.5", folder.path());
+    assert_exit(&output, 6);
+    let said = words(&stdout(&output));
+    assert!(said.contains("--servers=7 --terms=") && !said.contains("--terms=8"), "{said}");
+}
+
+#[test]
+fn an_option_that_forces_the_exact_search_is_named() {
+    let (folder, _) = folder_with("own.toml", TINY);
+    let said = words(&stdout(&check("own.toml --checkpoint saved", folder.path())));
+    assert!(said.contains("The exact search runs, because of checkpoints"), "{said}");
 }

@@ -1,0 +1,127 @@
+//! Symmetry reduction. A *block* is a set of servers that no membership or query tells apart. A state stands for all its
+//! renamings within the blocks, so a set of states never has to be renamed.
+
+use raft_core::{Index, NodeId, Pace, ReadRound, Role};
+use rustc_hash::FxHashMap;
+
+use super::ghost::{Ghost, Link, MAX_SERVERS, State, saturated};
+use crate::cluster::place;
+use crate::cluster::rename::Renaming;
+use crate::cluster::server::Server;
+
+/// The first place of a block.
+pub(super) type Block = u8;
+
+/// The new place of each place.
+type Places = [usize; MAX_SERVERS];
+
+pub(super) struct Blocks {
+    /// The number of servers.
+    pub(super) size: usize,
+    /// The block of each place.
+    pub(super) of: [Block; MAX_SERVERS],
+    /// The places, ordered by block.
+    pub(super) places: Places,
+    /// All renamings within the blocks. The first is the identity.
+    pub(super) renamings: Vec<Renaming>,
+    by_places: FxHashMap<Places, usize>,
+}
+
+pub(super) fn id(place: usize) -> NodeId {
+    NodeId(place as u64 + 1)
+}
+
+fn identity() -> Places {
+    std::array::from_fn(|place| place)
+}
+
+impl Blocks {
+    pub(super) fn new(size: usize, renamings: Vec<Renaming>) -> Blocks {
+        let moves = |it: &Renaming| identity().map(|from| place(it.id(id(from))));
+        let by_places: FxHashMap<_, _> = renamings.iter().map(moves).zip(0..).collect();
+        let first = |from: usize| by_places.keys().map(|it| it[from]).fold(from, usize::min);
+        let of = identity().map(|from| saturated(first(from) as u64));
+        let mut places = identity();
+        places.sort_by_key(|place| of[*place]);
+        Blocks { size, of, places, renamings, by_places }
+    }
+
+    pub(super) fn of_server(&self, server: NodeId) -> Block {
+        self.of[place(server)]
+    }
+
+    fn renaming(&self, places: &Places) -> &Renaming {
+        &self.renamings[self.by_places[places]]
+    }
+
+    /// Renames a state so that the server has the first place of its block, and its peers are sorted.
+    pub(super) fn canonical(&self, state: State) -> State {
+        let State { server, ghost } = &state;
+        let mut order = [Default::default(); MAX_SERVERS];
+        for (at, key) in order[..self.size].iter_mut().enumerate() {
+            *key = (self.of[at], id(at) != server.id, ghost[at], Relation::of(server, id(at)), at);
+        }
+        order[..self.size].sort_unstable();
+        let (mut places, mut moved) = (identity(), Ghost::default());
+        for ((_, _, link, _, from), to) in order[..self.size].iter().zip(self.places) {
+            (places[*from], moved[to]) = (to, *link);
+        }
+        if places == identity() {
+            return state;
+        }
+        State { server: self.renaming(&places).server(server), ghost: moved }
+    }
+
+    /// Returns the places of the peers, without those that the state cannot tell from an earlier one.
+    pub(super) fn distinct_peers(&self, server: &Server, ghost: &Ghost) -> Vec<usize> {
+        let describe = |at: usize| -> (Block, Link, _) {
+            (self.of[at], ghost[at], Relation::of(server, id(at)))
+        };
+        let are_alike = |a: usize, b: usize| {
+            let mut swap = identity();
+            swap.swap(a, b);
+            describe(a) == describe(b) && self.renaming(&swap).server(server) == *server
+        };
+        let mut peers = Vec::new();
+        for peer in (0..self.size).filter(|it| id(*it) != server.id) {
+            if !peers.iter().any(|earlier| are_alike(*earlier, peer)) {
+                peers.push(peer);
+            }
+        }
+        peers
+    }
+}
+
+/// What a server knows about a peer. If this leaves something out, some states are stored twice, and none is lost.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Relation {
+    progress: Option<(Index, Index, bool, ReadRound)>,
+    /// Whether the peer is named by the role, as a transfer's target, by the vote on disk, and by the released vote.
+    is_named: [bool; 4],
+    memory: Option<Index>,
+}
+
+impl Relation {
+    fn of(server: &Server, peer: NodeId) -> Relation {
+        let (mut progress, mut is_target) = (None, false);
+        let in_role = match server.node().map(|it| &it.role) {
+            None => false,
+            Some(Role::Follower { leader, .. }) => *leader == Some(peer),
+            Some(Role::PreCandidate { pre_votes: votes } | Role::Candidate { votes }) => {
+                votes.contains(&peer)
+            }
+            Some(Role::Leader(leadership)) => {
+                progress = leadership.followers.get(&peer);
+                is_target = leadership.transfer == Some(peer);
+                leadership.answered.contains(&peer)
+            }
+        };
+        let votes = [server.disk.voted_for, server.released_vote.map(|(_, candidate)| candidate)];
+        Relation {
+            progress: progress
+                .map(|it| (it.match_index, it.next_index, it.pace == Pace::Probe, it.acked_round)),
+            is_named: [in_role, is_target, votes[0] == Some(peer), votes[1] == Some(peer)],
+            memory: server.process.as_ref().and_then(|it| it.memory.get(&peer).copied()),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The passage from one term to the next: states join groups, letters become old messages, and cells become seeds.
+
+use itertools::Itertools as _;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::blocks::Blocks;
+use super::key::{Cell, Key};
+use super::layer::Layer;
+use super::past::{OldMessage, Past};
+use super::sets::{Bits, Id, SetId};
+use super::sorting::Taken;
+use crate::cluster::interner::Interner;
+use crate::cluster::server::Server;
+
+/// A cell with which a term begins: its key, and the groups of each server.
+pub(super) type Seed = (Key, Vec<Vec<Id>>);
+
+/// What the next term needs of one that has ended.
+pub(super) struct EndedTerm {
+    /// The keys as the next term has them.
+    cells: Vec<(Key, Cell)>,
+    sets: FxHashMap<SetId, Vec<Id>>,
+    /// The number of groups, and the states that some cell has, by element.
+    groups: Id,
+    states: Vec<(Id, Server)>,
+    postponed: Interner<(Id, Taken)>,
+    messages: FxHashSet<OldMessage>,
+}
+
+impl EndedTerm {
+    pub(super) fn of(layer: Layer<'_>) -> EndedTerm {
+        let Layer { values, closures, keys, cells, .. } = layer;
+        let (graph, groups) = (&closures.graph, closures.graph.groups);
+        let letters =
+            cells.iter().map(|it| it.letters).unique().flat_map(|it| graph.letter_sets.get(it));
+        let messages = letters.unique().map(|it| &graph.letters[*it]);
+        let messages = messages
+            .map(|it| OldMessage { ends: (it.from, it.to), message: it.message.clone() })
+            .collect();
+        let sets = cells.iter().flat_map(|it| it.sets).unique();
+        let sets: FxHashMap<_, _> = sets.map(|it| (it, closures.sets.get(it).to_vec())).collect();
+        let mut in_cells = Bits::default();
+        sets.values().flatten().for_each(|it| _ = in_cells.insert(*it));
+        let (states, postponed) = closures.graph.into_states();
+        let states = (groups..).zip(states).filter(|it| in_cells.contains(it.0));
+        EndedTerm {
+            cells: keys.values().map(|it| it.in_next_term(values)).zip(cells).collect(),
+            sets,
+            groups,
+            states: states.map(|(element, state)| (element, state.server)).collect(),
+            postponed,
+            messages,
+        }
+    }
+
+    /// Adds the states and messages to the past, and returns the seeds of the next term.
+    pub(super) fn add_to(self, blocks: &Blocks, past: &mut Past) -> Vec<Seed> {
+        let EndedTerm { cells, mut sets, groups, states, postponed, messages } = self;
+        let of_states =
+            states.into_iter().map(|(element, it)| (element, past.add_server(blocks, it)));
+        let group_of: FxHashMap<Id, Id> = (0..groups).map(|it| (it, it)).chain(of_states).collect();
+        for (element, step) in postponed.into_values() {
+            if let Some(group) = group_of.get(&element) {
+                past.groups[*group as usize].postponed.add(step);
+            }
+        }
+        past.add_messages(messages);
+        for set in sets.values_mut() {
+            *set = set.iter().map(|it| group_of[it]).sorted_unstable().dedup().collect();
+        }
+        let by_server =
+            |cell: Cell| cell.sets[..blocks.size].iter().map(|it| sets[it].clone()).collect();
+        cells.into_iter().map(|(key, cell)| (key, by_server(cell))).collect()
+    }
+}

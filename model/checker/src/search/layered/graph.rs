@@ -1,0 +1,271 @@
+//! The steps of single servers in the current term, stored as a graph.
+//!
+//! A vertex is an *element*: a state of this term, or a [group](super::past::Group) of states of an earlier one. The groups
+//! have the lowest ids. The threads take the real steps, and one thread numbers their results in a fixed order. So nothing
+//! depends on the number of threads.
+
+use raft_explore::System as _;
+use raft_explore::control::Control;
+use raft_explore::parallel;
+use raft_view::history::Fact;
+
+use super::alarm::{Alarm, Condition, require};
+use super::ghost::{Ghost, State};
+use super::label::{Exit, Label, Letter};
+use super::past::Past;
+use super::real_steps::{Answer, Found, Request, Stepper};
+use super::sets::{Bits, Id, SetId, Sets};
+use super::sorting::{Cause, Sorted, Sorter, Taken};
+use crate::cluster::budget::Used;
+use crate::cluster::interner::Interner;
+use crate::cluster::server::Server;
+use crate::cluster::symmetry_check::SymmetryCheck;
+use crate::search::bounded_cluster::BoundedCluster;
+
+/// The number of states whose steps the threads take at once. Limits are checked in between.
+const BATCH: usize = 512;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Edge {
+    pub(super) to: Id,
+    pub(super) label: Id,
+}
+
+#[derive(Default)]
+struct Element {
+    /// The edges that every cell has, once they are known: free actions, and messages of earlier terms.
+    free: Option<Vec<Edge>>,
+    counted: Vec<(Used, Vec<Edge>)>,
+    /// The letters that were delivered, and the edges of those that do something.
+    tried: Bits,
+    by_letter: Vec<(Id, Edge)>,
+}
+
+/// A [`Label`] whose parts are numbered.
+#[derive(Clone, Copy)]
+pub(super) struct Outputs {
+    pub(super) sent: SetId,
+    pub(super) facts: Id,
+    pub(super) exit: Option<Id>,
+}
+
+/// What does not change during a term.
+#[derive(Clone, Copy)]
+pub(super) struct Context<'a> {
+    pub(super) system: &'a BoundedCluster,
+    pub(super) symmetry: &'a SymmetryCheck,
+    pub(super) control: &'a Control,
+    pub(super) sorter: Sorter<'a>,
+    pub(super) past: &'a Past,
+}
+
+pub(super) struct Graph<'a> {
+    pub(super) context: Context<'a>,
+    /// The number of groups, and so the id of the first state.
+    pub(super) groups: Id,
+    states: Interner<State>,
+    elements: Vec<Element>,
+    labels: Interner<Label>,
+    pub(super) outputs: Vec<Outputs>,
+    pub(super) letters: Interner<Letter>,
+    pub(super) letter_sets: Sets,
+    pub(super) facts: Interner<Vec<Fact>>,
+    pub(super) exits: Interner<Exit>,
+    /// The steps that enter a later term, each with its element.
+    pub(super) postponed: Interner<(Id, Taken)>,
+    /// The number of actions and deliveries that were tried.
+    pub(super) tried: u64,
+}
+
+/// The steps that an element lacks.
+struct Wanted {
+    element: Id,
+    free: bool,
+    counted: Option<Used>,
+    letters: Vec<Id>,
+}
+
+impl<'a> Graph<'a> {
+    pub(super) fn new(context: Context<'a>) -> Graph<'a> {
+        let groups = context.past.groups.len();
+        Graph {
+            context,
+            groups: Id::try_from(groups).expect("groups have ids"),
+            states: Interner::default(),
+            elements: std::iter::repeat_with(Element::default).take(groups).collect(),
+            labels: Interner::default(),
+            outputs: Vec::new(),
+            letters: Interner::default(),
+            letter_sets: Sets::default(),
+            facts: Interner::default(),
+            exits: Interner::default(),
+            postponed: Interner::default(),
+            tried: 0,
+        }
+    }
+
+    /// Returns `None` for a group.
+    pub(super) fn state(&self, element: Id) -> Option<&State> {
+        Some(&self.states[element.checked_sub(self.groups)?])
+    }
+
+    /// Returns the servers that an element stands for.
+    pub(super) fn servers(&self, element: Id) -> Vec<&Server> {
+        match self.state(element) {
+            Some(state) => vec![&state.server],
+            None => self.context.past.members(element).collect(),
+        }
+    }
+
+    pub(super) fn into_states(self) -> (impl Iterator<Item = State>, Interner<(Id, Taken)>) {
+        (self.states.into_values(), self.postponed)
+    }
+
+    /// Returns the element of a state, which must be in normal form.
+    pub(super) fn add_state(&mut self, state: State) -> Id {
+        let element = self.groups + self.states.add(state);
+        if element as usize == self.elements.len() {
+            self.elements.push(Element::default());
+            self.context.system.watch_growth(&self.states[element - self.groups].server);
+        }
+        element
+    }
+
+    fn add_label(&mut self, label: Label) -> Id {
+        let id = self.labels.add(label);
+        if id as usize == self.outputs.len() {
+            let Label { sent, facts, exit } = &self.labels[id];
+            let sent = self.letter_sets.of(sent.iter().map(|it| self.letters.id(it)).collect());
+            let exit = exit.as_ref().map(|it| self.exits.id(it));
+            self.outputs.push(Outputs { sent, facts: self.facts.id(facts), exit });
+        }
+        id
+    }
+
+    /// Returns the edges of an element that has been [explored](Graph::explore) with this inbox and these budgets.
+    pub(super) fn edges(
+        &self,
+        element: Id,
+        inbox: &Bits,
+        used: Used,
+    ) -> impl Iterator<Item = Edge> {
+        let Element { free, counted, by_letter, .. } = &self.elements[element as usize];
+        let counted = counted.iter().filter(move |it| it.0 == used).flat_map(|it| &it.1);
+        let received = by_letter.iter().filter(|it| inbox.contains(it.0)).map(|it| &it.1);
+        free.iter().flatten().chain(counted).chain(received).copied()
+    }
+
+    /// Takes the steps of these elements that are possible with an inbox and budgets, and not stored yet.
+    pub(super) fn explore(
+        &mut self,
+        elements: &[Id],
+        inbox: &Bits,
+        used: Used,
+    ) -> Result<(), Alarm> {
+        let mut wanted = Vec::new();
+        for &element in elements {
+            let (it, is_state) = (&mut self.elements[element as usize], element >= self.groups);
+            let (free, letters) = (it.free.is_none(), it.tried.absorb(inbox));
+            let counted = (is_state && it.counted.iter().all(|it| it.0 != used)).then_some(used);
+            if free && !is_state {
+                self.enter_term(element)?;
+            }
+            if (free && is_state) || counted.is_some() || !letters.is_empty() {
+                wanted.push(Wanted { element, free: free && is_state, counted, letters });
+            }
+        }
+        // A group can have thousands of members, so each is a request of its own.
+        let members = |it: &Wanted| match self.context.past.groups.get(it.element as usize) {
+            Some(group) => group.members.iter().copied().map(Some).collect(),
+            None => vec![None],
+        };
+        let all: Vec<_> =
+            wanted.iter().flat_map(|it| members(it).into_iter().map(move |m| (it, m))).collect();
+        for batch in all.chunks(BATCH) {
+            let answers = self.answers(batch)?;
+            batch.iter().zip(answers).for_each(|((wanted, _), answer)| self.store(wanted, answer));
+        }
+        for it in &wanted {
+            let edges = &mut self.elements[it.element as usize].by_letter;
+            edges.sort();
+            edges.dedup();
+            edges.shrink_to_fit();
+        }
+        require(!self.context.system.is_endless(), Condition::Bounded)
+    }
+
+    fn answers(&self, batch: &[(&Wanted, Option<Id>)]) -> Result<Vec<Answer>, Alarm> {
+        let Context { system, symmetry, control, sorter, past } = self.context;
+        if control.stopped().is_some() {
+            return Err(Alarm::Stopped);
+        }
+        let Graph { states, labels, letters, .. } = self;
+        let stepper = Stepper { system, symmetry, sorter, past, states, labels, letters };
+        let answer =
+            |&(Wanted { element, free, counted, letters }, member): &(&Wanted, Option<Id>)| {
+                let (server, ghost) = if let Some(member) = member {
+                    (&past.servers[member], None)
+                } else {
+                    let State { server, ghost } = &states[element - self.groups];
+                    (server, Some(ghost))
+                };
+                let seed = self.tried ^ u64::from(member.unwrap_or(*element)) << 32;
+                stepper.answer(&Request {
+                    server,
+                    ghost,
+                    free: *free,
+                    counted: *counted,
+                    letters,
+                    seed,
+                })
+            };
+        parallel::map(batch, answer).into_iter().collect()
+    }
+
+    fn store(&mut self, &Wanted { element, free, counted, .. }: &Wanted, answer: Answer) {
+        let mut edge = |(state, label): (Option<Found<State>>, Found<Label>)| Edge {
+            to: match state {
+                None => element,
+                Some(Found::Known(state)) => self.groups + state,
+                Some(Found::New(state)) => self.add_state(*state),
+            },
+            label: match label {
+                Found::Known(label) => label,
+                Found::New(label) => self.add_label(*label),
+            },
+        };
+        let edges: Vec<Edge> = answer.moves.into_iter().map(&mut edge).collect();
+        let distinct = |positions: &[usize]| {
+            let mut chosen: Vec<Edge> = positions.iter().map(|it| edges[*it]).collect();
+            chosen.sort_unstable();
+            chosen.dedup();
+            chosen.shrink_to_fit();
+            chosen
+        };
+        let stored = &mut self.elements[element as usize];
+        if free {
+            stored.free = Some(distinct(&answer.free));
+        }
+        if let Some(used) = counted {
+            stored.counted.push((used, distinct(&answer.counted)));
+        }
+        stored.by_letter.extend(answer.by_letter.iter().map(|(letter, it)| (*letter, edges[*it])));
+        answer.postponed.into_iter().for_each(|it| _ = self.postponed.add((element, it)));
+        self.tried += answer.tried;
+        self.context.control.progress.add(0, answer.tried);
+    }
+
+    /// Stores the steps of a group that have waited for this term.
+    fn enter_term(&mut self, group: Id) -> Result<(), Alarm> {
+        let (Context { sorter, past, .. }, mut edges) = (self.context, Vec::new());
+        let postponed = past.groups[group as usize].postponed.values();
+        for taken in postponed.filter(|it| it.after.disk.current_term == sorter.term) {
+            let sorted = sorter.sort((None, &Ghost::default()), Cause::Free, taken.clone())?;
+            if let Sorted::Now(Some(state), label) = sorted {
+                edges.push(Edge { to: self.add_state(state), label: self.add_label(label) });
+            }
+        }
+        self.elements[group as usize].free = Some(edges);
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! What a step means for the other servers and for the key of its cell. Nothing here names a server.
+
+use raft_core::{Entry, Message};
+use raft_view::history::Fact;
+
+use super::blocks::Block;
+use super::ghost::Link;
+use crate::cluster::budget::Used;
+
+/// A message. Of its sender and its receiver, it has only the block, and whether they are known to have won the term.
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) struct Letter {
+    pub(super) from: Block,
+    pub(super) to: Block,
+    pub(super) from_winner: bool,
+    pub(super) to_winner: bool,
+    /// For a vote, the rank of the request that it grants. It reaches only a server that has sent such a request.
+    pub(super) heard: u16,
+    /// The latest read whose start precedes the message causally.
+    pub(super) after_read: u8,
+    pub(super) message: Message,
+}
+
+/// The outputs of a step.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Label {
+    /// Sorted, without duplicates.
+    pub(super) sent: Vec<Letter>,
+    pub(super) facts: Vec<Fact>,
+    pub(super) exit: Option<Exit>,
+}
+
+/// The part of a step that changes the key: it wins the election, appends or commits as leader, serves a read, or counts
+/// towards a bound.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Exit {
+    /// The budgets after the step, if it uses one.
+    pub(super) used: Option<Used>,
+    /// The winner's log after the step, if it has changed.
+    pub(super) log: Option<Vec<Entry>>,
+    pub(super) wins: bool,
+    pub(super) serves_read: bool,
+    /// The read that the step accepts, as a bit.
+    pub(super) accepts: u8,
+    /// For a commit: how often the voters had changed in the log before the step. It is odd in a joint configuration.
+    pub(super) commit_epoch: Option<u8>,
+    /// One for each peer, sorted.
+    pub(super) needs: Vec<Need>,
+    /// The properties that the step violates. That counts only if the peers can meet the needs.
+    pub(super) broken: u64,
+}
+
+/// What an exit relies on from one peer.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) struct Need {
+    pub(super) block: Block,
+    pub(super) link: Link,
+    pub(super) share: Share,
+    /// Whether the peer was in this term after the start of the read that the step serves.
+    pub(super) confirms: bool,
+}
+
+/// How much of a commit a server has acknowledged.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) enum Share {
+    #[default]
+    Nothing,
+    Part,
+    All,
+}

@@ -1,0 +1,266 @@
+//! The cells of one term, and their expansion.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::rc::Rc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use itertools::Itertools as _;
+use raft_explore::System as _;
+use raft_view::history::Fact;
+use raft_view::properties::Property;
+use rustc_hash::FxHashMap;
+
+use super::alarm::{Alarm, Condition, require, unless_broken};
+use super::blocks::{Block, Blocks};
+use super::closure::{Closure, Closures, Departure, Reliance, Start};
+use super::ghost::Link;
+use super::graph::{Context, Graph};
+use super::key::{Cell, Key, Values};
+use super::label::{Exit, Need, Share};
+use super::sets::{EMPTY, Id, SetId};
+use crate::cluster::interner::Interner;
+
+pub(super) struct Layer<'a> {
+    context: Context<'a>,
+    blocks: &'a Blocks,
+    pub(super) values: &'a mut Values,
+    pub(super) closures: Closures<'a>,
+    pub(super) keys: Interner<Key>,
+    /// By the id of the key.
+    pub(super) cells: Vec<Cell>,
+    is_queued: Vec<bool>,
+    queue: BinaryHeap<Reverse<([usize; 4], Id)>>,
+    inboxes: FxHashMap<(SetId, Block, bool), SetId>,
+    /// All letters that a winner with this log, block and reads has had in any cell. More letters are always sound, and
+    /// with the same ones, cells share the winner's closure, which is by far the largest.
+    winners_inboxes: FxHashMap<(Option<Id>, Block, u8), SetId>,
+    recorded: FxHashMap<(Id, Id), Id>,
+}
+
+/// A departure from a cell by the server at `place`.
+#[derive(Clone, Copy)]
+struct Leaving<'e> {
+    place: usize,
+    exit: &'e Exit,
+    facts: Id,
+    winner: Option<usize>,
+    /// Whether the servers that have confirmed the served read become barred.
+    bars: bool,
+}
+
+impl<'a> Layer<'a> {
+    pub(super) fn new(context: Context<'a>, values: &'a mut Values) -> Layer<'a> {
+        let (keys, cells, is_queued, queue, inboxes, winners_inboxes, recorded) =
+            Default::default();
+        let (blocks, closures) = (context.sorter.blocks, Closures::new(Graph::new(context)));
+        Layer {
+            context,
+            blocks,
+            values,
+            closures,
+            keys,
+            cells,
+            is_queued,
+            queue,
+            inboxes,
+            winners_inboxes,
+            recorded,
+        }
+    }
+
+    /// Merges a cell into the one whose key is the same up to a renaming.
+    pub(super) fn arrive(&mut self, mut key: Key, cell: Cell) {
+        let Blocks { size, of: block, places, .. } = *self.blocks;
+        let servers =
+            (0..size).map(|at| ((block[at], key.slots[at]), cell.sets[at])).sorted().collect_vec();
+        servers.iter().zip(places).for_each(|(((_, slot), _), at)| key.slots[at] = *slot);
+        let id = self.keys.add(key);
+        if id as usize == self.cells.len() {
+            self.cells.push(Cell::default());
+            self.is_queued.push(false);
+            self.context.control.progress.add(1, 0);
+        }
+        let (stored, mut places) = (&mut self.cells[id as usize], places.into_iter());
+        let before = *stored;
+        for alike in servers.chunk_by(|a, b| a.0 == b.0) {
+            let union = alike.iter().fold(EMPTY, |all, it| self.closures.sets.union(all, it.1));
+            for at in places.by_ref().take(alike.len()) {
+                stored.sets[at] = self.closures.sets.union(stored.sets[at], union);
+            }
+        }
+        stored.letters = self.closures.graph.letter_sets.union(stored.letters, cell.letters);
+        // What follows a read in its own term cannot precede its start, so such a cell waits for the next term.
+        let waits = key.slots.iter().any(|it| it.is_barred && it.is_winner);
+        if *stored != before && !waits && !std::mem::replace(&mut self.is_queued[id as usize], true)
+        {
+            self.queue.push(Reverse((key.rank(self.values), id)));
+        }
+    }
+
+    /// Expands cells until none grows. `check` gets each cell when it is closed.
+    pub(super) fn run(
+        &mut self,
+        mut check: impl FnMut(&Layer<'_>, &Key, &Cell) -> Result<(), Alarm>,
+    ) -> Result<(), Alarm> {
+        while let Some(Reverse((_, id))) = self.queue.pop() {
+            if self.context.control.stopped().is_some() {
+                return Err(Alarm::Stopped);
+            }
+            self.context.control.progress.queue.store(self.queue.len() as u64, Relaxed);
+            self.is_queued[id as usize] = false;
+            let (key, mut cell) = (self.keys[id], self.cells[id as usize]);
+            let closures = self.close(&key, &mut cell)?;
+            self.cells[id as usize] = cell;
+            check(self, &key, &cell)?;
+            for (place, closure) in closures {
+                for facts in &closure.facts {
+                    self.record(key.history, *facts)?;
+                }
+                closure.departures.iter().try_for_each(|it| self.depart(key, cell, place, it))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the sets of a cell under the steps that keep its key. Returns a closure for one place of each kind.
+    fn close(&mut self, key: &Key, cell: &mut Cell) -> Result<Vec<(usize, Rc<Closure>)>, Alarm> {
+        let Blocks { size, of: block, .. } = *self.blocks;
+        let kind = |at: usize| (block[at], key.slots[at]);
+        // The winner comes last, so that its closure is computed for few inboxes.
+        let places = (0..size).unique_by(|at| kind(*at)).filter(|at| !key.slots[*at].is_barred);
+        let places = places.sorted_by_key(|at| key.slots[*at].is_winner).collect_vec();
+        let mut closed: Vec<Option<(SetId, Rc<Closure>)>> = vec![None; places.len()];
+        let mut next = 0;
+        while let Some(&at) = places.get(next) {
+            cell.letters = self.closures.with_answers(cell.letters)?;
+            let inbox = self.inbox(key, cell.letters, at);
+            if closed[next].as_ref().is_some_and(|it| it.0 == inbox) {
+                next += 1;
+                continue;
+            }
+            let winner = key.winner().filter(|it| *it != at).map(|it| block[it]);
+            let start = Start { elements: cell.sets[at], inbox, used: key.used, winner };
+            let closure = self.closures.close(start)?;
+            (0..size)
+                .filter(|it| kind(*it) == kind(at))
+                .for_each(|it| cell.sets[it] = closure.elements);
+            cell.letters = self.closures.graph.letter_sets.union(cell.letters, closure.sent);
+            (closed[next], next) = (Some((inbox, closure)), 0);
+        }
+        Ok(places.into_iter().zip(closed.into_iter().flatten().map(|it| it.1)).collect())
+    }
+
+    /// Returns the letters that can be for the server at a place.
+    fn inbox(&mut self, key: &Key, letters: SetId, at: usize) -> SetId {
+        let (block, is_winner) = (self.blocks.of[at], key.slots[at].is_winner);
+        let Graph { letters: all, letter_sets: sets, .. } = &mut self.closures.graph;
+        let inbox = *self.inboxes.entry((letters, block, is_winner)).or_insert_with(|| {
+            let fits = |id: &Id| {
+                let letter = &all[*id];
+                letter.to == block
+                    && !(if is_winner { letter.from_winner } else { letter.to_winner })
+            };
+            sets.of(sets.get(letters).iter().copied().filter(fits).collect())
+        });
+        if !is_winner {
+            return inbox;
+        }
+        let shared = self.winners_inboxes.entry((key.log, block, key.accepted)).or_default();
+        *shared = sets.union(*shared, inbox);
+        *shared
+    }
+
+    /// Returns the history after some facts.
+    fn record(&mut self, history: Id, facts: Id) -> Result<Id, Alarm> {
+        if let Some(known) = self.recorded.get(&(history, facts)) {
+            return Ok(*known);
+        }
+        let mut after = self.values.histories[history].clone();
+        for fact in &self.closures.graph.facts[facts] {
+            let has_begun =
+                !matches!(fact, Fact::ReadServed(read, _) if !after.reads.contains_key(read));
+            let decided = after.decided.len();
+            unless_broken(self.context.system.record(&mut after, fact).broken)?;
+            require(has_begun, Condition::ServesInTerm)?;
+            let commits = matches!(fact, Fact::Committed { .. });
+            require(commits || after.decided.len() == decided, Condition::DecidesByCommit)?;
+        }
+        let after = self.values.histories.add(after);
+        self.recorded.insert((history, facts), after);
+        Ok(after)
+    }
+
+    fn depart(
+        &mut self,
+        key: Key,
+        mut cell: Cell,
+        place: usize,
+        how: &Departure,
+    ) -> Result<(), Alarm> {
+        let exit = &self.closures.graph.exits[how.exit].clone();
+        cell.sets[place] = how.elements;
+        cell.letters = self.closures.graph.letter_sets.union(cell.letters, how.sent);
+        let leaving = Leaving { place, exit, facts: how.facts, winner: key.winner(), bars: false };
+        self.meet_needs((key, cell), leaving, 0, &exit.needs)?;
+        // Sorting moves a stale read before the commit that it has missed. A branch of its own looks for that commit.
+        if exit.serves_read && !key.follows_read() {
+            self.meet_needs((key, cell), Leaving { bars: true, ..leaving }, 0, &exit.needs)?;
+        }
+        Ok(())
+    }
+
+    /// Tries each way in which the servers from place `peer` on can have sent what the exit relies on.
+    fn meet_needs(
+        &mut self,
+        (key, cell): (Key, Cell),
+        leaving: Leaving<'_>,
+        peer: usize,
+        needs: &[Need],
+    ) -> Result<(), Alarm> {
+        let (Leaving { place, exit, winner, bars, .. }, block) = (leaving, self.blocks.of);
+        let peer = peer + usize::from(peer == place);
+        if needs.is_empty() {
+            return self.leave(key, cell, leaving);
+        }
+        for (position, need) in needs.iter().enumerate().dedup_by(|a, b| a.1 == b.1) {
+            if need.block != block[peer] || (need.link.is_winner && winner != Some(peer)) {
+                continue;
+            }
+            let (mut key, mut cell) = (key, cell);
+            let link = Link { is_winner: winner == Some(place), ..need.link };
+            let reliance =
+                Reliance { link, block: block[place], wins: exit.wins && winner.is_none() };
+            cell.sets[peer] = self.closures.filter(cell.sets[peer], reliance);
+            if cell.sets[peer] == EMPTY {
+                continue;
+            }
+            let slot = &mut key.slots[peer];
+            slot.has_voted |= link.counted;
+            slot.is_barred |= bars && need.confirms;
+            exit.commit_epoch.inspect(|epoch| slot.note_commit(*epoch, need.share));
+            let others = [&needs[..position], &needs[position + 1..]].concat();
+            self.meet_needs((key, cell), leaving, peer + 1, &others)?;
+        }
+        Ok(())
+    }
+
+    fn leave(&mut self, mut key: Key, cell: Cell, leaving: Leaving<'_>) -> Result<(), Alarm> {
+        let Leaving { place, exit, facts, winner, bars } = leaving;
+        unless_broken(exit.broken)?;
+        key.history = self.record(key.history, facts)?;
+        require(!exit.wins || winner.is_none(), Condition::OneWinner)?;
+        if exit.commit_epoch.is_some() && key.follows_read() && !bars {
+            unless_broken(self.context.system.reported(Property::Reads.bit()))?;
+        }
+        key.used = exit.used.unwrap_or(key.used);
+        key.log = exit.log.as_ref().map(|it| self.values.logs.id(it)).or(key.log);
+        key.accepted |= exit.accepts;
+        let slot = &mut key.slots[place];
+        slot.is_barred |= bars;
+        slot.is_winner |= exit.wins;
+        exit.commit_epoch.inspect(|epoch| slot.note_commit(*epoch, Share::All));
+        self.arrive(key, cell);
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! What remains of the terms that have ended: the states of the servers, and the messages.
+
+use raft_core::{Entry, Index, Message, Term};
+use rustc_hash::FxHashSet;
+
+use super::blocks::{Block, Blocks};
+use super::ghost::{Ghost, State};
+use super::sets::Id;
+use super::sorting::Taken;
+use crate::cluster::interner::Interner;
+use crate::cluster::server::Server;
+use crate::cluster::unfolded_server::UnfoldedServer;
+
+/// States of an ended term that a set has all or none of. They agree on their block, term, log, commit index and leadership.
+#[derive(Default)]
+pub(super) struct Group {
+    /// The ids of the states in [`Past::servers`].
+    pub(super) members: Vec<Id>,
+    /// The steps of members that enter a later term.
+    pub(super) postponed: Interner<Taken>,
+}
+
+/// A message of an ended term, with the blocks of its sender and its receiver.
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) struct OldMessage {
+    pub(super) ends: (Block, Block),
+    pub(super) message: Message,
+}
+
+#[derive(Default)]
+pub(super) struct Past {
+    pub(super) servers: Interner<Server>,
+    pub(super) groups: Vec<Group>,
+    group_ids: Interner<(Block, Term, Vec<Entry>, Index, bool)>,
+    /// All messages that any run has sent, sorted.
+    messages: Vec<OldMessage>,
+}
+
+impl Past {
+    /// Adds a state of the term that ends, and returns its group.
+    pub(super) fn add_server(&mut self, blocks: &Blocks, server: Server) -> Id {
+        let State { server, .. } = blocks.canonical(State { server, ghost: Ghost::default() });
+        let UnfoldedServer { id, disk_term, log, commit, leads, .. } = UnfoldedServer::of(&server);
+        let group =
+            self.group_ids.add((blocks.of_server(id), disk_term, log, commit, leads.is_some()));
+        self.groups.resize_with(self.group_ids.len(), Group::default);
+        let known = self.servers.len();
+        let member = self.servers.add(server);
+        if member as usize == known {
+            self.groups[group as usize].members.push(member);
+        }
+        group
+    }
+
+    pub(super) fn add_messages(&mut self, messages: FxHashSet<OldMessage>) {
+        self.messages.extend(messages);
+        self.messages.sort_unstable();
+        self.messages.dedup();
+    }
+
+    /// Returns the messages from one block to another.
+    pub(super) fn messages(&self, ends: (Block, Block)) -> impl Iterator<Item = &Message> {
+        let first = self.messages.partition_point(|it| it.ends < ends);
+        self.messages[first..].iter().take_while(move |it| it.ends == ends).map(|it| &it.message)
+    }
+
+    pub(super) fn members(&self, group: Id) -> impl Iterator<Item = &Server> {
+        self.groups[group as usize].members.iter().map(|it| &self.servers[*it])
+    }
+}

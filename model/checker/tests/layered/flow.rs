@@ -1,0 +1,65 @@
+//! The layered search within a check.
+
+use raft_checker::check::{Options, Verdict};
+use raft_checker::config::Strategy;
+use raft_checker::query::Kind;
+use raft_checker::search::layered;
+use raft_core::Paper;
+use raft_view::properties::PropertySet;
+
+use super::{ONE_THREAD, of_raft_core, search};
+use crate::invariants::{config, with_query};
+use crate::merged::{checked, tiny};
+
+#[test]
+fn the_result_does_not_depend_on_the_threads() {
+    let asked = config("servers = 4\nbounds = { terms = 2, commands = 1, crashes = 1 }");
+    let outcome = |threads| {
+        search(&asked, &Paper, PropertySet::default(), layered::Options { threads, ..ONE_THREAD })
+    };
+    assert_eq!(outcome(1).alarm, None);
+    assert_eq!(outcome(3), outcome(1));
+}
+
+#[test]
+fn without_symmetry_reduction_it_raises_no_alarm_either() {
+    let (asked, options) =
+        (config("bounds = { terms = 2 }"), layered::Options { symmetry: false, ..ONE_THREAD });
+    let outcome = search(&asked, &Paper, PropertySet::default(), options);
+    assert!(outcome.alarm.is_none() && outcome.cells > of_raft_core(&asked).cells, "{outcome:?}");
+}
+
+#[test]
+fn it_proves_an_invariant_about_a_quorum_of_seven_servers() {
+    let text = "forall server s: s leads and s commit > 0 implies quorum v of s: v at s commit = s at s commit";
+    let asked =
+        with_query("servers = 7\nbounds = { terms = 2, commands = 0 }", Kind::Invariant, text);
+    let found = checked(&asked, &tiny(Strategy::Automatic));
+    assert_eq!((found.summary.verdict, found.strategy), (Verdict::Holds, Strategy::Layered));
+}
+
+#[test]
+fn a_false_alarm_with_seven_servers_is_incomplete_and_described() {
+    let file = "servers = 7\nbounds = { terms = 1, commands = 0, crashes = 1 }";
+    let found = checked(
+        &with_query(file, Kind::Invariant, "not (n1 is down and n2 is down)"),
+        &tiny(Strategy::Automatic),
+    );
+    assert_eq!(found.summary.verdict, Verdict::Incomplete);
+    assert!(found.merged.unwrap().suspicion.unwrap().contains("n1 is down"));
+}
+
+#[test]
+fn what_sorting_can_hide_goes_to_the_merged_search() {
+    let small = "servers = 2\nbounds = { terms = 1, commands = 2, reads = 1 }";
+    for asked in [
+        config("servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 0 }"),
+        config("servers = 2\nscript = ['n1 election timeout']\nbounds = { terms = 1 }"),
+        with_query(small, Kind::Invariant, "old n1 term <= n1 term"),
+        with_query(small, Kind::Invariant, "not (n1 at 2 = b1)"),
+        with_query(small, Kind::Reachable, "read served"),
+    ] {
+        let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Layered) });
+        assert_eq!(found.strategy, Strategy::Merged, "{:?}", asked.obstacle_to_layers());
+    }
+}
