@@ -51,12 +51,11 @@ fn the_obligations_and_the_size_of_the_steps_are_right() {
 fn the_sizes_of_the_clusters_are_right() {
     let servers = smoke_tier().iter().map(|it| it.settings.servers).minmax().into_option();
     assert_eq!(servers, Some((1, 5)));
-    let (scripted, plain): (Vec<_>, Vec<_>) =
-        smoke_tier().into_iter().partition(|it| !it.script.is_empty());
-    assert_eq!(plain.iter().map(|it| it.bounds.max_term).minmax().into_option(), Some((1, 3)));
-    assert_says(RESULTS, "one to five servers, and one to three terms");
-    assert_eq!(count(|it| it.bounds.max_term > 3), 1);
-    assert_says(RESULTS, &format!("{} configurations start from a scripted state", scripted.len()));
+    let terms = smoke_tier().iter().map(|it| it.bounds.max_term).minmax().into_option();
+    assert_eq!(terms, Some((1, 4)));
+    assert_says(RESULTS, "one to five servers, and one to four terms");
+    let scripted = count(|it| !it.script.is_empty());
+    assert_says(RESULTS, &format!("{scripted} configurations start from a scripted state"));
 }
 
 #[test]
