@@ -219,13 +219,11 @@ fn the_search_times_of_the_readme_are_the_measured_ones() {
     let (readme, measurements) = (read("README.md"), read("specs/measurements.md"));
     let summary = |row: &str| {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();
-        let [_, servers, terms, commands, _, seconds, _, _, _] = cells[..] else { return None };
-        let seconds: u32 = seconds.replace(',', "").parse().ok()?;
-        let (time, unit) = if seconds < 60 { (seconds, "s") } else { ((seconds + 30) / 60, "min") };
-        let commands = commands.split(':').next()?;
-        Some(format!("| {servers}, {terms}, {commands} | {time} {unit}, one core |"))
+        let [_, servers, terms, commands, _, _, _, seconds, _, _] = cells[..] else { return None };
+        let seconds: f64 = seconds.parse().ok()?;
+        Some(format!("| {servers}, {terms}, {commands} | {seconds:.0} s, one core |"))
     };
-    let section = measurements.split("\n## ").find(|it| it.starts_with("The merged search"));
+    let section = measurements.split("\n## ").find(|it| it.starts_with("The layered search"));
     let measured: Vec<_> = section.unwrap().lines().filter_map(summary).collect();
     let shown: Vec<_> = readme.lines().filter(|row| row.starts_with("| `raftcheck`")).collect();
     assert!(!shown.is_empty());

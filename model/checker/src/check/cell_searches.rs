@@ -213,9 +213,7 @@ impl<'a> CellSearches<'a> {
             }
         };
         // The cells do not tell whether all servers apply a command at once.
-        let everywhere = Witness::AppliedEverywhere.bit();
-        let possible =
-            witnessed & !everywhere | (u64::from(task.config.bounds.proposals > 0) * everywhere);
+        let possible = witnessed | Witness::AppliedEverywhere.bit();
         let transitions =
             alarm.is_none().then(|| transitions(&cells, task.options.mutant.is_some()));
         self.confirm(Approximation { alarm, possible, transitions }, of_cells, look)
@@ -230,7 +228,10 @@ impl<'a> CellSearches<'a> {
     ) -> Explored {
         let (task, needed, first_runs) = (self.task, self.needed(), self.first_runs.take());
         let unchecked = unchecked_in_cells(task).iter().fold(0, |all, it| all | it.witness().bit());
-        let (possible, is_proved) = (cells.possible & !unchecked, cells.alarm.is_none());
+        let needs_command =
+            u64::from(task.config.bounds.proposals == 0) * Witness::AppliedEverywhere.bit();
+        let (possible, is_proved) =
+            (cells.possible & !unchecked & !needs_command, cells.alarm.is_none());
         let idle = cells.transitions.as_deref().map_or(0, |it| self.idle_actions(it));
         let is_enough = |seen: &Simulated| {
             let is_early = seen.steps < FEW_STEPS;

@@ -103,7 +103,7 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
         ("own.toml --strategy merged --coverage", "needed for the counts of actions"),
         ("live.toml --strategy merged", "needed for a liveness query"),
         ("own.toml --strategy layered --disk queued", "merged search is needed for a queued disk"),
-        ("--servers 6 --disk queued", "layered search"),
+        ("--servers 6 --disk queued", "with a queued disk, it must be between 1 and 5"),
         ("--servers 7 --checkpoint saved", "layered search"),
     ] {
         let output = check(line, folder.path());

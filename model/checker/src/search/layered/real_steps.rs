@@ -239,7 +239,7 @@ impl<'a> Work<'a> {
             after_read,
         });
         let found = self.take(&mirror, ghost, &Action::Deliver(envelope), cause)?;
-        if !reads_whole(message, changes_server) {
+        if !reads_whole(message, process.node.current_term, changes_server) {
             known.push(Known { delivery, changed, effects: effects.clone(), found });
         }
         Ok(found)
