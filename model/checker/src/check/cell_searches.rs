@@ -30,6 +30,9 @@ use crate::search::simulation::{Aim, Simulated};
 /// The random steps that look for an easy violation, and for the witnesses that the verdict does not depend on.
 const FEW_STEPS: u64 = 100_000;
 
+/// A random step takes about as long as this many steps of single servers in a search of cells.
+const COST_OF_RANDOM_STEP: u64 = 10;
+
 /// The properties that are checked by running a schedule forward from a whole state, which a cell does not have.
 const WITH_SCHEDULES: [Property; 3] =
     [Property::Undisturbed, Property::NoCaptiveLeader, Property::TransferEnds];
@@ -88,6 +91,8 @@ pub(super) struct CellSearches<'a> {
     witnessed: u64,
     /// The random runs before the first search of cells. They often have all witnesses already.
     first_runs: Option<(Explored, Simulated)>,
+    /// The number of simulations so far. It is the seed of the next one that looks for a violation.
+    simulations: u64,
     report: CellReport,
     has_searched: bool,
 }
@@ -95,7 +100,14 @@ pub(super) struct CellSearches<'a> {
 impl<'a> CellSearches<'a> {
     pub(super) fn new(task: &'a Task<'a>) -> Self {
         let report = CellReport { config: task.config.name.clone(), ..CellReport::default() };
-        CellSearches { task, witnessed: 0, first_runs: None, report, has_searched: false }
+        CellSearches {
+            task,
+            witnessed: 0,
+            first_runs: None,
+            simulations: 0,
+            report,
+            has_searched: false,
+        }
     }
 
     /// Notes the result of an exact search of at most this many states, and returns it.
@@ -113,6 +125,7 @@ impl<'a> CellSearches<'a> {
     pub(super) fn few_random_runs(&mut self) -> Explored {
         let max_steps = FEW_STEPS.min(self.task.options.max_random_steps);
         let runs = by_simulation(self.task, (0, 1), Some(Aim { max_steps, is_enough: &|_| false }));
+        self.simulations += 1;
         self.first_runs.insert(runs).0.clone()
     }
 
@@ -240,23 +253,13 @@ impl<'a> CellSearches<'a> {
                 && wanted & !seen.findings.witnessed == 0
                 && self.idle_actions(&seen.effective_steps()) <= idle
         };
-        // The last search gets all steps. An alarm about a query is more often false than one about a built-in property.
-        let is_about_query =
-            cells.alarm.as_ref().is_some_and(|it| it.0 != 0 && broken_properties(it.0).is_empty());
-        let is_last = self.report.is_refined || task.config.needs_layers();
-        let share = if is_last {
-            1
-        } else if is_about_query {
-            50
-        } else {
-            5
-        };
-        let aim = Aim { max_steps: task.options.max_random_steps / share, is_enough: &is_enough };
-        // One thread makes the witnesses reproducible. Any run will do for a violation.
-        let threads = if is_proved { 1 } else { task.options.threads };
-        let (real, seen) = first_runs
-            .filter(|(_, seen)| is_enough(seen))
-            .unwrap_or_else(|| by_simulation(task, (0, threads), Some(aim)));
+        let max_steps = self.random_steps(cells.alarm.as_ref().map(|it| it.0), &of_cells);
+        // One thread and one seed make the witnesses reproducible. Any run will do for a violation.
+        let how = if is_proved { (0, 1) } else { (self.simulations, task.options.threads) };
+        let (real, seen) = first_runs.filter(|(_, seen)| is_enough(seen)).unwrap_or_else(|| {
+            by_simulation(task, how, Some(Aim { max_steps, is_enough: &is_enough }))
+        });
+        self.simulations += 1;
         self.witnessed |= real.findings.witnessed & !unchecked;
         let (missing, steps) = (possible & needed & !self.witnessed, seen.effective_steps());
         let lacks_runs = missing != 0 || self.idle_actions(&steps) > idle;
@@ -274,6 +277,20 @@ impl<'a> CellSearches<'a> {
             other_runs: real.other_runs,
             complete,
             ..of_cells
+        }
+    }
+
+    /// Returns how many random steps follow a search of cells, which may have raised an alarm about these bits.
+    fn random_steps(&self, alarm: Option<u64>, of_cells: &Explored) -> u64 {
+        let all = self.task.options.max_random_steps;
+        if self.report.is_refined || self.task.config.needs_layers() {
+            // No further search of cells can help.
+            all
+        } else if alarm.is_some_and(|bits| bits != 0 && broken_properties(bits).is_empty()) {
+            // An alarm about a query is often false, so the runs get about as much time as the search has taken.
+            (of_cells.local_transitions / COST_OF_RANDOM_STEP).clamp(all / 50, all / 5)
+        } else {
+            all / 5
         }
     }
 

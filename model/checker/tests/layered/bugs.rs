@@ -32,6 +32,8 @@ enum Bug {
     CommitOnLeaving,
     /// At a heartbeat, a leader commits what it has sent to all followers.
     SentIsStored,
+    /// A follower applies other entries than its log has.
+    AppliesOther,
 }
 
 impl Protocol for Bug {
@@ -66,6 +68,13 @@ impl Protocol for Bug {
                     node.commit_index = node.commit_index.max(sent);
                 }
             }
+            (Bug::AppliesOther, _, Role::Follower { .. }) => {
+                for effect in effects {
+                    if let Effect::Apply { entries, .. } = effect {
+                        entries[0].term = Term(9);
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -97,7 +106,7 @@ fn bounds(servers: u64, bounds: &str) -> BoundedConfig {
     config(&format!("servers = {servers}\nbounds = {{ {bounds} }}"))
 }
 
-fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 5] {
+fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 6] {
     let unsortable = |it| Some(Alarm::Unsortable(it));
     [
         (
@@ -113,6 +122,7 @@ fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 5] {
         (Bug::LowerId, bounds(3, "terms = 2, commands = 0"), Some(Alarm::Asymmetric)),
         (Bug::CommitOnLeaving, bounds(4, "terms = 2, commands = 0"), None),
         (Bug::SentIsStored, bounds(3, "terms = 2, commands = 1"), None),
+        (Bug::AppliesOther, bounds(3, "terms = 1, commands = 0"), None),
     ]
 }
 

@@ -39,6 +39,16 @@ fn it_proves_an_invariant_about_a_quorum_of_seven_servers() {
 }
 
 #[test]
+fn an_invariant_sees_every_naming_of_a_servers_peers() {
+    let leaders = "never exists server s, t, u: s leads in 1 and t leads in 2 and u != s";
+    for matches in ["s match u > 0 and s match t = 0", "s match t > 0 and s match u = 0"] {
+        let text = format!("{leaders} and {matches}");
+        let asked = with_query("bounds = { terms = 2, commands = 0 }", Kind::Invariant, &text);
+        assert!(of_raft_core(&asked).alarm.is_some(), "{text}");
+    }
+}
+
+#[test]
 fn a_false_alarm_with_seven_servers_is_incomplete_and_described() {
     let file = "servers = 7\nbounds = { terms = 1, commands = 0, crashes = 1 }";
     let found = checked(
