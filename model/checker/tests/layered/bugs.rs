@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_checker::check::{Options, Verdict};
-use raft_checker::config::{BoundedConfig, Strategy};
+use raft_checker::config::{BoundedConfig, Catalog, Strategy};
 use raft_checker::runs::replay::Replay;
 use raft_checker::search::layered::{Alarm, Condition};
 use raft_core::{
@@ -166,6 +166,12 @@ fn alarm_of_only(property: Property, id: &str, config: &BoundedConfig) -> Option
 fn the_bug_of_figure_8_breaks_leader_completeness_in_term_4_and_not_before() {
     let config = bounds(3, "terms = 4, commands = 0");
     assert_eq!(alarm_of_only(Property::LeaderCompleteness, "CO-01", &config), Some(Term(4)));
+}
+
+#[test]
+fn the_bug_of_figure_8_is_violated_in_the_cluster_that_the_paper_draws() {
+    let config = Catalog::embedded().unwrap().find("figure-8-5").unwrap();
+    assert_violated_with_runs(vec![(mutant("CO-01"), config)], Strategy::Layered);
 }
 
 #[test]
