@@ -132,7 +132,7 @@ fn first_start(config: Config, model: &mut Model) -> Result<Option<Difference>, 
     /// The variant that only the model's `Case` has.
     const BOOT: u8 = 3;
     let model = postcard::from_bytes(&model.exchange(&postcard::to_stdvec(&(BOOT, &config))?)?)?;
-    let Config { id, voters: founders, limits, stability } = config.clone();
+    let Config { id, voters: founders, limits, stability, .. } = config.clone();
     let is_equal =
         Answer::Restart(Node::boot(&Paper, Config::new(id, founders, limits, stability))) == model;
     let case = Case::Restart { config, disk: PersistentState::default(), applied: Index::ZERO };

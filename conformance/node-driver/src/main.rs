@@ -68,6 +68,7 @@ impl Raft for ProductionNode {
             },
             batch: BATCH_BYTES,
             log_sizes: SMALL_FILES,
+            variant: raft_core::Variant::default(),
         })
     }
 

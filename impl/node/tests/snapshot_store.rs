@@ -267,6 +267,7 @@ fn restarted(length: u64, max: u64) -> Replica {
         voters: BTreeSet::from([NodeId(1)]),
         limits: Limits::default(),
         stability: LeaderStability::off(),
+        variant: raft_core::Variant::default(),
     };
     let node = Node::restart(&Paper, config, state, Index(107)).unwrap();
     let bounds = Bounds { snapshot_log_bytes: 10_000, log_bytes: max, ..Bounds::default() };

@@ -13,7 +13,17 @@ pub(crate) const THREE: NodeId = NodeId(3);
 /// Returns server 1 of three voters, which has never run.
 pub(crate) fn one_of_three(stability: LeaderStability) -> Node {
     let voters = BTreeSet::from([ONE, TWO, THREE]);
-    Node::boot(&Paper, Config { id: ONE, voters, limits: Limits::default(), stability }).unwrap()
+    Node::boot(
+        &Paper,
+        Config {
+            id: ONE,
+            voters,
+            limits: Limits::default(),
+            stability,
+            variant: raft_core::Variant::default(),
+        },
+    )
+    .unwrap()
 }
 
 /// Creates the data of a cluster of one server in `data`. Returns the options that start it on a free port.

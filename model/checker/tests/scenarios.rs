@@ -33,7 +33,8 @@ impl Scenario {
         apply: ApplyMode,
     ) -> Scenario {
         let limits = Limits { batch: 1, window: 2, reads: 2 };
-        let settings = Settings { servers, spares: 0, limits, stability, disk, apply };
+        let settings =
+            Settings { spares: 0, limits, stability, disk, apply, ..Settings::of_servers(servers) };
         let cluster = Cluster::boot(&settings, &Paper);
         Scenario { settings, cluster, actions: Vec::new(), witnessed: WitnessSet::default() }
     }

@@ -34,8 +34,7 @@
 //! # fn main() -> Result<(), checked_raft_core::HaltReason> {
 //! // Server 1 of three starts for the first time, and its election timeout runs out.
 //! let voters = BTreeSet::from([NodeId(1), NodeId(2), NodeId(3)]);
-//! let (limits, stability) = (Limits::default(), LeaderStability::off());
-//! let config = Config { id: NodeId(1), voters, limits, stability };
+//! let config = Config::new(NodeId(1), voters, Limits::default(), LeaderStability::off());
 //! let mut node = Node::boot(&Paper, config)?;
 //! let mut effects = Vec::new();
 //! step(&Paper, &mut node, Input::ElectionTimeout, &mut effects);
@@ -90,6 +89,7 @@ mod rules;
 mod snapshot;
 mod step;
 mod types;
+mod variant;
 
 pub use effect::{
     Effect, HaltReason, Input, LogWrite, MembershipRefusal, ReadRefusal, Rejection,
@@ -112,3 +112,4 @@ pub use types::{
     Bytes, DISK_LIMIT, Entry, Index, Mark, Membership, NUMBER_LIMIT, NodeId, Payload, ReadId,
     ReadRound, Term,
 };
+pub use variant::Variant;

@@ -10,6 +10,7 @@ use crate::log::{Log, TermAt};
 use crate::persistent_state::PersistentState;
 use crate::rules::{Rule, Rules};
 use crate::types::{DISK_LIMIT, Index, Mark, Membership, NodeId, ReadId, ReadRound, Term};
+use crate::variant::Variant;
 
 /// Who the server is among whom, and how much it may have under way.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -24,6 +25,9 @@ pub struct Config {
     /// The additions to Figure 2 that keep a working leader in office.
     #[serde(default = "LeaderStability::off")]
     pub stability: LeaderStability,
+    /// The settings of a variant of Raft.
+    #[serde(default, skip_serializing_if = "Variant::has_no_settings")]
+    pub variant: Variant,
 }
 
 /// The additions to Figure 2 that keep a working leader in office, and only a working one. Safety needs
@@ -49,7 +53,7 @@ impl Config {
         stability: LeaderStability,
     ) -> Config {
         let voters = if founders.contains(&id) { founders } else { BTreeSet::new() };
-        Config { id, voters, limits, stability }
+        Config { id, voters, limits, stability, variant: Variant::default() }
     }
 
     /// Returns the members that a log names at or before `index`, or the founders if it names none.

@@ -9,10 +9,43 @@ use crate::node::Role;
 use crate::rules::{Rule, Rules};
 use crate::step::Step;
 use crate::types::{Index, Membership, NodeId};
+use crate::variant::Variant;
 
 /// Returns how many of `voters` servers are a majority. Any two majorities share a server.
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
+}
+
+/// What a quorum of the voters decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// A candidate becomes leader.
+    Election,
+    /// An entry is committed.
+    Commit,
+}
+
+impl Variant {
+    /// Returns how many of `voters` servers make a decision.
+    pub fn quorum(&self, decision: Decision, voters: usize) -> usize {
+        match decision {
+            Decision::Election | Decision::Commit => majority(voters),
+        }
+    }
+
+    /// Returns whether the members that agree can make a decision. The properties of clusters ask only this function, so
+    /// they follow a variant with other quorums.
+    pub fn is_quorum(
+        &self,
+        decision: Decision,
+        members: &Membership,
+        agrees: impl Fn(NodeId) -> bool,
+    ) -> bool {
+        let enough = |voters: &BTreeSet<NodeId>| {
+            voters.iter().filter(|id| agrees(**id)).count() >= self.quorum(decision, voters.len())
+        };
+        enough(&members.voters) && (!members.is_joint() || enough(&members.old_voters))
+    }
 }
 
 /// Returns the highest index that at least `quorum` of the given match indexes have reached; 0 if
@@ -38,8 +71,8 @@ impl<R: Rules> Step<'_, R> {
     /// Decides whether votes, or pre-votes, suffice. `number` is the rule that prescribes their number.
     pub(crate) fn are_enough_votes(&self, number: Rule, votes: &BTreeSet<NodeId>) -> bool {
         let enough = |voters: &BTreeSet<NodeId>| {
-            let quorum = self.value(number, majority(voters.len()) as u64);
-            voters.intersection(votes).count() as u64 >= quorum
+            let quorum = self.node.config.variant.quorum(Decision::Election, voters.len());
+            voters.intersection(votes).count() as u64 >= self.value(number, quorum as u64)
         };
         let Membership { voters, old_voters, .. } = &*self.node.membership;
         if !self.node.membership.is_joint() {
@@ -59,7 +92,8 @@ impl<R: Rules> Step<'_, R> {
             let others = others.map(|(_, progress)| progress.match_index);
             let counts =
                 voters.contains(&node.id()) || !self.holds(Rule::OutsideLeaderDoesNotCount, true);
-            let quorum = self.value(Rule::CommitQuorum, majority(voters.len()) as u64);
+            let quorum = node.config.variant.quorum(Decision::Commit, voters.len());
+            let quorum = self.value(Rule::CommitQuorum, quorum as u64);
             let quorum = usize::try_from(quorum).unwrap_or(usize::MAX);
             reached_by(quorum, others.chain(counts.then_some(own)))
         };

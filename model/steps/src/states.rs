@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::{
     Bytes, Config, DiskProgress, Entry, Index, LeaderStability, Leadership, Limits, Log, Mark,
     Membership, Node, NodeId, Pace, Payload, PendingRead, Progress, ReadId, ReadRound, Role,
-    Snapshot, Term, Unsynced,
+    Snapshot, Term, Unsynced, Variant,
 };
 use raft_view::obligations::whole_log::{configurations, last, up_to};
 use raft_view::snapshot_data::encode;
@@ -210,7 +210,7 @@ fn config(c: &mut Choices<'_>, size: &Size) -> Option<Config> {
         pre_vote: c.flag(varies, |it| it.node.config.stability.pre_vote),
         check_quorum: c.flag(varies, |it| it.node.config.stability.check_quorum),
     };
-    Some(Config { id, voters, limits, stability })
+    Some(Config { id, voters, limits, stability, variant: Variant::default() })
 }
 
 fn disk(c: &mut Choices<'_>, size: &Size, last_index: Index) -> Option<DiskProgress> {

@@ -2,7 +2,7 @@
 
 use raft_checker::cluster::Impossible;
 use raft_checker::cluster::server::{Event, Observer, Reaction, Server};
-use raft_core::{Config, Entry, Paper};
+use raft_core::{Entry, Paper};
 use raft_trace::{Action, Envelope, Settings};
 use raft_view::history::Fact;
 
@@ -72,7 +72,7 @@ pub(crate) fn step(
 /// Returns whether the record of a server holds all of its state. It does not if the disk lacks
 /// something that the memory has, for example.
 pub(crate) fn fits_its_record(settings: &Settings, server: &Server) -> bool {
-    let config = Config::new(server.id, settings.founders(), settings.limits, settings.stability);
+    let config = settings.config(server.id);
     // Only the properties see the released vote.
     decode::server(&server.into(), config)
         .is_some_and(|read| Server { released_vote: server.released_vote, ..read } == *server)

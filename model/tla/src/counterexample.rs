@@ -56,7 +56,6 @@ fn settings(first: &Value, constants: &Value) -> Option<Settings> {
     let founders = decode::ids(constants, "founders").filter(|all| !all.is_empty())?;
     let limit = |name| usize::try_from(constants.number(name)?).ok();
     let settings = Settings {
-        servers,
         spares: servers.checked_sub(founders.len() as u64)?,
         limits: Limits { batch: limit("batch")?, window: limit("window")?, ..Limits::default() },
         stability: LeaderStability {
@@ -65,6 +64,7 @@ fn settings(first: &Value, constants: &Value) -> Option<Settings> {
         },
         disk: DiskMode::Atomic,
         apply: ApplyMode::AtOnce,
+        ..Settings::of_servers(servers)
     };
     let booted = encode::servers(&Cluster::boot(&settings, &Paper).servers);
     (settings.founders() == founders && booted == *first).then_some(settings)

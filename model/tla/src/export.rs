@@ -82,7 +82,7 @@ impl Export {
         let transitions = rows.values().map(|inputs| inputs.len() as u64).sum();
         // A step does not depend on the number of spares.
         let founders = config.settings.founders().len() as u64;
-        let settings = Settings { servers: founders, spares: 0, ..config.settings };
+        let settings = Settings { servers: founders, spares: 0, ..config.settings.clone() };
         match self.groups.iter_mut().find(|(known, _)| *known == settings) {
             Some((_, known)) => {
                 for (server, inputs) in rows {

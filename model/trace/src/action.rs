@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, ReadId};
+use raft_core::{Bytes, Config, Index, LeaderStability, Limits, Message, NodeId, ReadId, Variant};
 use serde::{Deserialize, Serialize};
 
-/// What decides which actions are possible and what they do.
+use crate::property_set::PropertySet;
+
+/// What decides which actions are possible, what they do, and which properties they must keep.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
     /// How many servers there are; their ids are 1, 2, 3, ..
     pub servers: u64,
     /// How many of them do not belong to the cluster at first: those with the highest ids.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub spares: u64,
     /// The bounds on what one server sends and keeps.
     pub limits: Limits,
@@ -24,14 +26,48 @@ pub struct Settings {
     pub disk: DiskMode,
     /// When committed entries are applied.
     pub apply: ApplyMode,
+    /// The settings of a variant of Raft.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub variant: Variant,
+    /// The properties that are not checked.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub except: PropertySet,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Settings {
+    /// Returns the settings of a cluster as in Figure 2, with instant disks and state machines and the default limits.
+    pub fn of_servers(servers: u64) -> Settings {
+        Settings {
+            servers,
+            spares: 0,
+            limits: Limits::default(),
+            stability: LeaderStability::off(),
+            disk: DiskMode::Atomic,
+            apply: ApplyMode::AtOnce,
+            variant: Variant::default(),
+            except: PropertySet::default(),
+        }
+    }
+
+    /// Returns the configuration of raft-core for one of the servers.
+    #[inline]
+    pub fn config(&self, id: NodeId) -> Config {
+        let config = Config::new(id, self.founders(), self.limits, self.stability);
+        Config { variant: self.variant.clone(), ..config }
+    }
+
+    /// Returns the settings of the variant, such as `commit_quorum = 2`, or an empty string if raft-core declares none.
+    pub fn describe_variant(&self) -> String {
+        let Ok(serde_json::Value::Object(all)) = serde_json::to_value(&self.variant) else {
+            return String::new();
+        };
+        all.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+    }
+
     /// Returns the servers with which the cluster is founded.
     #[inline]
     pub fn founders(&self) -> BTreeSet<NodeId> {

@@ -17,7 +17,11 @@
 mod action;
 mod file;
 mod node_log;
+mod property;
+mod property_set;
 
 pub use action::{Action, ApplyMode, DiskMode, Envelope, Settings};
 pub use file::{ClusterTrace, LassoMarks, SCHEMA, Subject, TraceError, VERSION, is_blank};
 pub use node_log::{NODE_LOG_SCHEMA, NODE_LOG_VERSION, NodeDigest, NodeRecord};
+pub use property::{Property, Witness};
+pub use property_set::{PropertySet, WitnessSet};

@@ -15,6 +15,7 @@ fn records() -> Vec<NodeRecord> {
         voters,
         limits: Limits::default(),
         stability: LeaderStability::off(),
+        variant: raft_core::Variant::default(),
     };
     let start = NodeRecord::Start {
         config: config.clone(),

@@ -40,7 +40,6 @@ impl Arbitrary for AnyTrace {
 
 fn settings(g: &mut Gen) -> Settings {
     Settings {
-        servers: u64::arbitrary(g),
         spares: 0,
         limits: Limits {
             batch: usize::arbitrary(g),
@@ -53,6 +52,7 @@ fn settings(g: &mut Gen) -> Settings {
         },
         disk: pick(g, &[DiskMode::Atomic, DiskMode::Queued]),
         apply: pick(g, &[ApplyMode::AtOnce, ApplyMode::Separate]),
+        ..Settings::of_servers(u64::arbitrary(g))
     }
 }
 

@@ -11,6 +11,8 @@ pub enum Exit {
     Violated,
     /// The node differs from the model.
     Diverged,
+    /// A step violates an obligation, but no run is known in which it does harm.
+    Unproven,
     /// A limit was reached first.
     Incomplete,
     /// Something holds only because it was not exercised.
@@ -22,6 +24,20 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// Returns the word with which a report ends.
+    pub const fn verdict(self) -> &'static str {
+        match self {
+            Exit::Internal | Exit::Usage => "ERROR",
+            Exit::Violated => "VIOLATED",
+            Exit::Diverged => "DIVERGED",
+            Exit::Unproven => "UNPROVEN",
+            Exit::Incomplete => "INCOMPLETE",
+            Exit::Vacuous => "VACUOUS",
+            Exit::Changed => "CHANGED",
+            Exit::Fine => "HOLDS",
+        }
+    }
+
     /// Returns the exit code.
     pub const fn code(self) -> u8 {
         match self {
@@ -29,6 +45,7 @@ impl Exit {
             Exit::Usage => 2,
             Exit::Violated => 1,
             Exit::Diverged => 3,
+            Exit::Unproven => 7,
             Exit::Incomplete => 6,
             Exit::Vacuous => 5,
             Exit::Changed => 4,

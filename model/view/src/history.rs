@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use raft_core::{Entry, Index, Membership, NodeId, ReadId, Term};
+use raft_core::{Entry, Index, Membership, NodeId, ReadId, Term, Variant};
 use serde::{Deserialize, Serialize};
 
 /// An event at a server that the history records.
@@ -38,6 +38,9 @@ pub enum Fact {
 pub struct History {
     /// The servers with which the cluster was founded; empty if they are all.
     pub founders: BTreeSet<NodeId>,
+    /// The variant of Raft, which says what a quorum is.
+    #[serde(default, skip_serializing_if = "Variant::has_no_settings")]
+    pub variant: Variant,
     /// The entry that was decided at each index, from index 1 on.
     pub decided: Vec<Decided>,
     /// The terms that a server has won.
@@ -61,6 +64,7 @@ impl Hash for History {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let History {
             founders,
+            variant: _,
             decided,
             terms_won,
             reads,

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use raft_core::{Index, Membership, Node, NodeId, PersistentState, ReadRound, Term};
+use raft_core::{Index, Node, NodeId, PersistentState, ReadRound, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::log::LogView;
@@ -177,16 +177,13 @@ impl<'s> View<'s> {
         self.followers.iter().find(|known| known.follower == follower)
     }
 
-    /// Returns whether the server leads, and knows that a majority of the members has the entry at `index`. It counts
-    /// itself up to the index `durable`.
-    pub fn knows_majority(&self, members: &Membership, durable: Index, index: Index) -> bool {
-        let has_entry = |id: NodeId| {
-            let reached = self.progress(id).map(|known| known.match_index);
-            reached.or((id == self.id).then_some(durable)).is_some_and(|reached| reached >= index)
-        };
+    /// Returns whether the server leads, and knows that a member has the entry at `index`. It counts itself up to the index
+    /// `durable`.
+    pub fn knows_replica(&self, member: NodeId, durable: Index, index: Index) -> bool {
+        let reached = self.progress(member).map(|known| known.match_index);
         self.role == Role::Leader
             && index <= self.log.last().index
-            && members.has_majority(has_entry)
+            && reached.or((member == self.id).then_some(durable)).is_some_and(|it| it >= index)
     }
 }
 

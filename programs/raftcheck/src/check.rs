@@ -7,7 +7,6 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use raft_checker::any_network::AllToAll;
 use raft_checker::check::{CellReport, Options, Report};
-use raft_checker::config::claim::claim;
 use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
@@ -21,7 +20,8 @@ use raft_verify_clusters::baseline_comparison::{Comparison, skip_merged};
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
 use raft_verify_clusters::liveness::Assumptions;
-use raft_verify_clusters::recovery::{print_recovery, store_loop};
+use raft_verify_clusters::recovery::print_recovery;
+use raft_verify_clusters::stored_runs::store_runs;
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
@@ -134,11 +134,7 @@ pub(crate) fn run_watched(
         {
             results.describe(config, &checked);
         }
-        results.skipped.extend(check_suite::skipped(
-            &checked,
-            &args.bounds.except,
-            warning.as_deref(),
-        ));
+        results.skipped.extend(check_suite::skipped(&checked, warning.as_deref()));
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
     results.describe_merged();
@@ -195,13 +191,10 @@ struct Results<'a> {
 impl Results<'_> {
     /// Says what the verdict on a configuration of the user is about.
     fn describe(&mut self, config: &BoundedConfig, checked: &Report) {
-        let mut config = config.clone();
-        config.network = checked.summary.network;
-        let servers = counted(config.settings.servers, "server");
-        self.notes.push(format!("{}: {servers}, {}.", config.name, claim(&config)));
-        self.notes.push(settings_as_flags::sentence(&config));
-        self.notes.extend(checked.lost_reductions.iter().chain(&checked.asymmetry).cloned());
-        self.notes.extend(queries::idle_actions(checked));
+        let config = BoundedConfig { network: checked.summary.network, ..config.clone() };
+        let mut scope = overview::scope(&config, checked);
+        scope.insert(1, settings_as_flags::sentence(&config));
+        self.notes.extend(scope);
         if checked.lines_skipped_by_mutant > 0 {
             let lines = counted(checked.lines_skipped_by_mutant as u64, "line");
             self.notes.push(format!(
@@ -231,21 +224,7 @@ impl Results<'_> {
 
     /// Adds a result even if its runs cannot be stored.
     fn add(&mut self, mut report: Report, traces: &Traces) -> Result<(), Failure> {
-        let stored = traces
-            .store(&mut report)
-            .and_then(|()| match report.recovery.as_mut().filter(|_| self.shows_loop) {
-                Some(recovery) => store_loop(recovery, traces),
-                None => Ok(()),
-            })
-            .map_err(Into::into)
-            .and(
-                report
-                    .queries
-                    .iter_mut()
-                    .try_for_each(|it| queries::store(it, self.mutant, traces)),
-            );
-        let violated = report.queries.iter().find(|it| it.verdict == Verdict::Violated);
-        report.summary.trace = report.summary.trace.or_else(|| violated?.trace.clone());
+        let stored = store_runs(&mut report, self.shows_loop, self.mutant, traces);
         self.reports.push(report);
         Ok(stored?)
     }
@@ -289,8 +268,7 @@ impl Results<'_> {
         traces: &Traces,
     ) {
         out.print(&table::results(&self.reports));
-        let can_save =
-            args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
+        let can_save = args.has_overrides() && self.reports.len() == 1;
         let last = match (&args.own.save, self.mutant) {
             (Some(path), _) => Some(format!(
                 "Saved. To repeat this check: raftcheck check {}",

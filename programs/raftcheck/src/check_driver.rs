@@ -33,6 +33,13 @@ pub(crate) fn run(
     if mpi_job::Launcher::of_process().is_some() {
         complain("MPI cannot distribute a --driver search, so each process runs the whole search.");
     }
+    if let Some(other) = args.bounds.except.iter().find(|it| !raft_driver::CHECKED.contains(it)) {
+        let checked = raft_driver::CHECKED.map(|it| it.name()).join(", ");
+        return Err(Failure::Bounds(format!(
+            "--except {}: a driver is checked only for {checked}",
+            other.name()
+        )));
+    }
     let bounds = args.bounds.bounds(Bounds::default())?;
     let options = Options {
         threads: args.search.threads.number(),

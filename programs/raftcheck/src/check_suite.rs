@@ -6,7 +6,6 @@ use raft_cli::options::shell_word;
 use raft_verify_clusters::queries;
 use raft_verify_clusters::verdict::{Total, exit, liveness};
 use raft_view::exit_code::Exit;
-use raft_view::properties::Property;
 
 use crate::suite::{Case, Suite};
 
@@ -45,11 +44,7 @@ pub(crate) fn suite(total: &Total<'_>, skipped: &[Case]) -> Suite {
 }
 
 /// Returns a skipped case for each part of a check that its verdict does not cover.
-pub(crate) fn skipped(
-    checked: &Report,
-    except: &[Property],
-    script_warning: Option<&str>,
-) -> Vec<Case> {
+pub(crate) fn skipped(checked: &Report, script_warning: Option<&str>) -> Vec<Case> {
     let case =
         |what: &str, why: &str| Case::skipped(&format!("{}: {what}", checked.summary.name), why);
     let in_part = checked.merged.iter().flat_map(|it| &it.unchecked);
@@ -57,7 +52,7 @@ pub(crate) fn skipped(
     let of_mutant = (checked.lines_skipped_by_mutant > 0)
         .then_some("the mutant makes some of its lines impossible");
     (in_part.map(|it| case(it.name(), why)))
-        .chain(except.iter().map(|it| case(it.name(), "left out by --except")))
+        .chain(checked.except.iter().map(|it| case(it.name(), "left out by `except`")))
         .chain(script_warning.or(of_mutant).map(|why| case("script", why)))
         .collect()
 }

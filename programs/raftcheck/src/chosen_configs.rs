@@ -75,7 +75,7 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedC
 
 fn checks_liveness(config: &BoundedConfig, args: &CheckArgs) -> bool {
     let skips_recovery =
-        args.own.mutant.is_some() || args.bounds.except.contains(&Property::CanRecover);
+        args.own.mutant.is_some() || config.settings.except.contains(Property::CanRecover);
     (config.recover && !skips_recovery) || config.queries.iter().any(|it| it.kind == Kind::Liveness)
 }
 
@@ -157,6 +157,7 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
     settings.apply = own.apply.map_or(settings.apply, Into::into);
     settings.stability.check_quorum = flags.check_quorum;
     settings.stability.pre_vote |= own.pre_vote;
+    settings.except.extend(args.bounds.except.iter().copied().collect());
     config.recover = flags.recovery == Recovery::All;
     // What the file says it omits was true of its own bounds. Narrower ones may not exercise its properties.
     if *config != before {

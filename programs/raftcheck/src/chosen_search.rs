@@ -32,7 +32,7 @@ impl ChosenSearch<'_> {
             skipped: match self.mutant {
                 // A built-in property would end the search before the user's invariant is put to the test.
                 Some(_) => PropertySet::all(),
-                None => args.bounds.except.iter().copied().collect(),
+                None => PropertySet::default(),
             },
             mutant: self.mutant.map(|it| Arc::new(it.clone()) as _),
             counts_actions: args.coverage,

@@ -10,7 +10,7 @@ use raft_verify::claims::{claims, paragraph};
 use raft_verify::proof_record::Sources;
 use raft_verify::steps::{Options, Steps};
 use raft_verify_clusters::counterexample::Traces;
-use raft_verify_clusters::harm::{self, HarmSearch};
+use raft_verify_clusters::harm::{self, HarmSearch, Outcome};
 use raft_verify_clusters::verdict::{Total, overall};
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
@@ -25,19 +25,22 @@ const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sources.rs"
 
 pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let of_clusters = CheckArgs { verbose: true, ..CheckArgs::default() };
-    let catalog = Catalog::open(folder)?;
-    let (mut watch, mut out) = (Watch::new(&of_clusters.search), Output::stdout());
-    let (threads, interrupt) = (of_clusters.search.threads.number(), watch.interrupt());
-    let steps = Steps::check(&Options::all(threads), &Paper, interrupt);
+    // An unusable directory is reported before the long check of the steps.
+    Catalog::open(folder)?;
+    let (mut watch, mut out) =
+        (Watch::new(&of_clusters.search).with_memory_limit(), Output::stdout());
+    let threads = of_clusters.search.threads.number();
+    let mut steps = Steps::check(&Options::all(threads), &Paper, watch.interrupt());
     if let Some(wrong) = steps.failure() {
         out.print(&harm::explain(wrong, None));
-        let traces = &Traces::open(None)?;
-        let search = HarmSearch { catalog: &catalog, traces, mutant: None, threads, interrupt };
-        if search.report(&mut out, wrong)? {
+        let search = HarmSearch { wrong, traces: &Traces::open(None)?, mutant: None };
+        let outcome = search.report(&mut out, &mut watch)?;
+        if outcome != Outcome::NotFound {
+            steps.has_harm = outcome == Outcome::Harm;
             out.print(&paragraph(&steps.sentence()));
-            out.print(&paragraph(&overall(steps.verdict(), None)));
+            out.print(&paragraph(&overall(steps.exit(), None)));
             out.finish()?;
-            return Ok(Exit::Violated);
+            return Ok(steps.exit());
         }
         writeln!(out, "\nChecking the default configurations, which may find a counterexample:\n");
     }
@@ -50,8 +53,8 @@ pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
 
 /// Returns the end of the output. A line starts with HOLDS only if both the steps and the clusters hold.
 fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) -> String {
-    let details = match (steps.verdict(), clusters.verdict()) {
-        (Verdict::Holds, Verdict::Holds) => {
+    let details = match (steps.exit(), clusters.verdict()) {
+        (Exit::Fine, Verdict::Holds) => {
             let enumerated = paragraph(&format!("Enumerated: {}.", steps.enumerated()));
             return format!(
                 "{enumerated}{}\n{}",
@@ -59,14 +62,14 @@ fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) 
                 clusters.conclusion()
             );
         }
-        (Verdict::Holds, _) => clusters.conclusion() + advice,
+        (Exit::Fine, _) | (_, Verdict::Violated) => clusters.conclusion() + advice,
         (_, Verdict::Holds) => {
             steps.failure().map(|it| harm::may_be_right(it.fault)).unwrap_or_default()
                 + &paragraph(&steps.sentence())
         }
         _ => clusters.conclusion() + advice + &paragraph(&steps.sentence()),
     };
-    details + &paragraph(&overall(steps.verdict(), Some(clusters.verdict())))
+    details + &paragraph(&overall(steps.exit(), Some(clusters.verdict())))
 }
 
 #[cfg(test)]
@@ -75,6 +78,7 @@ mod tests {
     use raft_steps::Scale;
     use raft_testing::repository;
     use raft_verify::proof_record::Check;
+    use raft_verify_clusters::verdict::exit;
 
     use super::*;
 
@@ -127,7 +131,7 @@ mod tests {
     #[test]
     fn clusters_that_hold_do_not_hide_the_verdict_of_the_steps() {
         for (text, verdict) in [
-            (ending_after("votes", Some("EL-02")), "VIOLATED: "),
+            (ending_after("votes", Some("EL-02")), "UNPROVEN: "),
             (ending_after("random", None), "INCOMPLETE: "),
         ] {
             assert!(text.lines().next_back().unwrap().starts_with(verdict), "{text}");
@@ -140,11 +144,12 @@ mod tests {
         let order = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous, Verdict::Holds];
         for (place, worse) in order.into_iter().enumerate() {
             for &better in &order[place..] {
-                for line in [overall(worse, Some(better)), overall(better, Some(worse))] {
+                for line in [overall(exit(worse), Some(better)), overall(exit(better), Some(worse))]
+                {
                     assert!(line.starts_with(worse.name()) && line.len() <= 100, "{line}");
                 }
             }
         }
-        assert!(overall(Verdict::Violated, None).starts_with("VIOLATED: "));
+        assert!(overall(Exit::Violated, None).starts_with("VIOLATED: "));
     }
 }

@@ -81,7 +81,7 @@ fn test_case(case: &Case, command: &str) -> TestCase {
     let mut status = match case.exit {
         Exit::Fine if case.is_skipped => TestCaseStatus::skipped(),
         Exit::Fine => TestCaseStatus::success(),
-        Exit::Violated | Exit::Diverged | Exit::Vacuous | Exit::Changed => {
+        Exit::Violated | Exit::Diverged | Exit::Unproven | Exit::Vacuous | Exit::Changed => {
             TestCaseStatus::non_success(NonSuccessKind::Failure)
         }
         // An error means that the check did not reach a verdict.

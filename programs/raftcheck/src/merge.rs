@@ -115,6 +115,7 @@ fn show(suite: &Suite) -> String {
     let verdict = match suite.exit() {
         Exit::Fine => &suite.claim,
         Exit::Violated => "VIOLATED:",
+        Exit::Unproven => "UNPROVEN:",
         Exit::Vacuous => "VACUOUS:",
         _ => "INCOMPLETE:",
     };

@@ -1,20 +1,16 @@
 //! `raftcheck steps`: checks every step of raft-core, up to a size, against the obligations.
 
-use std::path::Path;
-
-use raft_checker::config::Catalog;
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::evidence::{damage, mutants};
-use raft_cli::interrupt::Interrupt;
 use raft_cli::options::similar;
 use raft_cli::quantity::count;
 use raft_steps::{Fault, Offsets, Outcome, Scale, Size};
 use raft_support::columns::table;
-use raft_support::shard::Shard;
 use raft_support::text_width::wrap;
 use raft_verify::steps::{Options, RANDOM, Row, Steps, parts};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::harm::{self, HarmSearch};
+use raft_verify_clusters::watch::{SearchArgs, Watch};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 use serde_json::json;
@@ -24,29 +20,24 @@ use crate::failure::Failure;
 use crate::scale::program;
 use crate::suite::{Case, Suite};
 
-pub(crate) fn run(folder: Option<&Path>, args: &StepsArgs) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &StepsArgs) -> Result<Exit, Failure> {
     let all = mutants::all();
     let mutant = args.mutant.as_deref().map(|id| crate::mutants::find(&all, id)).transpose()?;
-    let (catalog, traces) = (Catalog::open(folder)?, Traces::open(args.traces.as_deref())?);
+    let traces = &Traces::open(args.traces.as_deref())?;
     let (mut out, json, junit) = args.part.junit.open_with(&args.json)?;
-    let interrupt = Interrupt::listen();
-    let options = options(args)?;
-    let steps = Steps::check(&options, damage::protocol(mutant), &interrupt);
+    let limits = SearchArgs { threads: args.threads, ..SearchArgs::default() };
+    let mut watch = Watch::new(&limits).with_memory_limit();
+    let mut steps = Steps::check(&options(args)?, damage::protocol(mutant), watch.interrupt());
+    out.print(&to_table(&steps));
+    if let Some(wrong) = steps.failure() {
+        out.print(&harm::explain(wrong, mutant));
+        let search = HarmSearch { wrong, traces, mutant };
+        steps.has_harm =
+            !args.no_damage && search.report(&mut out, &mut watch)? == harm::Outcome::Harm;
+    }
     let suite = suite(&steps, args, mutant)?;
     let written =
         json.write(&suite.beside(to_json(&steps), args.part.shard)).and(junit.write(&suite));
-    out.print(&to_table(&steps));
-    match steps.failure() {
-        Some(wrong) if args.no_damage => out.print(&harm::explain(wrong, mutant)),
-        Some(wrong) => {
-            out.print(&harm::explain(wrong, mutant));
-            let (catalog, traces, interrupt) = (&catalog, &traces, &interrupt);
-            let search =
-                HarmSearch { catalog, traces, mutant, threads: options.threads, interrupt };
-            search.report(&mut out, wrong)?;
-        }
-        None => {}
-    }
     writeln!(out, "\n{}", wrap(&steps.sentence(), ""));
     written?;
     out.finish()?;
@@ -70,7 +61,7 @@ fn to_table(steps: &Steps) -> String {
         ["slice", "what varies", "verdict", "servers", "entries", "terms", "steps", "time"];
     let cells = |row: &Row| {
         let Size { servers, entries, terms, .. } = row.size;
-        let texts = [row.name, row.about, verdict(row, steps.shard)].map(str::to_owned);
+        let texts = [row.name, row.about, verdict(row, steps)].map(str::to_owned);
         let numbers = [servers, entries, terms, row.outcome.steps].map(count);
         texts.into_iter().chain(numbers).chain([format!("{:.1} s", row.seconds)])
     };
@@ -80,7 +71,7 @@ fn to_table(steps: &Steps) -> String {
 /// Returns a case for each slice.
 fn suite(steps: &Steps, args: &StepsArgs, mutant: Option<&Mutant>) -> Result<Suite, Failure> {
     let case = |row: &Row| match row.failure() {
-        Some(it) => Case::new(row.name, Exit::Violated, it.fault.name(), harm::explain(it, mutant)),
+        Some(it) => Case::new(row.name, steps.exit(), it.fault.name(), harm::explain(it, mutant)),
         None if row.outcome.stopped || steps.slices().next().is_none() => {
             Case::new(row.name, Exit::Incomplete, &steps.sentence(), String::new())
         }
@@ -109,7 +100,7 @@ fn to_json(steps: &Steps) -> serde_json::Value {
     let slices = steps.rows.iter().map(|row| {
         let (Size { servers, entries, terms, .. }, outcome) = (row.size, &row.outcome);
         json!({
-            "name": row.name, "verdict": verdict(row, steps.shard), "seconds": row.seconds,
+            "name": row.name, "verdict": verdict(row, steps), "seconds": row.seconds,
             "servers": servers, "entries": entries, "terms": terms,
             "states": outcome.states, "steps": outcome.steps, "moved": outcome.moved,
         })
@@ -129,18 +120,19 @@ fn to_json(steps: &Steps) -> serde_json::Value {
         json!({ "broken": broken, "how": how, "node": node, "input": input, "offsets": offsets })
     });
     // A shard alone cannot say that something holds.
-    let verdict =
-        Some(steps.verdict()).filter(|it| *it != Verdict::Holds || steps.shard.count() == 1);
+    let verdict = Some(steps.exit())
+        .filter(|it| *it != Exit::Fine || steps.shard.count() == 1)
+        .map(Exit::verdict);
     let slices = slices.collect::<Vec<_>>();
     json!({ "verdict": verdict, "exit_code": steps.exit().code(), "slices": slices, "failure": failure })
 }
 
-fn verdict(row: &Row, shard: Shard) -> &'static str {
+fn verdict(row: &Row, steps: &Steps) -> &'static str {
     match &row.outcome {
-        _ if row.failure().is_some() => Verdict::Violated.name(),
+        _ if row.failure().is_some() => steps.exit().verdict(),
         Outcome { stopped: true, .. } => Verdict::Incomplete.name(),
         _ if row.name == RANDOM => "tried",
-        _ if shard.count() > 1 => "part",
+        _ if steps.shard.count() > 1 => "part",
         _ => Verdict::Holds.name(),
     }
 }

@@ -100,8 +100,11 @@ mod as_code {
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Exit, D::Error> {
-        use Exit::{Changed, Diverged, Fine, Incomplete, Internal, Usage, Vacuous, Violated};
-        let all = [Internal, Usage, Violated, Diverged, Incomplete, Vacuous, Changed, Fine];
+        use Exit::{
+            Changed, Diverged, Fine, Incomplete, Internal, Unproven, Usage, Vacuous, Violated,
+        };
+        let all =
+            [Internal, Usage, Violated, Diverged, Unproven, Incomplete, Vacuous, Changed, Fine];
         let code = u8::deserialize(from)?;
         let exit = all.into_iter().find(|exit| exit.code() == code);
         exit.ok_or_else(|| D::Error::custom(format!("unknown exit code {code}")))

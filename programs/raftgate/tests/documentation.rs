@@ -242,7 +242,7 @@ fn the_readme_has_at_most_750_words() {
 }
 
 #[test]
-fn each_of_the_eight_tutorials_has_at_most_1200_words() {
+fn each_of_the_nine_tutorials_has_at_most_1200_words() {
     let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
     let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
     let links: Vec<_> = tutorials.filter_map(|line| line.split(['(', ')']).nth(1)).collect();

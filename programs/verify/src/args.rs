@@ -12,12 +12,21 @@ pub const PROGRAM: &str = "cargo verify";
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 everything holds, 1 a violation, 2 a usage error, 4 behaviour differs from the baseline,
-5 vacuous, 6 incomplete, 101 the code does not compile. The tutorial is docs/verifying-a-change.md.";
+5 vacuous, 6 incomplete, 7 a wrong step without harm, 101 the code does not compile. With --conform,
+3 the node differs. The tutorials are docs/verifying-a-change.md and docs/trying-a-variant.md.";
 
 /// Verify raft-core as it is in this clone: single-server transitions, stored regression traces, then small clusters
 #[derive(Debug, Parser)]
 #[command(name = "verify", bin_name = PROGRAM, after_help = EXIT_CODES, args_conflicts_with_subcommands = true)]
 pub struct Args {
+    /// Check only these configurations: paths of TOML files, or names of built-in ones
+    #[arg(value_name = "CONFIG", conflicts_with = "quick")]
+    pub names: Vec<String>,
+
+    /// If the configurations hold, replay them on the production node, as `cargo gate conform` does
+    #[arg(long, requires = "names")]
+    pub conform: bool,
+
     /// Explore only five small configurations, and stop at a faulty transition without seeking a cluster counterexample
     #[arg(long)]
     pub quick: bool,

@@ -12,7 +12,6 @@ use raft_cli::output::{Output, complain};
 use raft_core::Paper;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
-use raft_view::verdict::Verdict;
 
 use crate::args::{self, Args, OUTPUT_HASHES, WRONG_SLICE};
 use crate::steps::{Options, Steps};
@@ -43,10 +42,10 @@ fn run(args: &Args) -> io::Result<u8> {
     second_stage.args(["run", "--locked", "--example", "verify-clusters", "--manifest-path"]);
     second_stage.arg(clone::path("Cargo.toml")).arg("--").args(std::env::args_os().skip(1));
     let is_bless = matches!(args.command, Some(args::Command::Bless { .. }));
-    if args.command.is_none() || is_bless {
+    if args.command.is_none() && args.names.is_empty() || is_bless {
         let steps =
             Steps::check(&Options::all(args.threads.number()), &Paper, &Interrupt::listen());
-        let is_last = steps.verdict() == Verdict::Incomplete
+        let is_last = steps.exit() == Exit::Incomplete
             || ((args.quick || is_bless) && steps.failure().is_some());
         Output::stdout().print(&verdict(&steps, is_last));
         if is_last {
@@ -61,12 +60,12 @@ fn run(args: &Args) -> io::Result<u8> {
 
 /// Replaces this process with `command`, so that signals reach the command directly.
 #[cfg(unix)]
-fn exec(mut command: Command) -> io::Result<u8> {
+pub fn exec(mut command: Command) -> io::Result<u8> {
     Err(std::os::unix::process::CommandExt::exec(&mut command))
 }
 
 #[cfg(not(unix))]
-fn exec(mut command: Command) -> io::Result<u8> {
+pub fn exec(mut command: Command) -> io::Result<u8> {
     let code = command.status()?.code().and_then(|it| u8::try_from(it).ok());
     Ok(code.unwrap_or(Exit::Internal.code()))
 }
@@ -77,6 +76,7 @@ fn verdict(steps: &Steps, is_last: bool) -> String {
     match steps.failure() {
         Some(failure) if is_last => {
             let next = line("Run `cargo verify` to search for a run in which this step does harm.");
+            let next = if failure.fault.stops_server() { String::new() } else { next };
             format!("{}\n{next}{}", wrong_step::explain(failure, None), line(&steps.sentence()))
         }
         Some(failure) => wrong_step::explain(failure, None),

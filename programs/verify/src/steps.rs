@@ -18,10 +18,10 @@ use raft_steps::{
 };
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
+use raft_trace::Settings;
 use raft_view::exit_code::Exit;
 use raft_view::obligations::Obligation;
 use raft_view::protocol::Protocol;
-use raft_view::verdict::Verdict;
 
 /// The name that selects the randomly generated transitions. It is accepted wherever the name of a slice (a group of
 /// exhaustively enumerated transitions) is.
@@ -57,6 +57,8 @@ pub struct Steps {
     /// Whether the options selected all groups of transitions instead of naming a subset.
     is_whole: bool,
     pub shard: Shard,
+    /// Whether a run with harm is known. The caller sets it after a search.
+    pub has_harm: bool,
 }
 
 /// The result for one slice (a named group of enumerated transitions), or for the randomly generated transitions.
@@ -147,7 +149,7 @@ impl Steps {
                 break;
             }
         }
-        Steps { rows, is_whole: names.is_empty(), shard }
+        Steps { rows, is_whole: names.is_empty(), shard, has_harm: false }
     }
 
     /// Returns the row with a safety violation if there is one, or else the first row in which a transition fails to
@@ -176,22 +178,16 @@ impl Steps {
         self.rows.iter().filter(|row| row.name != RANDOM)
     }
 
-    pub fn verdict(&self) -> Verdict {
-        if self.failure().is_some() {
-            Verdict::Violated
-        } else if self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none()
-        {
-            Verdict::Incomplete
-        } else {
-            Verdict::Holds
-        }
-    }
-
+    /// Returns the verdict. A wrong step may be unreachable or harmless, so it is a violation only with a run, or if it
+    /// stops the server.
     pub fn exit(&self) -> Exit {
-        match self.verdict() {
-            Verdict::Holds => Exit::Fine,
-            Verdict::Violated => Exit::Violated,
-            Verdict::Incomplete | Verdict::Vacuous => Exit::Incomplete,
+        let is_partial =
+            self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none();
+        match self.failure() {
+            Some(wrong) if self.has_harm || wrong.fault.stops_server() => Exit::Violated,
+            Some(_) => Exit::Unproven,
+            None if is_partial => Exit::Incomplete,
+            None => Exit::Fine,
         }
     }
 
@@ -204,9 +200,14 @@ impl Steps {
     pub fn enumerated(&self) -> String {
         format!(
             "{}. A sample of {} of them behaves identically with indexes, terms and rounds shifted up as far as \
-             2^62",
+             2^62{}",
             self.claim(&format!("{} steps", count(self.sum(|it| it.steps)))),
             count(self.sum(|it| it.moved)),
+            match Settings::of_servers(1).describe_variant() {
+                none if none.is_empty() => none,
+                defaults =>
+                    format!(". The steps do not vary the settings of the variant: {defaults}"),
+            },
         )
     }
 
@@ -226,30 +227,37 @@ impl Steps {
 
     /// Formats the verdict as the final sentence of the output.
     pub fn sentence(&self) -> String {
-        match (self.failure(), self.verdict()) {
-            (Some(Failure { fault: Fault::Moved(_), .. }), _) => {
-                "VIOLATED: a step behaves differently with large numbers, so the results for small states do not \
+        let verdict = self.exit().verdict();
+        match (self.failure().map(|it| it.fault), self.exit()) {
+            (Some(Fault::Moved(_)), _) => format!(
+                "{verdict}: a step behaves differently with large numbers, so the results for small states do not \
                  apply to a long-running server."
-                    .to_owned()
+            ),
+            (Some(fault), _) if fault.stops_server() => {
+                format!("{verdict}: {} in a step.", fault.wrong())
             }
-            (Some(Failure { fault: Fault::Stalls(obligation, _), .. }), _) => format!(
-                "VIOLATED: a step violates {}, so a cluster may stop making progress.",
-                obligation.name()
+            (Some(fault), Exit::Violated) => {
+                format!("{verdict}: a step violates {}, and a run above fails.", fault.name())
+            }
+            (Some(fault @ Fault::Stalls(..)), _) => format!(
+                "{verdict}: a step violates {}, so a cluster may stop making progress. No run is known in which it does.",
+                fault.name()
             ),
-            (Some(failure), _) => format!(
-                "VIOLATED: a step violates {}, so the safety proof does not cover this code.",
-                failure.fault.name()
+            (Some(fault), _) => format!(
+                "{verdict}: a step violates {}, so the safety proof does not cover this code. No run with harm is known.",
+                fault.name()
             ),
-            (None, Verdict::Holds) if self.shard.count() > 1 => format!(
+            (None, Exit::Fine) if self.shard.count() > 1 => format!(
                 "No step of shard {} violates an obligation. `raftcheck merge` gives the verdict of all shards.",
                 self.shard
             ),
-            (None, Verdict::Holds) => format!(
-                "HOLDS: {}. Figure 3 follows from the safety obligations: `raftcheck prove`.",
+            (None, Exit::Fine) => format!(
+                "HOLDS: {}. `raftcheck prove` checks whether Figure 3 follows from the safety obligations.",
                 self.enumerated()
             ),
             _ if self.slices().next().is_none() => {
-                "INCOMPLETE: random steps violated no obligation, but a sample proves nothing.".to_owned()
+                "INCOMPLETE: random steps violated no obligation, but a sample proves nothing."
+                    .to_owned()
             }
             _ => "INCOMPLETE: the check of single steps timed out or was interrupted.".to_owned(),
         }

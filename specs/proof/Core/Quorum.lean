@@ -6,6 +6,9 @@ namespace Core
 
 def majority (voters : Nat) : Nat := voters / 2 + 1
 
+/-- The model is that of Raft itself, in which a majority makes every decision. -/
+abbrev quorum (voters : Nat) : Nat := majority voters
+
 /-- The highest of the indexes that at least `quorum` of them have reached. Rust sorts them for that. -/
 def reachedBy (quorum : Nat) (matchIndexes : List Index) : Index :=
   (matchIndexes.filter fun index => quorum ≤ matchIndexes.countP (index ≤ ·)).max?.getD 0
@@ -24,7 +27,7 @@ def indexOnMajority (s : Step) : Index :=
     let reached (voters : Ids) : Index :=
       let others := (leadership.followers.filter (·.1 ∈ voters)).map (·.2.matchIndex)
       let own := if s.node.id ∈ voters then [s.node.durableIndex] else []
-      reachedBy (majority voters.length) (others ++ own)
+      reachedBy (quorum voters.length) (others ++ own)
     let m := s.node.membership
     if m.isJoint then min (reached m.voters) (reached m.oldVoters) else reached m.voters
   | _ => 0

@@ -174,7 +174,7 @@ fn config(dice: &mut Dice, kind: Kind, log: &Log) -> Config {
         voters.clear();
     }
     let stability = LeaderStability { pre_vote: dice.percent(55), check_quorum: dice.percent(55) };
-    Config { id, voters, limits: limits(dice), stability }
+    Config { id, voters, limits: limits(dice), stability, variant: raft_core::Variant::default() }
 }
 
 fn limits(dice: &mut Dice) -> Limits {

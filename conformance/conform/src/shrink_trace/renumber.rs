@@ -247,12 +247,12 @@ mod tests {
     fn settings() -> Settings {
         let limits = Limits { batch: 8, window: 8, reads: 8 };
         Settings {
-            servers: 3,
             spares: 0,
             limits,
             stability: LeaderStability::off(),
             disk: DiskMode::Queued,
             apply: ApplyMode::Separate,
+            ..Settings::of_servers(3)
         }
     }
 

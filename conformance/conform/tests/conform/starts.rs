@@ -30,6 +30,7 @@ fn a_vote_outlives_a_power_loss_soon_after_the_first_start() -> Result<(), Failu
         bounds: Bounds::default(),
         batch: 1,
         log_sizes: SMALL_FILES,
+        variant: raft_core::Variant::default(),
     };
     let disk = Disk::default();
     let mut running = Running::start(&setup, &disk, Duration::ZERO, 1, None)?;

@@ -29,11 +29,12 @@ pub(crate) fn conforms(trace: &ClusterTrace) -> ReplayCounts {
 pub(crate) fn settings(servers: u64, disk: DiskMode, apply: ApplyMode) -> Settings {
     Settings {
         spares: 0,
-        servers,
+
         limits: Limits { batch: 1, window: 2, reads: 16 },
         stability: LeaderStability::off(),
         disk,
         apply,
+        ..Settings::of_servers(servers)
     }
 }
 

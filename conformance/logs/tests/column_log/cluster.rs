@@ -38,6 +38,7 @@ impl Cluster {
             voters: voters.clone(),
             limits,
             stability: LeaderStability::off(),
+            variant: raft_core::Variant::default(),
         };
         let started = voters
             .iter()

@@ -7,8 +7,14 @@ use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
 /// Returns the events of a run.
 fn events(servers: u64, limits: Limits, actions: Vec<Action>) -> Vec<Event> {
     let (disk, apply) = (DiskMode::Queued, ApplyMode::Separate);
-    let settings =
-        Settings { servers, spares: 0, limits, stability: LeaderStability::off(), disk, apply };
+    let settings = Settings {
+        spares: 0,
+        limits,
+        stability: LeaderStability::off(),
+        disk,
+        apply,
+        ..Settings::of_servers(servers)
+    };
     let mut replayed = Replayed::new(ClusterTrace { settings, about: String::new(), actions });
     let mut all = Vec::new();
     while let Some(events) = replayed.next_step().expect("every step is possible") {

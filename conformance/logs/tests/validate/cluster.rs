@@ -54,6 +54,7 @@ pub(crate) fn config(id: u64) -> Config {
         voters: (1..=3).map(NodeId).collect(),
         limits,
         stability: LeaderStability::off(),
+        variant: raft_core::Variant::default(),
     }
 }
 

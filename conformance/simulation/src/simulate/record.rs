@@ -9,12 +9,12 @@ use super::Outcome;
 impl RecordedRun for Outcome {
     fn recorded_trace(&self) -> ClusterTrace {
         let settings = Settings {
-            servers: self.variant.servers,
             spares: self.variant.servers - self.founders,
             limits: self.limits,
             stability: self.stability,
             disk: DiskMode::Queued,
             apply: ApplyMode::Separate,
+            ..Settings::of_servers(self.variant.servers)
         };
         let what = self.broken.as_ref().map_or_else(
             || "a run of the simulation".to_owned(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::{LeaderStability, Limits, NodeId};
+use raft_core::{LeaderStability, Limits, NodeId, Variant};
 
 use crate::decisions::lifecycle::{Member, MemberIdentity, Mode, NodeView, Record, Settings};
 use crate::decisions::replica::timers::Timing;
@@ -42,6 +42,8 @@ pub struct Options {
     pub timing: Timing,
     /// Pre-vote and check quorum. Servers of one cluster may differ in them.
     pub stability: LeaderStability,
+    /// The settings of a variant of Raft. All servers of a cluster need the same ones.
+    pub variant: Variant,
     /// The limits on data in flight to one follower.
     pub limits: Limits,
     /// Bounds on memory and disk.
@@ -106,6 +108,7 @@ impl Options {
             data,
             timing: Timing::default(),
             stability: LeaderStability::default(),
+            variant: Variant::default(),
             limits: Limits { batch: 512, window: 8192, reads: 64 },
             bounds: Bounds::default(),
             security: None,

@@ -364,6 +364,7 @@ mod tests {
             voters,
             limits: Limits::default(),
             stability: LeaderStability::off(),
+            variant: raft_core::Variant::default(),
         };
         let mut stepper =
             NodeStepper::new(Node::boot(&Paper, config).expect("a sound configuration"));

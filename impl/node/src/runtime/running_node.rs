@@ -385,7 +385,8 @@ pub(crate) fn directory(options: &Options) -> Result<Arc<dyn Directory>, NodeErr
 
 pub(crate) fn config(options: &Options) -> Config {
     let founders = options.founders.keys().copied().collect();
-    Config::new(options.id, founders, options.limits, options.stability)
+    let config = Config::new(options.id, founders, options.limits, options.stability);
+    Config { variant: options.variant.clone(), ..config }
 }
 
 /// Returns the identity that the disk must have, with what a new disk needs besides: a random name, and no

@@ -176,6 +176,7 @@ impl<A: Application> Cluster<A> {
                 founders: founders.clone(),
                 limits: options.limits,
                 stability: options.stability,
+                variant: raft_core::Variant::default(),
                 timing: options.timing,
                 bounds: Bounds { request_timeout: options.request_timeout, ..options.bounds },
                 batch: options.batch_bytes,

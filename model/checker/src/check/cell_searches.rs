@@ -39,11 +39,13 @@ const WITH_SCHEDULES: [Property; 3] =
 
 /// Returns what a check asks for that only the exact search can give, if anything.
 pub fn obstacle_to_cells(config: &BoundedConfig, options: &Options<'_>) -> Option<&'static str> {
-    let required = config.properties.unwrap_or_default().without(options.skipped);
+    let mut skipped = options.skipped;
+    skipped.extend(config.settings.except);
+    let required = config.properties.unwrap_or_default().without(skipped);
     [
-        (config.recover && !options.skipped.contains(Property::CanRecover), "can-recover"),
+        (config.recover && !skipped.contains(Property::CanRecover), "can-recover"),
         (
-            config.recover_on_any_graph && !options.skipped.contains(Property::RecoversOnAnyGraph),
+            config.recover_on_any_graph && !skipped.contains(Property::RecoversOnAnyGraph),
             "recovers-on-any-graph",
         ),
         (config.queries.iter().any(|it| it.liveness.is_some()), "a liveness query"),

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::exploration::Explored;
 use super::plan::explore;
 use super::task::Task;
-use crate::fair_runs::{Answer, FairRuns, Fairness, Outcome};
+use crate::fair_runs::{Answer, FairRuns, Fairness, Multiplication, Outcome};
 use crate::query::Query;
 use crate::runs::lasso::Lasso;
 use crate::search::bounded_cluster::broken_properties;
@@ -33,6 +33,9 @@ pub struct LivenessReport {
     /// limits left no time, or if the search was distributed or had checkpoints.
     #[serde(skip)]
     pub lasso: Option<Lasso>,
+    /// The step that multiplies messages, if the answer is undecided because of one.
+    #[serde(skip)]
+    pub multiplication: Option<Multiplication>,
 }
 
 impl LivenessReport {
@@ -56,12 +59,14 @@ impl LivenessReport {
             reason: None,
             trace: None,
             lasso: None,
+            multiplication: None,
         };
         if is_violated {
             report.answer = Answer::Violated;
         } else if !explored.complete || explored.violated {
             report.leave_undecided(Incomplete::Unfinished);
         } else if outcome.is_undecided() {
+            report.multiplication = runs.multiplication();
             report.leave_undecided(if outcome.has(Outcome::ABORTED) {
                 Incomplete::FairRunsTooLarge
             } else {

@@ -26,7 +26,7 @@ pub struct Options<'a> {
     pub symmetry: bool,
     /// The seed of [`Strategy::Simulation`].
     pub seed: u64,
-    /// The built-in properties that are not checked.
+    /// The built-in properties that are not checked, beside those in the configuration's `except`. No trace records them.
     pub skipped: PropertySet,
     /// A protocol that the servers run instead of the paper's rules.
     pub mutant: Option<SharedProtocol>,
@@ -43,6 +43,8 @@ pub struct Options<'a> {
     pub max_exact_states: u64,
     /// The number of random steps that may confirm a suspicion of the last search of cells. Earlier ones get fewer.
     pub max_random_steps: u64,
+    /// The number of states in the fair runs from one state, beyond which a liveness property is undecided.
+    pub max_fair_states: usize,
 }
 
 impl Default for Options<'_> {
@@ -62,6 +64,7 @@ impl Default for Options<'_> {
             // These take a few seconds, and about a minute.
             max_exact_states: 100_000,
             max_random_steps: 10_000_000,
+            max_fair_states: crate::fair_runs::MAX_STATES,
         }
     }
 }

@@ -32,9 +32,14 @@ pub(super) struct Task<'a> {
 }
 
 impl<'a> Task<'a> {
-    pub(super) fn new(config: BoundedConfig, options: Options<'a>, control: &'a Control) -> Self {
+    pub(super) fn new(
+        config: BoundedConfig,
+        mut options: Options<'a>,
+        control: &'a Control,
+    ) -> Self {
+        options.skipped.extend(config.settings.except);
         let cancellation = Arc::default();
-        let how = (config.fairness, options.symmetry);
+        let how = (config.fairness, options.symmetry, options.max_fair_states);
         let graphs = Arc::new(FairGraphs::new(&config, &config.queries, how, &cancellation));
         // The graphs of fair runs use the renamings that their own query allows, so all of them are checked.
         let group = if options.symmetry { config.renamings() } else { Vec::new() };

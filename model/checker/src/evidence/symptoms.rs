@@ -1,13 +1,14 @@
 //! Finds harm that none of the cluster's properties describes, because the searches have neither clients that wait for a
 //! reply nor links that work in one direction only.
 //!
-//! A breadth-first search visits the first states of a plain cluster, and tries two short experiments in each: every
-//! request of a client at every server, and a heartbeat whose replies are lost. A correct Raft shows no symptom in either.
+//! A breadth-first search visits the first states of a plain cluster, and tries short experiments in each: every request of
+//! a client at every server, a heartbeat whose replies are lost, and everything after which a leader must stay in office. A
+//! correct Raft shows no symptom in any.
 
 use std::collections::{HashSet, VecDeque};
 
 use itertools::Itertools as _;
-use raft_core::{NodeId, ReadId};
+use raft_core::{Message, Node, NodeId, ReadId};
 use raft_explore::control::Control;
 use raft_steps::{Fault, ProgressObligation};
 use raft_trace::{Action, ClusterTrace, Settings};
@@ -15,9 +16,9 @@ use raft_view::protocol::Protocol;
 
 use crate::check::trace;
 use crate::cluster::Cluster;
-use crate::cluster::budget::{self, Used};
+use crate::cluster::budget;
 use crate::cluster::fingerprint::fingerprint;
-use crate::cluster::server::{Event, Observer, Server};
+use crate::cluster::server::{Event, Observer, Server, leadership};
 use crate::config::BoundedConfig;
 
 /// A run from empty disks, with the harm at its end.
@@ -35,8 +36,8 @@ pub struct Symptom {
 /// The steps after a state, whether they are a loop, and the harm that they do.
 type Shown = (Vec<Action>, bool, String);
 
-/// Finds a shortest run to a state with a symptom, among the first `max_states` states of a configuration without its
-/// script. Returns `None` if there is none, or if the search was stopped.
+/// Finds a shortest run to a state with a symptom, among the first `max_states` states after the script of a
+/// configuration. Returns `None` if there is none, or if the search was stopped.
 pub fn search(
     config: &BoundedConfig,
     protocol: &dyn Protocol,
@@ -44,8 +45,8 @@ pub fn search(
     control: &Control,
 ) -> Option<Symptom> {
     let BoundedConfig { settings, bounds, .. } = config;
-    let mut queue =
-        VecDeque::from([(Cluster::boot(settings, protocol), Used::default(), Vec::new())]);
+    let start = config.script().start(protocol);
+    let mut queue = VecDeque::from([(start.cluster, start.used, start.actions)]);
     let mut seen = HashSet::new();
     while let Some((cluster, used, run)) = queue.pop_front().filter(|_| control.stopped().is_none())
     {
@@ -96,9 +97,67 @@ impl Observer for Listener {
 impl Experiment<'_> {
     fn run(&self) -> Option<Shown> {
         let servers = || self.cluster.servers.iter();
+        let of_leader = |it| {
+            self.heartbeat(it).or_else(|| self.message_to(it)).or_else(|| self.quorum_check(it))
+        };
         servers()
             .find_map(|it| self.request(it))
-            .or_else(|| servers().filter(|it| it.is_leader()).find_map(|it| self.heartbeat(it)))
+            .or_else(|| servers().filter(|it| it.is_leader()).find_map(of_leader))
+    }
+
+    /// Delivers each message that tells a leader of no later term, and looks at its role.
+    fn message_to(&self, leader: &Server) -> Option<Shown> {
+        leader.node().filter(|it| has_to_stay(it))?;
+        let messages = self.cluster.network.keys().filter(|it| it.to == leader.id);
+        let harmless = messages.filter(|it| {
+            it.message.term() <= leader.current_term() || matches!(it.message, Message::PreVote(_))
+        });
+        harmless.cloned().map(Action::Deliver).find_map(|delivery| {
+            let mut after = leader.clone();
+            after.run(self.settings, self.protocol, &delivery).ok()?;
+            let harm = format!("A needless step-down: {} gives up its leadership, although it has heard of no later term.", leader.id);
+            (!after.is_leader()).then(|| (vec![delivery], false, harm))
+        })
+    }
+
+    /// Lets each majority answer a leader's heartbeat, and looks at its role after the next check of its quorum.
+    fn quorum_check(&self, leader: &Server) -> Option<Shown> {
+        let node =
+            leader.node().filter(|it| self.settings.stability.check_quorum && has_to_stay(it))?;
+        let is_majority = |peers: &Vec<NodeId>| {
+            node.membership.has_majority(|id| id == leader.id || peers.contains(&id))
+        };
+        node.peers().powerset().filter(is_majority).find_map(|peers| {
+            let steps = self.steps_down_after_answers(leader.id, &peers)?;
+            let harm = format!(
+                "A needless step-down: {} gives up its leadership, although with {} a majority has just answered it.",
+                leader.id,
+                peers.iter().join(" and ")
+            );
+            Some((steps, false, harm))
+        })
+    }
+
+    /// Returns the steps of a heartbeat that these peers answer and of a check of the quorum, if only the check ends the leadership.
+    fn steps_down_after_answers(&self, server: NodeId, peers: &[NodeId]) -> Option<Vec<Action>> {
+        let (mut cluster, mut steps) = (self.cluster.clone(), Vec::new());
+        let term = cluster.server(server)?.current_term();
+        let mut act = |action: Action| {
+            cluster.server(server).filter(|it| it.is_leader())?;
+            let sent = cluster.act(self.settings, self.protocol, &action).ok()?.sent;
+            steps.push(action);
+            Some(sent)
+        };
+        let heartbeats = act(Action::Heartbeat { server })?;
+        for peer in peers {
+            let request = heartbeats.iter().find(|it| it.to == *peer)?;
+            let replies = act(Action::Deliver(request.clone()))?;
+            let reply =
+                replies.into_iter().find(|it| it.to == server && it.message.term() == term)?;
+            act(Action::Deliver(reply))?;
+        }
+        act(Action::CheckQuorum { server })?;
+        (!cluster.server(server)?.is_leader()).then_some(steps)
     }
 
     /// Sends a server each request of a client, and looks at the reply.
@@ -203,4 +262,10 @@ impl Experiment<'_> {
             && listeners.iter().all(waits)
             && self.cluster.nodes().all(|it| it.membership.has_majority(is_listener))
     }
+}
+
+/// Returns whether a leader neither hands over its leadership nor leaves the voters.
+fn has_to_stay(leader: &Node) -> bool {
+    leadership(leader).is_some_and(|it| it.transfer.is_none())
+        && leader.membership.voters.contains(&leader.id())
 }

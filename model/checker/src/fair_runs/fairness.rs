@@ -3,7 +3,8 @@
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
 use std::sync::Arc;
 
-use raft_core::{Entry, Membership, Message, NodeId};
+use raft_core::quorum::Decision;
+use raft_core::{Entry, Membership, Message, NodeId, Variant};
 use raft_trace::{Envelope, Settings};
 use raft_view::history::History;
 use serde::{Deserialize, Serialize};
@@ -107,12 +108,17 @@ impl Fairness {
         format!("{FAIRNESS} {deliveries} {minority}{request}")
     }
 
-    /// Returns every set of servers that may stay up after the faults end, smallest first. Each set contains a majority
-    /// of every membership in `in_force`.
-    pub(crate) fn live_sets(self, servers: usize, in_force: &[Arc<Membership>]) -> Vec<Servers> {
+    /// Returns every set of servers that may stay up after the faults end, smallest first. Each set can elect and
+    /// commit in every membership in `in_force`.
+    pub(crate) fn live_sets(
+        self,
+        servers: usize,
+        in_force: &[Arc<Membership>],
+        variant: &Variant,
+    ) -> Vec<Servers> {
         let all = Servers::first(servers);
         let mut sets: Vec<Servers> = (1..=all.0).map(Servers).collect();
-        sets.retain(|live| live.is_majority_of(in_force) && (*live == all || !self.all_up));
+        sets.retain(|live| live.can_decide(in_force, variant) && (*live == all || !self.all_up));
         sets.sort_by_key(|live| live.0.count_ones());
         sets
     }
@@ -190,8 +196,13 @@ impl Servers {
         self.ids().map(|id| place(renaming.id(id))).collect()
     }
 
-    pub(super) fn is_majority_of(self, memberships: &[Arc<Membership>]) -> bool {
-        memberships.iter().all(|it| it.has_majority(|id| self.contains(place(id))))
+    pub(super) fn can_decide(self, memberships: &[Arc<Membership>], variant: &Variant) -> bool {
+        let is_live = |id| self.contains(place(id));
+        // Reads and check quorum count a majority in every variant.
+        memberships.iter().all(|members| {
+            let can = |decision| variant.is_quorum(decision, members, is_live);
+            members.has_majority(is_live) && can(Decision::Election) && can(Decision::Commit)
+        })
     }
 }
 

@@ -24,6 +24,7 @@
 //! | `tables` | interned servers and messages, and the cache of steps |
 //! | `components` | Tarjan's algorithm |
 //! | `search` | the entry point, and its limits |
+//! | `multiplication` | explains a graph that is infinite because a step multiplies messages |
 //! | `continuation` | builds a counterexample from a component |
 //! | `validation` | checks that a run is a fair lasso, independently of the graph |
 //! | `cancellation` | aborts this search, and the evaluation of queries, when a check is stopped |
@@ -33,6 +34,7 @@ mod components;
 mod continuation;
 mod fairness;
 mod goal;
+mod multiplication;
 mod normal_form;
 mod scheduler;
 mod search;
@@ -43,6 +45,7 @@ pub(crate) use components::Outcome;
 pub use fairness::{Answer, Deliveries, FAIRNESS, Fairness};
 pub(crate) use fairness::{Servers, may_be_in_force};
 pub(crate) use goal::{Case, Goal, Precision, Question, Seen, Start, Turn};
-pub(crate) use search::FairRuns;
+pub use multiplication::Multiplication;
+pub(crate) use search::{FairRuns, MAX_STATES};
 pub use validation::LassoError;
 pub(crate) use validation::{Validated, validate};

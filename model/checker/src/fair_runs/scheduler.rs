@@ -82,6 +82,8 @@ pub(super) struct Scheduler {
     pub(super) tables: Tables,
     pub(super) states: Interner<State>,
     networks: Interner<Vec<u32>>,
+    /// The sum of the lengths of the `networks`.
+    pub(super) stored_messages: usize,
     /// A scratch buffer for the messages of a successor state, reused to avoid an allocation per edge.
     messages: Vec<u32>,
     size: usize,
@@ -102,6 +104,7 @@ impl Scheduler {
             tables: Tables::new(),
             states,
             networks,
+            stored_messages: 0,
             messages: Vec::new(),
             size,
             deliveries,
@@ -249,7 +252,9 @@ impl Scheduler {
         let sent = step.sent.iter().filter(|it| state.live.contains(self.tables.actor(**it)));
         self.messages.extend(sent.map(|it| it | round));
         self.messages.sort_unstable();
+        let known = self.networks.len();
         next.network = if self.messages.is_empty() { 0 } else { self.networks.id(&self.messages) };
+        self.stored_messages += (self.networks.len() - known) * self.messages.len();
         next
     }
 
@@ -456,6 +461,12 @@ impl Scheduler {
             next
         };
         best.into_iter().map(renamed).min().unwrap_or(state)
+    }
+
+    /// Returns the ids of the `Deliver` actions for the most messages that are in flight in any state.
+    pub(super) fn fullest_network(&self) -> Vec<u32> {
+        let all = (0..).take(self.networks.len()).map(|id| &self.networks[id]);
+        all.max_by_key(|it| it.len()).into_iter().flatten().map(|it| it & !NEXT_ROUND).collect()
     }
 
     /// Returns the ids of the `Deliver` actions for the messages in flight in a state.

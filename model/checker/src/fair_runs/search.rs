@@ -3,19 +3,20 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cancellation::Cancellation;
 use super::components::{Components, Outcome};
 use super::continuation::{Continuation, continuation};
 use super::fairness::{Deliveries, Fairness, Servers};
 use super::goal::{Case, Question, Start};
+use super::multiplication::Multiplication;
 use super::scheduler::Scheduler;
 use crate::cluster::rename::Renaming;
 
 /// The maximum number of states in a graph, at about 70 bytes each. A full graph is cleared and rebuilt, so this limits
 /// only the number of states that are reachable from a single start state.
-const MAX_STATES: usize = 1 << 24;
+pub(crate) const MAX_STATES: usize = 1 << 24;
 
 /// The state limit of a best-effort search, summed over all its start states. Reaching it takes a few seconds.
 const MAX_STATES_OF_ATTEMPT: usize = 1 << 21;
@@ -29,6 +30,9 @@ const MAX_STATES_OF_SAMPLE: usize = 1 << 14;
 
 /// An interned server state takes about as much memory as this many graph states.
 const SERVER_WEIGHT: usize = 32;
+
+/// A state of the graph takes about as much memory as this many messages in its list of those in flight.
+const MESSAGES_PER_STATE: usize = 8;
 
 /// The number of states that may still be visited after cancellation is requested, so that a small counterexample can
 /// still be built.
@@ -48,6 +52,8 @@ pub(crate) struct FairRuns {
     graph: Mutex<Graph>,
     /// The union of all outcomes so far.
     seen: AtomicU8,
+    /// The cause of the first undecided outcome, if that is a step which multiplies messages.
+    multiplication: OnceLock<Option<Multiplication>>,
 }
 
 enum Graph {
@@ -83,7 +89,17 @@ impl FairRuns {
             states_after_a_stop: AtomicUsize::new(0),
             graph,
             seen,
+            multiplication: OnceLock::new(),
         }
+    }
+
+    /// Sets the maximum number of states in the graph.
+    pub(crate) fn limited_to(self, max_states: usize) -> FairRuns {
+        FairRuns { max_states, ..self }
+    }
+
+    pub(crate) fn multiplication(&self) -> Option<Multiplication> {
+        self.multiplication.get().cloned().flatten()
     }
 
     /// Creates the graph for a best-effort search, which looks for a violation but proves nothing if it finds none.
@@ -154,6 +170,9 @@ impl FairRuns {
                 if outcome.violates(demands_every_run) { Err(position) } else { Ok(all | outcome) }
             });
             components.found.clear();
+            if result.is_ok_and(Outcome::is_undecided) && (was_empty || !self.is_full(scheduler)) {
+                self.multiplication.get_or_init(|| Multiplication::find(scheduler));
+            }
             if result.is_err() || !self.is_full(scheduler) {
                 break result;
             }
@@ -172,7 +191,9 @@ impl FairRuns {
     }
 
     fn is_full(&self, scheduler: &Scheduler) -> bool {
-        scheduler.states.len() + SERVER_WEIGHT * scheduler.tables.servers.len() > self.max_states
+        let of_parts = SERVER_WEIGHT * scheduler.tables.servers.len()
+            + scheduler.stored_messages / MESSAGES_PER_STATE;
+        scheduler.states.len() + of_parts > self.max_states
     }
 
     fn search(

@@ -183,6 +183,11 @@ impl Tables {
         self.steps.len() - 1
     }
 
+    /// Returns each step so far as the ids of its server state and of its action, and its result.
+    pub(super) fn all_steps(&self) -> impl Iterator<Item = (u32, u32, &Step)> {
+        self.step_ids.iter().map(|(&(server, action), step)| (server, action, &self.steps[*step]))
+    }
+
     /// Returns the goal's memory after a step.
     pub(super) fn memory_after(&mut self, question: Question<'_>, memory: u32, step: usize) -> u32 {
         let facts = &self.steps[step].facts;

@@ -112,7 +112,10 @@ pub(crate) fn validate(
     let live: Servers = cluster.servers.iter().filter(is_live).map(|it| place(it.id)).collect();
     let (servers, in_flight) =
         (cluster.servers.iter().collect_vec(), cluster.in_flight().collect_vec());
-    if !live.is_majority_of(&may_be_in_force(&servers, &in_flight, &cluster.history)) {
+    if !live.can_decide(
+        &may_be_in_force(&servers, &in_flight, &cluster.history),
+        &cluster.history.variant,
+    ) {
         return Err(LassoError::NoMajority);
     }
     cluster.servers =

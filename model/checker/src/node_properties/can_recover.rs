@@ -147,7 +147,8 @@ pub(crate) fn judge(
 pub(crate) fn cases(start: Start<'_>, fairness: Fairness) -> (Vec<Case>, bool) {
     let in_force = may_be_in_force(start.servers, start.in_flight, start.history);
     let is_unchanged = in_force.len() == 1 && start.history.committed_membership().is_none();
-    let majorities = fairness.live_sets(start.servers.len(), &in_force).into_iter();
+    let majorities =
+        fairness.live_sets(start.servers.len(), &in_force, &start.history.variant).into_iter();
     (
         majorities.map(|live| Case { live, bindings: Vec::new() }).collect(),
         fairness.every_run || is_unchanged,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use itertools::Itertools;
-use raft_core::NodeId;
-use raft_core::quorum::majority;
+use raft_core::quorum::{Decision, majority};
+use raft_core::{NodeId, Variant};
 
 /// The maximum number of servers in a graph, so that its adjacency matrix fits into a `u64`.
 const MAX_SERVERS: u64 = 8;
@@ -81,10 +81,12 @@ impl Connectivity {
         self.reaches(a, b) && self.reaches(b, a)
     }
 
-    /// Returns whether some majority of the servers is mutually connected, that is, forms a clique.
-    pub fn has_connected_majority(self) -> bool {
+    /// Returns whether enough servers for every decision are mutually connected, that is, form a clique.
+    pub fn has_connected_quorum(self, variant: &Variant) -> bool {
+        let servers = self.ids().count();
+        let quorums = [Decision::Election, Decision::Commit].map(|it| variant.quorum(it, servers));
         self.ids()
-            .combinations(majority(self.ids().count()))
+            .combinations(quorums.into_iter().fold(majority(servers), usize::max))
             .any(|members| members.iter().array_combinations().all(|[a, b]| self.linked(*a, *b)))
     }
 

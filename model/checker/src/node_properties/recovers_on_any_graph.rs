@@ -118,7 +118,7 @@ pub fn check(
     }
     let mut witnessed = false;
     for graph in Connectivity::all(settings.servers) {
-        if graph.has_connected_majority() {
+        if graph.has_connected_quorum(&settings.variant) {
             for settled in check_graph(settings, protocol, cluster, graph)? {
                 witnessed |= settled.elected && has_outsider(graph, settled.leader);
             }

@@ -15,6 +15,7 @@
 //!
 //! Witness: a target of a transfer became a candidate.
 
+use raft_core::quorum::Decision;
 use raft_core::{AppendOutcome, Index, InstallOutcome, Message, Node, NodeId, Role};
 use raft_trace::{Action, Envelope, Settings};
 pub use raft_view::properties::liveness::ROUNDS_TO_TRANSFER as ROUNDS;
@@ -128,7 +129,9 @@ pub fn check(
             continue;
         };
         let is_up = |id| cluster.is_up(id);
-        if is_up(to) && node.is_some_and(|node| node.membership.has_majority(is_up)) {
+        let can_elect =
+            |it: &Node| settings.variant.is_quorum(Decision::Election, &it.membership, is_up);
+        if is_up(to) && node.is_some_and(can_elect) {
             let mut schedule = FairSchedule::new(settings, protocol, cluster.servers.clone());
             if !leads_within(ROUNDS, &mut schedule, leader.id, to) {
                 return Err(to);

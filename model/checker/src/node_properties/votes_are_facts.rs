@@ -12,23 +12,24 @@
 //!
 //! Witness: a server leads while the disk of another server is in a later term.
 
-use raft_core::{Membership, NodeId, Term};
+use raft_core::quorum::Decision;
+use raft_core::{Membership, NodeId, Term, Variant};
 
 use crate::cluster::unfolded_server::UnfoldedServer;
 
 /// Returns whether a candidate or a leader relies on a vote that is not on the voter's disk, or a disk has a vote for a
 /// server that has not reached that term.
-pub fn broken(views: &[&UnfoldedServer]) -> bool {
-    failed_clause(views).is_some()
+pub fn broken(views: &[&UnfoldedServer], variant: &Variant) -> bool {
+    failed_clause(views, variant).is_some()
 }
 
-pub(crate) fn failed_clause(views: &[&UnfoldedServer]) -> Option<&'static str> {
+pub(crate) fn failed_clause(views: &[&UnfoldedServer], variant: &Variant) -> Option<&'static str> {
     views.iter().find_map(|view| {
         let counted = |voter: NodeId| {
             let voter = views.iter().find(|view| view.id == voter);
             voter.is_some_and(|voter| has_voted(voter, view.term, view.id))
         };
-        let is_elected = |membership: &Membership| membership.has_majority(counted);
+        let is_elected = |it: &Membership| variant.is_quorum(Decision::Election, it, counted);
         if view.votes.iter().any(|voter| !counted(*voter)) {
             Some("a candidate counts a vote that is not on the voter's disk")
         } else if view.elected_in.as_ref().is_some_and(|membership| !is_elected(membership)) {

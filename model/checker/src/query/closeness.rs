@@ -42,7 +42,7 @@ impl Measure<'_, '_> {
                 let needs_many = match quantifier {
                     Quantifier::All => wanted,
                     Quantifier::Any => !wanted,
-                    Quantifier::Majority | Quantifier::Quorum(_) => true,
+                    Quantifier::Majority | Quantifier::AtLeast(_) | Quantifier::Quorum(_) => true,
                 };
                 let each = self.state.domain(variable.domain).map(|value| {
                     self.state.variables[variable.slot] = value;

@@ -135,6 +135,7 @@ impl<'s> State<'s> {
             Quantifier::All => values.all(holds),
             Quantifier::Any => values.any(holds),
             Quantifier::Majority => values.len() < 2 * values.filter(|it| holds(*it)).count(),
+            Quantifier::AtLeast(count) => count <= values.filter(|it| holds(*it)).count(),
             Quantifier::Quorum(of) => {
                 let agreeing: u64 = values.filter(|it| holds(*it)).map(|it| 1 << it).sum();
                 self.is_quorum(of, |id| agreeing >> place(id) & 1 == 1)

@@ -84,7 +84,10 @@ impl Liveness {
         fairness: Fairness,
     ) -> Vec<Case> {
         let in_force = may_be_in_force(start.servers, start.in_flight, start.history);
-        let majorities = fairness.live_sets(start.servers.len(), &in_force).into_iter().rev();
+        let majorities = fairness
+            .live_sets(start.servers.len(), &in_force, &start.history.variant)
+            .into_iter()
+            .rev();
         let cases = majorities
             .cartesian_product(pending)
             .filter(|(live, values)| self.permits(*live, values));

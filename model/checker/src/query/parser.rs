@@ -4,14 +4,15 @@
 //! the formula's [`Footprint`] (what it can observe of a state). The evaluator relies on the server ids and slots being
 //! in range.
 
+mod quantifiers;
+
 use std::ops::Range;
 
 use raft_core::{Entry, NodeId};
 
 use super::formula::{
     Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, Liveness,
-    MAX_VARIABLES, MemberKind, Number, Operand, Place, Quantifier, Sequence, Server, Status,
-    Variable,
+    MemberKind, Number, Operand, Place, Quantifier, Sequence, Server, Status, Variable,
 };
 use super::notation;
 use super::ranges::blind_spot;
@@ -170,7 +171,10 @@ impl<'a> Parser<'a> {
         if let Some(sequence) = self.decided() {
             return self.entries(sequence);
         }
-        match self.tokens.one_of(&[&["n1"][..], &BEGINNINGS, &UNRESERVED_BEGINNINGS].concat())? {
+        match self
+            .tokens
+            .one_of(&[&["n1"][..], &BEGINNINGS, &UNRESERVED_BEGINNINGS, &["at"]].concat())?
+        {
             "not" => self.nested(Self::simple).map(Formula::negated),
             "(" => {
                 let inside = self.nested(Self::predicate)?;
@@ -185,6 +189,7 @@ impl<'a> Parser<'a> {
             }
             "everybody" => self.claim_of(Quantifier::All),
             "quorum" => self.quorum(),
+            "at" => self.counted(),
             "old" => Err(self.tokens.expected("a server or `committed`, which must follow `old`")),
             word => {
                 self.sees(&[Aspect::Reads]);
@@ -196,86 +201,6 @@ impl<'a> Parser<'a> {
                 Ok(if is_stale { Formula::StaleReadServed } else { Formula::ReadServed })
             }
         }
-    }
-
-    fn quantified(&mut self, quantifier: Quantifier) -> Parsed {
-        let outer = self.scope.len();
-        self.variables()?;
-        self.nested(Self::predicate).map(|body| self.close(outer, quantifier, body))
-    }
-
-    /// Parses and declares the variables of a quantifier, up to and including its colon.
-    fn variables(&mut self) -> Parsed<()> {
-        let advise = |it: TextError| {
-            it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
-        };
-        let domain = match self.tokens.one_of(&["server", "index", "term"]).map_err(advise)? {
-            "server" => Domain::Servers,
-            "index" => INDEXES,
-            _ => Domain::Terms,
-        };
-        loop {
-            let name = self.unused_name()?;
-            self.declare(name, domain)?;
-            self.tokens.accept(name);
-            if self.tokens.one_of(&[",", ":"])? == ":" {
-                return Ok(());
-            }
-        }
-    }
-
-    fn quorum(&mut self) -> Parsed {
-        let advise = |it: TextError| it.with_help("for example: `quorum v of n1: v last >= 1`");
-        let (slot, name) = (self.scope.len(), self.unused_name().map_err(advise)?);
-        self.tokens.accept(name);
-        self.tokens.one_of(&["of"]).map_err(advise)?;
-        let of = self.server()?;
-        self.tokens.one_of(&[":"]).map_err(advise)?;
-        self.declare(name, Domain::Servers)?;
-        self.sees(&[Aspect::Restarts]);
-        self.nested(Self::predicate).map(|body| self.close(slot, Quantifier::Quorum(of), body))
-    }
-
-    fn unused_name(&self) -> Parsed<&'a str> {
-        let name = self.tokens.peek();
-        let reserved = [&BEGINNINGS[..], &CLAIMS, &FIELDS, &CONNECTIVES, &["nobody"]].concat();
-        let is_taken = reserved.contains(&name) || self.is_declared(name);
-        if is_taken || name.is_empty() || !name.chars().all(char::is_alphabetic) {
-            return Err(self.tokens.expected("an unused name of letters only, such as s or i"));
-        }
-        Ok(name)
-    }
-
-    fn claim_of(&mut self, quantifier: Quantifier) -> Parsed {
-        let slot = self.scope.len();
-        self.declare("", Domain::Servers)?;
-        self.claim(Server::variable(slot), self.tokens.span().start)
-            .map(|body| self.close(slot, quantifier, body))
-    }
-
-    fn declare(&mut self, name: &str, domain: Domain) -> Parsed<()> {
-        if self.scope.len() == MAX_VARIABLES {
-            return Err(TextError::new(
-                self.tokens.span(),
-                format!("at most {MAX_VARIABLES} variables can be nested"),
-            ));
-        }
-        self.scope.push(Variable { name: name.to_owned(), slot: self.scope.len(), domain });
-        Ok(())
-    }
-
-    /// Ends the scope of the variables from `slot` on, and wraps `body` in one quantifier for each.
-    fn close(&mut self, slot: usize, quantifier: Quantifier, body: Formula) -> Formula {
-        self.scope.split_off(slot).into_iter().rfold(body, |body, variable| {
-            Formula::Quantified(quantifier, self.with_its_range(variable), Box::new(body))
-        })
-    }
-
-    fn with_its_range(&self, mut variable: Variable) -> Variable {
-        if variable.domain == INDEXES {
-            variable.domain = Domain::Indexes { with_disks: self.footprint.sees(Aspect::Disks) };
-        }
-        variable
     }
 
     fn sees(&mut self, aspects: &[Aspect]) {

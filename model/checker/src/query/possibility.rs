@@ -133,6 +133,9 @@ impl Choosing<'_> {
             Quantifier::Majority => {
                 (values.len() < 2 * values.filter(|it| may(*it) == value).count()) == value
             }
+            Quantifier::AtLeast(count) => {
+                (count <= values.filter(|it| may(*it) == value).count()) == value
+            }
             Quantifier::Quorum(of) => {
                 let agreeing: u64 = values.filter(|it| may(*it) == value).map(|it| 1 << it).sum();
                 self.state().is_quorum(of, |id| agreeing >> place(id) & 1 == 1) == value

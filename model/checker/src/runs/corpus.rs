@@ -7,7 +7,7 @@ use std::{fmt, io};
 use raft_explore::MAX_SERVERS;
 use raft_support::printable::printable_line;
 use raft_support::text;
-use raft_trace::{Action, ClusterTrace, LassoMarks, Subject, TraceError};
+use raft_trace::{Action, ClusterTrace, LassoMarks, Settings, Subject, TraceError};
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 
@@ -24,6 +24,7 @@ pub const FOLDER: &str = "specs/corpus/counterexamples";
 pub const EXTENSION: &str = "jsonl";
 
 /// A trace, with the invariant or liveness property that it was found for.
+#[derive(Clone)]
 pub struct Counterexample {
     trace: ClusterTrace,
     subject: Subject,
@@ -91,6 +92,14 @@ impl Counterexample {
         self.subject.mutant.as_deref()
     }
 
+    /// Returns the counterexample as a test of a configuration with these settings: it skips the same properties. Returns
+    /// `None` if it was found with another variant of Raft.
+    pub fn for_settings(&self, settings: &Settings) -> Option<Counterexample> {
+        let mut test = self.clone();
+        test.trace.settings.except.extend(settings.except);
+        (self.trace.settings.variant == settings.variant).then_some(test)
+    }
+
     /// Replays the counterexample leniently under a protocol, and returns the actions that were executed, up to the
     /// first violation of a built-in property.
     pub fn run(&self, protocol: &dyn Protocol) -> ClusterTrace {
@@ -147,9 +156,10 @@ impl Counterexample {
 
     /// Replays the counterexample, and returns the first violation of its invariant or of a built-in property.
     pub fn recurrence(&self, protocol: &dyn Protocol) -> Option<Recurrence> {
-        if let Some(recurrence) =
-            self.subject.lasso.and_then(|it| self.recurrence_of_lasso(it, protocol))
-        {
+        let is_checked =
+            self.invariant.is_some() || !self.trace.settings.except.contains(Property::CanRecover);
+        let lasso = self.subject.lasso.filter(|_| is_checked);
+        if let Some(recurrence) = lasso.and_then(|it| self.recurrence_of_lasso(it, protocol)) {
             return Some(recurrence);
         }
         let run = self.test(protocol).run_actions(&self.trace.settings, &self.trace.actions);

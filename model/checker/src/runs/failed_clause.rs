@@ -53,7 +53,10 @@ impl Rerun<'_> {
             ),
             Property::VotesAreFacts => {
                 let servers: Vec<_> = step.after.servers.iter().map(UnfoldedServer::of).collect();
-                votes_are_facts::failed_clause(&Vec::from_iter(&servers))
+                votes_are_facts::failed_clause(
+                    &Vec::from_iter(&servers),
+                    &step.after.history.variant,
+                )
             }
             _ => None,
         };

@@ -206,7 +206,8 @@ impl LenientRun<'_> {
             return self;
         }
         let (settings, protocol, cluster) = (&self.settings, self.test.protocol, &self.cluster);
-        let checks = |property| !self.test.skipped_recoveries.contains(property);
+        let checks =
+            |it| !self.test.skipped_recoveries.contains(it) && !settings.except.contains(it);
         let claims_graphs =
             checks(Property::RecoversOnAnyGraph) && recovers_on_any_graph::is_claimed(settings);
         let results = [

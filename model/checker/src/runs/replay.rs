@@ -93,10 +93,14 @@ impl Replay {
         let protocol: &dyn Protocol = mutant.unwrap_or(&Paper);
         let replay = Replay::of_steps(start, settings, actions, mutant)?;
         let cluster = replay.before(actions.len());
-        let stuck = can_recover::check(settings, protocol, cluster).err();
-        let unsettled = recovers_on_any_graph::is_claimed(settings)
-            .then(|| recovers_on_any_graph::check(settings, protocol, cluster).err())
+        let checks = |property| !settings.except.contains(property);
+        let stuck = checks(Property::CanRecover)
+            .then(|| can_recover::check(settings, protocol, cluster).err())
             .flatten();
+        let unsettled = (checks(Property::RecoversOnAnyGraph)
+            && recovers_on_any_graph::is_claimed(settings))
+        .then(|| recovers_on_any_graph::check(settings, protocol, cluster).err())
+        .flatten();
         let (broken_at_end, _) = check_stability(settings, protocol, cluster);
         Ok(Replay { stuck, unsettled, broken_at_end, ..replay })
     }

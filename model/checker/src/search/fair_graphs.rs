@@ -7,7 +7,7 @@ use raft_explore::Findings;
 
 use crate::config::BoundedConfig;
 use crate::fair_runs::cancellation::Cancellation;
-use crate::fair_runs::{FairRuns, Fairness, Outcome};
+use crate::fair_runs::{FairRuns, Fairness, MAX_STATES, Outcome};
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::query::Query;
 use crate::query::formula::Liveness;
@@ -25,11 +25,13 @@ impl FairGraphs {
     pub(crate) fn new(
         config: &BoundedConfig,
         queries: &[Query],
-        (fairness, symmetry): (Fairness, bool),
+        (fairness, symmetry, max_states): (Fairness, bool, usize),
         cancellation: &Arc<Cancellation>,
     ) -> FairGraphs {
         let renamings = if symmetry { config.renamings() } else { Vec::new() };
-        let graph = |renamings| FairRuns::new(fairness, renamings, Arc::clone(cancellation));
+        let graph = |renamings| {
+            FairRuns::new(fairness, renamings, Arc::clone(cancellation)).limited_to(max_states)
+        };
         let of_query = |liveness: Liveness| {
             let mut renamings = renamings.clone();
             renamings.retain(|it| liveness.named.iter().all(|id| it.id(*id) == *id));
@@ -41,7 +43,12 @@ impl FairGraphs {
 
     /// Returns the graphs of a configuration without queries, under the default settings.
     pub(crate) fn without_queries(config: &BoundedConfig) -> Arc<FairGraphs> {
-        Arc::new(FairGraphs::new(config, &[], (Fairness::default(), true), &Arc::default()))
+        Arc::new(FairGraphs::new(
+            config,
+            &[],
+            (Fairness::default(), true, MAX_STATES),
+            &Arc::default(),
+        ))
     }
 
     /// Like [`without_queries`](FairGraphs::without_queries), but gives up much sooner.

@@ -34,7 +34,10 @@ fn there_are_4_11_and_34_graphs_up_to_renaming() {
         assert_eq!(theirs, by_matrix, "one of each class");
         let count =
             |has: fn(Connectivity) -> bool| one_of_each.iter().filter(|graph| has(**graph)).count();
-        let counts = (count(Connectivity::has_connected_majority), count(Connectivity::has_hub));
+        let counts = (
+            count(|it| it.has_connected_quorum(&raft_core::Variant::default())),
+            count(Connectivity::has_hub),
+        );
         assert_eq!(counts, (connected, hubs), "{servers} servers");
     }
 }
@@ -43,8 +46,8 @@ fn there_are_4_11_and_34_graphs_up_to_renaming() {
 fn a_link_in_one_direction_connects_nobody_mutually() {
     let one_way = Connectivity::between(3, &[]).with_one_way(1, 2);
     assert!(one_way.reaches(NodeId(1), NodeId(2)) && !one_way.reaches(NodeId(2), NodeId(1)));
-    assert!(!one_way.has_connected_majority());
-    assert!(one_way.with_one_way(2, 1).has_connected_majority());
+    assert!(!one_way.has_connected_quorum(&raft_core::Variant::default()));
+    assert!(one_way.with_one_way(2, 1).has_connected_quorum(&raft_core::Variant::default()));
     assert_eq!(one_way.component(NodeId(1)), [NodeId(1)], "n2 does not influence it");
     assert_eq!(one_way.component(NodeId(2)), [NodeId(2), NodeId(1)]);
 }

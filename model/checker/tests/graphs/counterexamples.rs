@@ -52,7 +52,9 @@ fn plain_raft_and_check_quorum_alone_do_not_settle_on_some_graphs_of_five() {
     let unsettled = |stability: LeaderStability| {
         let (mut in_all, mut in_some) = (0, 0);
         let graphs = Connectivity::up_to_renaming(5).into_iter();
-        for graph in graphs.filter(|graph| graph.has_connected_majority()) {
+        for graph in
+            graphs.filter(|graph| graph.has_connected_quorum(&raft_core::Variant::default()))
+        {
             let Run { settings, cluster } = Run::start(5, stability);
             let settles = |order| Rounds::begin(&settings, &Paper, &cluster, graph, order).settle();
             let mut orders = graph.ids().permutations(5);
@@ -96,7 +98,7 @@ fn a_hub_that_lacks_a_committed_entry_does_not_replace_a_connected_majority() {
     for (servers, group) in [(4, vec![2, 3, 4]), (5, vec![2, 3, 4])] {
         let links: Vec<_> = (2..=servers).map(|other| (1, other)).collect();
         let star = Connectivity::between(servers, &links);
-        assert!(star.has_hub() && !star.has_connected_majority());
+        assert!(star.has_hub() && !star.has_connected_quorum(&raft_core::Variant::default()));
         let run = Run::start(servers, BOTH);
         assert_eq!(on_graph(&run, star), Ok(()), "while all logs are the same");
         let committed = run.elect(&group).commit(&group).step_down(2);

@@ -15,12 +15,12 @@ use raft_trace::{Action, ApplyMode, DiskMode, Settings};
 
 fn settings(servers: u64, stability: LeaderStability) -> Settings {
     Settings {
-        servers,
         spares: 0,
         limits: Limits { batch: 1, window: 2, reads: 8 },
         stability,
         disk: DiskMode::Atomic,
         apply: ApplyMode::AtOnce,
+        ..Settings::of_servers(servers)
     }
 }
 

@@ -18,7 +18,9 @@ fn end(settled: &Settled) -> (NodeId, Term, usize) {
 fn the_orders_that_are_left_out_end_like_one_that_is_tried() {
     let start = Run::start(4, BOTH);
     for run in [start.clone(), start.elect(&[1, 2, 3]).commit(&[1, 2, 3])] {
-        for graph in Connectivity::all(4).filter(|graph| graph.has_connected_majority()) {
+        for graph in Connectivity::all(4)
+            .filter(|graph| graph.has_connected_quorum(&raft_core::Variant::default()))
+        {
             let tried =
                 check_graph(&run.settings, &Paper, &run.cluster, graph).expect("it settles");
             let in_order = |order: Vec<NodeId>| {

@@ -46,7 +46,9 @@ fn situations(servers: u64) -> Vec<(&'static str, Run)> {
 fn settle_on_all_graphs(servers: u64) -> (usize, usize) {
     let (mut schedules, mut longest) = (0, 0);
     for (situation, Run { settings, cluster }) in situations(servers) {
-        for graph in Connectivity::all(servers).filter(|graph| graph.has_connected_majority()) {
+        for graph in Connectivity::all(servers)
+            .filter(|graph| graph.has_connected_quorum(&raft_core::Variant::default()))
+        {
             let settled = check_graph(&settings, &Paper, &cluster, graph)
                 .unwrap_or_else(|unsettled| panic!("{situation}: {unsettled}"));
             schedules += settled.len();

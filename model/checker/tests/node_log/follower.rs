@@ -449,6 +449,7 @@ impl StateMachineTest for Follower {
             voters: (1..=3).map(NodeId).collect(),
             limits: Limits::default(),
             stability: raft_core::LeaderStability::off(),
+            variant: raft_core::Variant::default(),
         };
         let node = NodeInMemory::start(config, PersistentState::default(), Vec::new());
         Follower { node, claims: Vec::new() }

@@ -299,7 +299,13 @@ impl Cluster {
 
 fn config(start: &Start) -> Config {
     let voters = (1..=start.followers.len() as u64 + 1).map(NodeId).collect();
-    Config { id: NodeId(1), voters, limits: start.limits, stability: LeaderStability::off() }
+    Config {
+        id: NodeId(1),
+        voters,
+        limits: start.limits,
+        stability: LeaderStability::off(),
+        variant: raft_core::Variant::default(),
+    }
 }
 
 /// Returns the message that many places before the newest one. After the oldest message, the count

@@ -51,12 +51,12 @@ pub(crate) fn random() -> Vec<Replay> {
 pub(crate) fn small() -> Replay {
     let limits = Limits { batch: 1, window: 2, reads: 2 };
     let settings = Settings {
-        servers: 3,
         spares: 0,
         limits,
         stability: LeaderStability::off(),
         disk: DiskMode::Atomic,
         apply: ApplyMode::AtOnce,
+        ..Settings::of_servers(3)
     };
     let mut cluster = Cluster::boot(&settings, &Paper);
     let mut actions = Vec::new();

@@ -24,12 +24,12 @@ fn long_command() -> Replay {
 /// Returns the run of a server alone that leads and gets these commands.
 fn alone(commands: &[String]) -> Replay {
     let settings = Settings {
-        servers: 1,
         spares: 0,
         limits: Limits { batch: 1, window: 1, reads: 1 },
         stability: LeaderStability::off(),
         disk: DiskMode::Atomic,
         apply: ApplyMode::AtOnce,
+        ..Settings::of_servers(1)
     };
     let server = NodeId(1);
     let propose =

@@ -3,6 +3,7 @@
 use itertools::Itertools as _;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
+use raft_checker::evidence::damage::Harm;
 use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::evidence::{damage, symptoms};
 use raft_steps::{Failure, Scale, Watch, enumerate, slices};
@@ -57,11 +58,16 @@ fn the_wrong_step_does_not_depend_on_the_threads() {
 fn a_run_with_damage_has_the_wrong_step_before_its_end() {
     let mutant = mutant("EL-02");
     let config = Catalog::embedded().unwrap().find("election-3").unwrap();
-    assert!(damage::configurations_for(&failure(&mutant, "votes", 1)).contains(&"election-3"));
-    let trace =
-        damage::search(&config, Some(&mutant), 1, &Control::default()).expect("two leaders");
-    let (replay, cause) = damage::replay(&trace, Some(&mutant)).unwrap();
-    let ((end, broken), (place, fault)) = (replay.violation().unwrap(), cause.unwrap());
+    let control = Control::default();
+    let search = damage::Search::new(Harm::Unsafe, &config, Some(&mutant), &control);
+    let trace = raft_checker::check::trace(
+        &config,
+        search.over_any_network(50_000).expect("two leaders"),
+        "",
+    );
+    let replay = damage::replay(Harm::Unsafe, &trace, Some(&mutant)).unwrap();
+    let ((end, broken), (place, fault)) =
+        (replay.violation().unwrap(), damage::faults(&trace, &mutant)[0]);
     assert_eq!(broken.iter().collect_vec(), [Property::ElectionSafety]);
     assert!(place < end && fault.name() == "one-vote-per-term");
 }

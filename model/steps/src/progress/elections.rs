@@ -3,11 +3,12 @@
 use std::mem::discriminant;
 
 use raft_core::{Effect, Input, Message, Node, NodeId, Role};
+use raft_view::obligations::is_quorum;
 use raft_view::obligations::whole_log::{configurations, last, up_to};
 
 use super::step::{
-    Kept, Step, has_sticky_leader, has_uncommitted_members, is_idle, is_in_contact, is_quorum,
-    is_voter, leadership, sent,
+    Kept, Step, has_sticky_leader, has_uncommitted_members, is_idle, is_in_contact, is_voter,
+    leadership, sent,
 };
 use crate::well_formed::need;
 

@@ -1,13 +1,11 @@
 //! A step as the progress obligations see it, and the facts about a node that several of them use.
 
-use std::cell::OnceCell;
-use std::collections::BTreeSet;
-
 use raft_core::{
     AppendOutcome, Effect, Entry, Index, Input, InstallOutcome, Leadership, Membership, Message,
     Node, NodeId, Role, TermAt,
 };
 use raft_view::protocol::Protocol;
+use std::cell::OnceCell;
 
 use crate::judge::{Taken, run};
 use crate::lone_server::{LoneServer, Stimulus};
@@ -145,15 +143,6 @@ pub(super) fn has_sticky_leader(node: &Node) -> bool {
 
 pub(super) fn is_voter(members: &Membership, id: NodeId) -> bool {
     members.voters.contains(&id) || members.old_voters.contains(&id)
-}
-
-/// Returns whether a majority of the voters agrees, and in a joint configuration one of the old voters too.
-pub(super) fn is_quorum(members: &Membership, agrees: impl Fn(NodeId) -> bool) -> bool {
-    let is_majority = |voters: &BTreeSet<NodeId>| {
-        2 * voters.iter().filter(|id| agrees(**id)).count() > voters.len()
-    };
-    is_majority(&members.voters)
-        && (members.old_voters.is_empty() || is_majority(&members.old_voters))
 }
 
 pub(super) fn durable_index(node: &Node) -> Index {

@@ -66,6 +66,7 @@ clauses! {
     CommitFalls "its" "commit index decreases";
     CommitsWithoutMajority "it" "commits what no majority has on disk";
     CommitsAnotherTerm "it" "commits an entry of another term by counting replicas";
+    CommitsUnwrittenEntry "it" "commits an entry in the step that appends it, before any disk has it";
     CommitBeyondLog "its" "commit index is beyond its log";
     CommitsUncheckedEntries "it" "commits entries without knowing that the leader committed them";
     TwoConfigurations "it" "appends two configurations at once";

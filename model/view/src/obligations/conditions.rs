@@ -115,7 +115,7 @@ impl ServerStep<'_> {
             ),
             Role::Leader if !self.was(Role::Leader) => {
                 need(self.was(Role::Candidate), Clause::LeadsWithoutCampaign)?;
-                let elected = is_quorum(self.members(self.before.log()), &|n| self.has_vote(n));
+                let elected = is_quorum(self.members(self.before.log()), |n| self.has_vote(n));
                 need(elected, Clause::LeadsWithoutMajority)
             }
             _ => Ok(()),
@@ -189,6 +189,7 @@ impl ServerStep<'_> {
     fn commit_in_own_term(&self) -> Kept {
         let commit = self.after.view.commit;
         let commits = self.leads() && self.before.view.commit < commit;
+        need(!commits || commit <= last(self.before.log()).index, Clause::CommitsUnwrittenEntry)?;
         need(!commits || self.is_own_entry(commit), Clause::CommitsAnotherTerm)
     }
 
@@ -224,8 +225,7 @@ impl ServerStep<'_> {
             index <= self.after.view.commit
                 && self.is_own_entry(index)
                 && configurations(&before[count..]).next().is_none()
-                && (index <= self.before.view.commit
-                    || is_quorum(former, &|n| self.holds(index, n)))
+                && (index <= self.before.view.commit || is_quorum(former, |n| self.holds(index, n)))
         };
         need((0..=before.len()).any(settles), Clause::ChangesBeforeCommit)
     }
@@ -416,7 +416,9 @@ impl ServerStep<'_> {
     }
 }
 
-fn is_quorum(members: &Membership, agrees: &dyn Fn(NodeId) -> bool) -> bool {
+/// Returns whether a majority of the voters agrees, and in a joint configuration one of the old voters too. The proof needs
+/// majorities, so the obligations do not ask raft-core what a quorum is.
+pub fn is_quorum(members: &Membership, agrees: impl Fn(NodeId) -> bool) -> bool {
     let is_majority = |voters: &BTreeSet<NodeId>| {
         voters.len() < 2 * voters.iter().filter(|voter| agrees(**voter)).count()
     };
@@ -428,7 +430,7 @@ fn is_quorum(members: &Membership, agrees: &dyn Fn(NodeId) -> bool) -> bool {
 /// tries every way to split the voters of the first in two.
 fn overlap(one: &Membership, other: &Membership) -> bool {
     !one.voters.union(&one.old_voters).powerset().any(|side| {
-        is_quorum(one, &|it| side.contains(&&it)) && is_quorum(other, &|it| !side.contains(&&it))
+        is_quorum(one, |it| side.contains(&&it)) && is_quorum(other, |it| !side.contains(&&it))
     })
 }
 
@@ -437,6 +439,6 @@ fn overlap(one: &Membership, other: &Membership) -> bool {
 fn refines(one: &Membership, other: &Membership) -> bool {
     one.voters.union(&one.old_voters).powerset().all(|side| {
         let agrees = |it| side.contains(&&it);
-        !is_quorum(one, &agrees) || is_quorum(other, &agrees)
+        !is_quorum(one, agrees) || is_quorum(other, agrees)
     })
 }

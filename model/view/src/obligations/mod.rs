@@ -25,5 +25,6 @@ mod server_step;
 pub mod whole_log;
 
 pub use clause::Clause;
+pub use conditions::is_quorum;
 pub use obligation::Obligation;
 pub use server_step::{Body, Cause, Offer, Outgoing, ServerStep, State, Stored};

@@ -20,8 +20,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use itertools::Itertools as _;
-use raft_core::quorum::majority;
-use raft_core::{Index, NodeId};
+use raft_core::quorum::{Decision, majority};
+use raft_core::{Index, Membership, NodeId};
 
 use crate::history::{Decided, History};
 use crate::view::View;
@@ -47,15 +47,16 @@ pub fn broken(disks: &[View<'_>], history: &History) -> bool {
 
 /// Returns the committed entries that are on no majority of the voters, in the order of the log.
 pub fn shortfalls(disks: &[View<'_>], history: &History) -> impl Iterator<Item = Shortfall> {
-    let voters: Vec<NodeId> =
-        disks.iter().map(|disk| disk.id).filter(|id| history.votes(*id)).collect();
+    let voters = disks.iter().map(|disk| disk.id).filter(|id| history.votes(*id));
+    let members = Membership::of_voters(voters.collect());
     committed(history).filter_map(move |(index, decided)| {
-        let holding = holders(disks, index, decided).filter(|id| voters.contains(id)).count();
-        (holding < majority(voters.len())).then(|| Shortfall {
+        let has_entry =
+            |id| disks.iter().any(|it| it.id == id && it.log.has(index, &decided.entry));
+        (!history.variant.is_quorum(Decision::Commit, &members, has_entry)).then(|| Shortfall {
             index,
             decided: decided.clone(),
             holders: holders(disks, index, decided).collect(),
-            voters: voters.iter().copied().collect(),
+            voters: members.voters.clone(),
         })
     })
 }

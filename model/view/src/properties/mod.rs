@@ -13,11 +13,8 @@ pub mod liveness;
 pub mod log_matching;
 pub mod monotonic;
 pub mod own_term_commit;
-mod property;
 pub mod reads;
-mod sets;
 pub mod state_machine_safety;
 pub mod vote_once;
 
-pub use property::{Property, Witness};
-pub use sets::{PropertySet, WitnessSet};
+pub use raft_trace::{Property, PropertySet, Witness, WitnessSet};

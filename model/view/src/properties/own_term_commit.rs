@@ -22,6 +22,7 @@ pub fn broken(before: &View<'_>, after: &View<'_>) -> bool {
 /// durable up to the index `durable`.
 pub fn witnessed(leader: &View<'_>, members: &Membership, durable: Index) -> bool {
     let held_back = leader.commit.next();
-    leader.knows_majority(members, durable, held_back)
+    leader.leads().is_some()
+        && members.has_majority(|id| leader.knows_replica(id, durable, held_back))
         && leader.log.term_at(held_back) != TermAt::Present(leader.term)
 }

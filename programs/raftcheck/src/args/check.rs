@@ -156,7 +156,7 @@ pub(crate) struct OwnArgs {
     pub(crate) mutant: Option<String>,
 
     /// Write the bounds and queries to a new configuration file, then check them
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["mutant", "except"])]
+    #[arg(long, value_name = "FILE", conflicts_with = "mutant")]
     pub(crate) save: Option<PathBuf>,
 }
 

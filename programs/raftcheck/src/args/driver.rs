@@ -9,7 +9,7 @@ use raft_checker::config::ConfigError;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::name;
 use raft_cli::options::positive_duration;
-use raft_driver::{ANY, Bounds, CHECKED, Members, Pipe, Property, Recovery};
+use raft_driver::{ANY, Bounds, Members, Pipe, Property, Recovery};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
@@ -98,7 +98,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_enum, value_name = "STATES")]
     recovery: Option<RecoveryArg>,
 
-    /// Skip this property; may be repeated
+    /// Skip this built-in property; may be repeated
     #[arg(long, value_name = "PROPERTY", value_parser = property, value_delimiter = ',')]
     pub(crate) except: Vec<Property>,
 
@@ -215,8 +215,11 @@ fn members(text: &str) -> Result<Members, String> {
 }
 
 fn property(text: &str) -> Result<Property, String> {
-    let found = CHECKED.into_iter().find(|property| name::find(text, [property.name()]).is_some());
+    let found = Property::ALL.into_iter().find(|it| name::find(text, [it.name()]).is_some());
     found.ok_or_else(|| {
-        format!("expected one of these properties: {}", CHECKED.map(Property::name).join(", "))
+        format!(
+            "expected one of these properties: {}",
+            Property::ALL.map(Property::name).join(", ")
+        )
     })
 }

@@ -167,6 +167,7 @@ impl Status {
             Some(4) if is_ours => Status::Changed,
             Some(5) if is_ours => Status::Vacuous,
             Some(6) if is_ours => Status::Incomplete,
+            Some(7) if is_ours => Status::Failed,
             Some(_) if !is_ours => Status::Failed,
             Some(_) | None => Status::Broken,
         }

@@ -24,6 +24,7 @@ use raft_core::Paper;
 use raft_support::text_width::wrap;
 use raft_support::watchdog::watched;
 use raft_trace::Action;
+use raft_verify::claims::paragraph;
 use raft_verify::steps::OutputHashes;
 use raft_view::verdict::{Network, Verdict};
 
@@ -32,7 +33,7 @@ use crate::error::Error;
 use crate::growth_limit::GrowthLimit;
 use crate::step_changes::StepChanges;
 use crate::watch::Watch;
-use crate::{baseline_changes, memory, queries, table};
+use crate::{baseline_changes, fair_runs, memory, queries, table};
 
 /// The baseline to compare with, and the results and differences collected so far.
 pub struct Comparison {
@@ -43,6 +44,8 @@ pub struct Comparison {
     /// A new baseline entry for each explored configuration whose verdict is HOLDS.
     entries: Vec<Entry>,
     steps: StepsCompared,
+    /// The undecided results of the configurations that were searched again with ordered delivery.
+    unordered: Vec<Report>,
     /// The version of raft-core that produced the baseline, compiled on first use, or the reason why it is unavailable.
     blessed_core: Option<Result<BlessedCore, String>>,
 }
@@ -70,6 +73,7 @@ impl Comparison {
             changes,
             entries,
             steps: StepsCompared::NotChecked,
+            unordered: Vec::new(),
             blessed_core: None,
         }
     }
@@ -122,8 +126,8 @@ impl Comparison {
     }
 
     /// Model-checks each configuration with the search options of the baseline, and prints its table row when it
-    /// finishes. Stops after the first violation. If `limits_growth` is set, a search that grows far beyond its size in
-    /// the baseline is aborted. Without `out`, it prints nothing.
+    /// finishes. Stops after the first violation of more than an auxiliary invariant. If `limits_growth` is set, a search that grows far
+    /// beyond its size in the baseline is aborted, and fair runs that do are searched again with ordered delivery. Without `out`, it prints nothing.
     pub(crate) fn explore_each(
         &mut self,
         chosen: &[BoundedConfig],
@@ -131,29 +135,45 @@ impl Comparison {
         watch: &mut Watch<'_>,
         mut out: Option<&mut Output>,
     ) -> Result<Vec<Report>, Error> {
-        let options = Options { threads: watch.threads(), ..Options::default() };
+        let (threads, max_fair_states) = (watch.threads(), fair_runs::MAX_STATES);
+        let options = Options { threads, max_fair_states, ..Options::default() };
+        watch.default_memory_limit = Some(memory::default_limit());
         let mut reports: Vec<Report> = Vec::new();
         let mut print = |text: &str| out.iter_mut().for_each(|out| out.print(text));
         print(&table::header());
         for config in chosen {
-            if watch.is_interrupted()
-                || reports.last().is_some_and(|it| it.summary.verdict == Verdict::Violated)
-            {
+            let has_harm = |it: &Report| {
+                it.summary.verdict == Verdict::Violated && !it.violates_only_auxiliary()
+            };
+            if watch.is_interrupted() || reports.last().is_some_and(has_harm) {
                 break;
             }
             let place = format!("{} ({} of {})", config.name, reports.len() + 1, chosen.len());
             let accepted = self.accepted(config, config.network).filter(|_| limits_growth);
             watch.growth_limit = accepted.and_then(GrowthLimit::of);
-            // It has no baseline to limit its growth.
-            watch.default_memory_limit =
-                (config.strategy.is_some_and(Strategy::has_cells)).then(memory::default_limit);
-            let report = self.explore(config, &place, &options, watch)?;
+            let mut report = self.explore(config, &place, &options, watch)?;
+            if let Some(ordered) =
+                fair_runs::with_ordered_delivery(config, &report).filter(|_| limits_growth)
+            {
+                let again = self.explore(&ordered, &place, &options, watch)?;
+                self.unordered.push(std::mem::replace(&mut report, again));
+            }
             let idle: String =
                 queries::idle_actions(&report).map(|it| wrap(&it, "") + "\n").collect();
             print(&(table::row(&report) + &idle));
             reports.push(report);
         }
         Ok(reports)
+    }
+
+    /// Says which configurations were searched with ordered delivery, and why. It is empty if none was.
+    pub(crate) fn ordered_delivery(&self) -> String {
+        if self.unordered.is_empty() {
+            return String::new();
+        }
+        let names = self.unordered.iter().map(|it| &it.summary.name).join(", ");
+        fair_runs::multiplying_step(&self.unordered)
+            + &paragraph(&format!("CHANGED: {}", fair_runs::advice(&names)))
     }
 
     /// Compares the outputs of all single steps with the baseline.

@@ -13,7 +13,6 @@ use raft_cli::options::did_you_mean;
 use raft_cli::output::{Output, complain_with_help};
 use raft_cli::quantity::count;
 use raft_core::Paper;
-use raft_steps::Failure as WrongStep;
 use raft_verify::args::{Args, Command, OUTPUT_HASHES, PROGRAM, WRONG_SLICE};
 use raft_verify::claims::{claims, paragraph};
 use raft_verify::command::NOT_BLESSED;
@@ -28,13 +27,13 @@ use crate::baseline_comparison::Comparison;
 use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
 use crate::error::Error;
-use crate::harm::{self, HarmSearch};
+use crate::harm::{self, HarmSearch, Outcome};
 use crate::liveness::Assumptions;
 use crate::overview::FIGURE_3;
 use crate::recovery::print_recovery;
 use crate::verdict::{Total, overall};
 use crate::watch::{SearchArgs, Watch};
-use crate::{figure_3, keep, regenerate};
+use crate::{fair_runs, figure_3, keep, own_configs, regenerate};
 
 const BASELINE: &str = "specs/baseline.toml";
 
@@ -45,28 +44,47 @@ const QUICK: [&str; 5] =
 
 pub fn main() -> ExitCode {
     let args = Args::parse();
-    let exit = match std::panic::catch_unwind(|| run(&args)) {
-        Ok(Ok(exit)) => exit,
+    ExitCode::from(match std::panic::catch_unwind(|| run(&args)) {
+        Ok(Ok(code)) => code,
         Ok(Err(error)) => {
-            let help = match &error {
-                Error::Config(ConfigError::Unknown { nearest, .. }) => {
-                    Some(did_you_mean(nearest, "specs/configs has all configurations"))
-                }
-                Error::Baseline(_) => Some(format!("restore it with `git restore {BASELINE}`")),
-                _ => None,
-            };
-            complain_with_help(&error.to_string(), help);
-            Exit::Usage
+            complain_about(&error);
+            Exit::Usage.code()
         }
         // The panic hook has already printed the message to stderr.
-        Err(_) => Exit::Internal,
-    };
-    ExitCode::from(exit.code())
+        Err(_) => Exit::Internal.code(),
+    })
 }
 
-fn run(args: &Args) -> Result<Exit, Error> {
+fn complain_about(error: &Error) {
+    let help = match error {
+        Error::Config(ConfigError::Unknown { nearest, .. }) => Some(did_you_mean(
+            nearest,
+            "name a file, or one of specs/configs; `cargo verify --help` has the commands",
+        )),
+        Error::Config(ConfigError::Syntax { text, span, .. }) => {
+            text.get(..span.start).map(|before| format!("see line {}", before.split('\n').count()))
+        }
+        Error::Baseline(_) => Some(format!("restore it with `git restore {BASELINE}`")),
+        _ => None,
+    };
+    complain_with_help(&error.to_string(), help);
+}
+
+/// Returns the exit code.
+fn run(args: &Args) -> Result<u8, Error> {
     let (catalog, limits) =
         (Catalog::embedded()?, SearchArgs { threads: args.threads, ..SearchArgs::default() });
+    if args.names.is_empty() {
+        return run_command(catalog, args, &limits).map(Exit::code);
+    }
+    own_configs::run(
+        &catalog.with_large_clusters(),
+        args,
+        &mut Watch::new(&limits).with_memory_limit(),
+    )
+}
+
+fn run_command(catalog: Catalog, args: &Args, limits: &SearchArgs) -> Result<Exit, Error> {
     match &args.command {
         Some(Command::Figure3(args)) => figure_3::run(&catalog, args),
         Some(Command::Keep(args)) => keep::run(args),
@@ -74,11 +92,11 @@ fn run(args: &Args) -> Result<Exit, Error> {
             let (chosen, all) = (catalog.choose(names, None)?, names.is_empty());
             let steps = Some(output_hashes()?).filter(|_| all);
             let selection = Selection { chosen, with_accepted: all, removes_unknown: all, steps };
-            if !keep::replay_all(&mut Output::stdout())? {
+            if !keep::replay_all(&mut Output::stdout(), None)? {
                 Output::stdout().print(NOT_BLESSED);
                 return Ok(Exit::Violated);
             }
-            let exit = bless::run(&catalog, selection, &clone::path(BASELINE), &limits)?;
+            let exit = bless::run(&catalog, selection, &clone::path(BASELINE), limits)?;
             if exit != Exit::Fine || !all {
                 return Ok(exit);
             }
@@ -88,7 +106,7 @@ fn run(args: &Args) -> Result<Exit, Error> {
         None => {
             let slice = from_first_stage(WRONG_SLICE)?;
             let traces = Traces::open(None)?.of_program(PROGRAM);
-            let (out, watch) = (Output::stdout(), Watch::new(&limits));
+            let (out, watch) = (Output::stdout(), Watch::new(limits).with_memory_limit());
             let mut verification =
                 Verification { catalog, is_quick: args.quick, traces, out, watch };
             let exit = if slice.is_empty() {
@@ -132,8 +150,8 @@ struct Verification<'a> {
 
 impl Verification<'_> {
     fn after_right_steps(&mut self) -> Result<Exit, Error> {
-        if !keep::replay_all(&mut self.out)? {
-            self.out.print(&paragraph("VIOLATED: a kept counterexample fails; see above."));
+        if !keep::replay_all(&mut self.out, None)? {
+            self.out.print(&paragraph(keep::FAILS));
             return Ok(Exit::Violated);
         }
         let mut comparison = Self::comparison()?;
@@ -150,15 +168,20 @@ impl Verification<'_> {
         let total = Total::new(&reports, &chosen, comparison.changes());
         print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
         let (sources, thresholds) = read_sources()?;
-        let both = paragraph(&overall(Verdict::Holds, Some(clusters)));
+        let both = paragraph(&overall(Exit::Fine, Some(clusters)));
+        let ordered = comparison.ordered_delivery();
         let ending = match clusters {
-            Verdict::Holds => self.ending(&total, &comparison, &sources) + &undeclared(&thresholds),
+            Verdict::Holds => {
+                self.ending(&total, &comparison, &sources) + &ordered + &undeclared(&thresholds)
+            }
             Verdict::Violated => both,
-            _ => format!("\n{}{both}", total.conclusion()),
+            _ => format!("{}\n{}{both}", fair_runs::multiplying_step(&reports), total.conclusion()),
         };
         self.out.print(&ending);
         stored?;
-        let is_changed = !thresholds.problems.is_empty() || comparison.step_changes().is_some();
+        let is_changed = !thresholds.problems.is_empty()
+            || comparison.step_changes().is_some()
+            || !ordered.is_empty();
         Ok(total.exit().min(if is_changed { Exit::Changed } else { Exit::Fine }))
     }
 
@@ -166,57 +189,28 @@ impl Verification<'_> {
     fn after_wrong_step(&mut self, slice: &str) -> Result<Exit, Error> {
         let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
         let options = Options { names: vec![slice.to_owned()], ..Options::all(threads) };
-        let steps = Steps::check(&options, &Paper, interrupt);
+        let mut steps = Steps::check(&options, &Paper, interrupt);
         // Only an interrupt keeps the step from being found again.
         let Some(wrong) = steps.failure() else {
-            self.out.print(&paragraph(&overall(Verdict::Violated, None)));
-            return Ok(Exit::Violated);
+            self.out.print(&paragraph(&overall(Exit::Unproven, None)));
+            return Ok(Exit::Unproven);
         };
-        let search = HarmSearch {
-            catalog: &self.catalog,
-            traces: &self.traces,
-            mutant: None,
-            threads,
-            interrupt,
-        };
-        match (search.report(&mut self.out, wrong)?, keep::first_regression()?) {
-            (true, None) => {}
-            (true, Some(regression)) => self.out.print(&regression.line()),
-            (false, Some(regression)) => regression.print(&mut self.out)?,
-            (false, None) => self.seek_harm_in_defaults(wrong)?,
+        let search = HarmSearch { wrong, traces: &self.traces, mutant: None };
+        let outcome = search.report(&mut self.out, &mut self.watch)?;
+        let regression = if wrong.fault.is_panic() { None } else { keep::first_regression()? };
+        let has_run = outcome == Outcome::Harm || regression.is_some();
+        match regression {
+            Some(regression) if outcome == Outcome::Harm => self.out.print(&regression.line()),
+            Some(regression) => regression.print(&mut self.out)?,
+            None => {}
         }
-        self.out.print(&paragraph(&steps.sentence()));
-        Ok(Exit::Violated)
-    }
-
-    /// Explores the default configurations without a table, and prints a violation if there is one.
-    fn seek_harm_in_defaults(&mut self, wrong: &WrongStep) -> Result<(), Error> {
-        let chosen = self.configurations()?;
-        let reports = Self::comparison()?.explore_each(&chosen, true, &mut self.watch, None)?;
-        if let Some((name, violation)) = reports
-            .iter()
-            .map(|it| &it.summary)
-            .find_map(|it| Some((&it.name, it.violation.as_ref()?)))
-        {
-            let (threads, interrupt) = (self.watch.threads(), self.watch.interrupt());
-            let search = HarmSearch {
-                catalog: &self.catalog,
-                traces: &self.traces,
-                mutant: None,
-                threads,
-                interrupt,
+        steps.has_harm = has_run
+            || outcome == Outcome::NotFound && {
+                let chosen = self.configurations()?;
+                seek_harm_in(&chosen, &search, &mut self.out, &mut self.watch)?
             };
-            return search.show_violation(&mut self.out, wrong, name, &violation.trace);
-        }
-        let total = Total::new(&reports, &chosen, &[]);
-        self.out.print(&match total.verdict() {
-            Verdict::Holds => harm::may_be_right(wrong.fault),
-            verdict => paragraph(&format!(
-                "The default configurations are {}; see `raftcheck check`.",
-                verdict.name()
-            )),
-        });
-        Ok(())
+        self.out.print(&paragraph(&steps.sentence()));
+        Ok(steps.exit())
     }
 
     fn comparison() -> Result<Comparison, Error> {
@@ -262,6 +256,28 @@ impl Verification<'_> {
             format!("{details}\n{holds}\n{baseline}")
         }
     }
+}
+
+/// Explores configurations without a table, and prints the worst violation. Returns whether there is one.
+fn seek_harm_in(
+    chosen: &[BoundedConfig],
+    search: &HarmSearch<'_>,
+    out: &mut Output,
+    watch: &mut Watch<'_>,
+) -> Result<bool, Error> {
+    let reports = Verification::comparison()?.explore_each(chosen, true, watch, None)?;
+    if let Some(worst) = counterexample::worst(&reports) {
+        return search.show_violation(out, &worst.summary).map(|()| true);
+    }
+    let undecided = reports.iter().filter(|it| it.summary.verdict != Verdict::Holds);
+    let undecided = undecided.map(|it| &it.summary.name).join(", ");
+    if !undecided.is_empty() {
+        out.print(&paragraph(&format!("These default configurations are undecided: {undecided}.")));
+    }
+    if !watch.is_interrupted() {
+        out.print(&harm::may_be_right(search.wrong.fault));
+    }
+    Ok(false)
 }
 
 fn undeclared(thresholds: &Thresholds) -> String {

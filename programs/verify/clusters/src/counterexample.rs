@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools as _;
 use raft_checker::check::Report;
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::fair_runs::Fairness;
@@ -15,11 +16,12 @@ use raft_cli::output::Output;
 use raft_core::Paper;
 use raft_support::text_width;
 use raft_trace::{ClusterTrace, Subject};
+use raft_verify::claims::paragraph;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::table::table;
-use raft_view::verdict::{Network, Summary};
+use raft_view::verdict::{Network, Summary, Verdict};
 
 use crate::liveness;
 
@@ -148,7 +150,34 @@ impl Traces {
     }
 }
 
-/// Prints one counterexample in full: the shortest among the most severe violations. Then lists the other violations.
+/// Returns the report with the shortest among the most severe violations of built-in properties.
+pub(crate) fn worst(reports: &[Report]) -> Option<&Report> {
+    let violated = reports.iter().filter(|it| it.summary.property.is_some());
+    violated.min_by_key(|it| (it.summary.property.map(severity), steps(&it.summary)))
+}
+
+fn steps(report: &Summary) -> usize {
+    report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
+}
+
+/// Says whether Figure 3 and the clients are safe, if a check has gone on after an auxiliary invariant and found no harm.
+fn without_harm(report: &Report) -> Option<String> {
+    let violated = report.summary.property.iter().chain(&report.summary.also_broken);
+    let names = violated.map(|it| format!("\"{}\"", it.name())).join(", ");
+    let result = match report.without_auxiliary? {
+        Verdict::Violated => return None,
+        Verdict::Holds | Verdict::Vacuous => {
+            "Figure 3 holds within these bounds, and no client is harmed"
+        }
+        Verdict::Incomplete => "it found no harm to Figure 3 or to a client, but did not finish",
+    };
+    Some(paragraph(&format!(
+        "This is an auxiliary invariant, so the check went on without those: {result}. If your variant means to break it, \
+         add `except = [{names}]` to the configuration."
+    )))
+}
+
+/// Prints the [`worst`] counterexample in full. Then lists the other violations.
 pub fn print(
     out: &mut Output,
     reports: &[Report],
@@ -157,13 +186,7 @@ pub fn print(
 ) {
     let violated =
         || reports.iter().map(|it| &it.summary).filter(|report| report.property.is_some());
-    let steps = |report: &&Summary| {
-        report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
-    };
-    let order = |report: &&Summary| (report.property.map(severity), steps(report));
-    let Some(shortest) = violated().min_by_key(order) else {
-        return;
-    };
+    let Some(worst @ Report { summary: shortest, .. }) = worst(reports) else { return };
     let of_shortest =
         reports.iter().flat_map(|it| &it.recovery).find(|it| it.config == shortest.name);
     let lasso = of_shortest.filter(|_| shortest.property == Some(Property::CanRecover));
@@ -172,6 +195,7 @@ pub fn print(
     if let Some(excuse) = traces.excuse() {
         writeln!(out, "\n{excuse}");
     }
+    out.print(&without_harm(worst).unwrap_or_default());
     let others: Vec<&Summary> =
         violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
     if !others.is_empty() {
@@ -180,12 +204,12 @@ pub fn print(
     for report in others {
         let property = report.property.map_or("?", Property::name);
         let trace = report.trace.as_deref().unwrap_or("without a trace");
-        writeln!(out, "    {property}, {} steps: {trace}", steps(&report));
+        writeln!(out, "    {property}, {} steps: {trace}", steps(report));
     }
 }
 
 /// Ranks a violated property; a lower number is more severe. The safety properties of the paper's Figure 3 come first,
-/// then the invariants that support them, then the recovery properties.
+/// then what clients feel, then the auxiliary invariants.
 fn severity(property: Property) -> u8 {
     match property {
         Property::ElectionSafety
@@ -193,6 +217,7 @@ fn severity(property: Property) -> u8 {
         | Property::LogMatching
         | Property::LeaderCompleteness
         | Property::StateMachineSafety => 0,
+        _ if property.is_auxiliary() => 3,
         Property::CanRecover | Property::RecoversOnAnyGraph => 2,
         _ => 1,
     }

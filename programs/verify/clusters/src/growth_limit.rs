@@ -30,6 +30,10 @@ pub struct GrowthLimit {
 }
 
 impl GrowthLimit {
+    /// The limit of a search that only adds to a violation, which the user is waiting to see. It takes about a minute.
+    pub(crate) const AFTER_VIOLATION: GrowthLimit =
+        GrowthLimit { states: 1_000_000, transitions: 20_000_000 };
+
     /// Returns the limit for a baseline entry, or `None` if the entry lacks either count.
     pub(crate) fn of(entry: &Entry) -> Option<GrowthLimit> {
         let count = |name| entry.counts.get(name).copied();

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use raft_checker::config::BoundedConfig;
 use raft_checker::evidence::mutants;
 use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
@@ -25,6 +26,8 @@ use crate::counterexample::ExplainedRun;
 use crate::error::Error;
 use crate::liveness::print_lasso;
 use crate::queries::violating;
+
+pub(crate) const FAILS: &str = "VIOLATED: a kept counterexample fails; see above.";
 
 /// Copies a trace into the stored regression traces of the clone around the current directory, and reports whether the
 /// current raft-core still fails on it.
@@ -115,24 +118,40 @@ fn paths() -> Result<Vec<PathBuf>, Error> {
     corpus::paths(&folder).map_err(|error| Error::unusable(&folder, &error))
 }
 
-/// Replays the regression corpus, and returns the first trace that fails.
-pub(crate) fn first_regression() -> Result<Option<Regression>, Error> {
+/// Returns the kept counterexamples: all, or those of the variants of some configurations.
+fn kept(of: Option<&[BoundedConfig]>) -> Result<Vec<(PathBuf, Counterexample, Subject)>, Error> {
+    let mut all = Vec::new();
     for path in paths()? {
         let (kept, subject) = read(&path)?;
-        if let Some(recurrence) = kept.recurrence(&Paper) {
-            return Ok(Some(Regression { path, subject, recurrence }));
-        }
+        let kept = match of {
+            Some(configs) => configs.iter().find_map(|it| kept.for_settings(&it.settings)),
+            None => Some(kept),
+        };
+        all.extend(kept.map(|it| (path, it, subject)));
     }
-    Ok(None)
+    Ok(all)
 }
 
-/// Replays the regression corpus, and prints the first failure. Returns whether all traces pass.
-pub(crate) fn replay_all(out: &mut Output) -> Result<bool, Error> {
-    if let Some(regression) = first_regression()? {
+fn first_failing(all: Vec<(PathBuf, Counterexample, Subject)>) -> Option<Regression> {
+    all.into_iter().find_map(|(path, kept, subject)| {
+        Some(Regression { path, subject, recurrence: kept.recurrence(&Paper)? })
+    })
+}
+
+/// Replays the regression corpus, and returns the first trace that fails.
+pub(crate) fn first_regression() -> Result<Option<Regression>, Error> {
+    kept(None).map(first_failing)
+}
+
+/// Replays the regression corpus, or its part for some configurations, and prints the first failure. Returns whether all
+/// traces pass.
+pub(crate) fn replay_all(out: &mut Output, of: Option<&[BoundedConfig]>) -> Result<bool, Error> {
+    let all = kept(of)?;
+    let number = counted(all.len() as u64, "kept counterexample");
+    if let Some(regression) = first_failing(all) {
         return regression.print(out).map(|()| false);
     }
-    let all = counted(paths()?.len() as u64, "kept counterexample");
-    writeln!(out, "Regression tests: replayed {all}, and none fails.\n");
+    writeln!(out, "Regression tests: replayed {number}, and none fails.\n");
     Ok(true)
 }
 

@@ -8,7 +8,9 @@
 //! `cargo verify figure-3` takes the shortest path through the code. `command` dispatches to `figure_3`, which passes
 //! one configuration to raft-checker's `check`, and prints the report with `overview` and `verdict`.
 //!
-//! `cargo verify` without a subcommand does the following, in `command`:
+//! `cargo verify FILE` goes to `own_configs`, which does the same for the user's configurations.
+//!
+//! `cargo verify` without arguments does the following, in `command`:
 //!
 //! 1. If the first stage found a wrong step, `harm` searches for a run in which it does harm. Finding one ends the run.
 //! 2. `keep` replays the regression corpus of saved counterexamples.
@@ -23,7 +25,8 @@
 //! | --- | --- |
 //! | updating the baseline and the generated files | `bless`, `regenerate` |
 //! | showing how behaviour has changed | `baseline_changes`, `step_changes`, `blessed_core` |
-//! | limiting and scheduling searches | `growth_limit`, `memory`, `side_by_side` |
+//! | limiting and scheduling searches | `growth_limit`, `fair_runs`, `memory`, `side_by_side` |
+//! | saving runs | `stored_runs` |
 //! | formatting results and errors | `table`, `queries`, `liveness`, `recovery`, `error` |
 //!
 //! The modules are public only so that `raftcheck` can use them. They are hidden from the documentation because they
@@ -43,6 +46,7 @@ pub mod command;
 pub mod counterexample;
 #[doc(hidden)]
 pub mod error;
+mod fair_runs;
 mod figure_3;
 #[doc(hidden)]
 pub mod growth_limit;
@@ -56,6 +60,7 @@ pub mod liveness;
 pub mod memory;
 #[doc(hidden)]
 pub mod overview;
+mod own_configs;
 #[doc(hidden)]
 pub mod queries;
 #[doc(hidden)]
@@ -64,6 +69,8 @@ mod regenerate;
 #[doc(hidden)]
 pub mod side_by_side;
 mod step_changes;
+#[doc(hidden)]
+pub mod stored_runs;
 #[doc(hidden)]
 pub mod table;
 #[doc(hidden)]

@@ -1,6 +1,7 @@
 //! Formats the short report of a successful check: one sentence that describes the cluster, and a table of the five
 //! safety properties of the Raft paper's Figure 3.
 
+use raft_checker::check::Report;
 use raft_checker::config::BoundedConfig;
 use raft_checker::config::claim::claim;
 use raft_cli::quantity::count;
@@ -9,6 +10,8 @@ use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::verdict::{Network, Summary};
+
+use crate::queries;
 
 /// The properties of Figure 3, each with its name in the paper and a description of its witness: the situation that the
 /// search must reach for the property to be tested non-vacuously.
@@ -46,6 +49,18 @@ pub fn cluster(config: &BoundedConfig, report: &Summary) -> String {
         count(report.distinct_states),
         report.seconds
     )
+}
+
+/// Returns the sentences that say what the verdict on a user's configuration is about. The first has its bounds.
+pub fn scope(config: &BoundedConfig, report: &Report) -> Vec<String> {
+    let config = BoundedConfig { network: report.summary.network, ..config.clone() };
+    let (servers, variant) =
+        (counted(config.settings.servers, "server"), config.settings.describe_variant());
+    let mut all = vec![format!("{}: {servers}, {}.", config.name, claim(&config))];
+    all.extend((!variant.is_empty()).then(|| format!("The variant has {variant}.")));
+    all.extend(report.lost_reductions.iter().chain(&report.asymmetry).cloned());
+    all.extend(queries::idle_actions(report));
+    all
 }
 
 /// Formats a table with a row for each property of Figure 3, and a line with the number of other properties tested.

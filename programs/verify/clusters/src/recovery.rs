@@ -1,15 +1,12 @@
-//! Prints the answers for `can-recover`, and saves the lasso that shows why it holds only with probability 1.
+//! Prints the answers for `can-recover`.
 
 use itertools::Itertools as _;
 use raft_checker::check::LivenessReport;
 use raft_checker::fair_runs::Answer;
-use raft_checker::runs::corpus::EXTENSION;
-use raft_cli::file::FileError;
 use raft_cli::output::Output;
 use raft_core::Paper;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
-use raft_trace::Subject;
 use raft_view::verdict::Verdict;
 
 use crate::counterexample::Traces;
@@ -17,18 +14,6 @@ use crate::liveness::{Assumptions, print_lasso, result};
 use crate::verdict::{Total, recovery_verdict};
 
 const CAN_RECOVER: &str = "can-recover";
-
-/// Saves the lasso that shows why `can-recover` holds only with probability 1, if there is one, and records the path in
-/// the report.
-pub fn store_loop(recovery: &mut LivenessReport, traces: &Traces) -> Result<(), FileError> {
-    let Some(lasso) = recovery.lasso.as_ref().filter(|it| !it.marks.is_violation) else {
-        return Ok(());
-    };
-    let name = format!("{}-{CAN_RECOVER}", recovery.config);
-    let path = traces.store_file(&name, EXTENSION, &lasso.to_bytes(Subject::default()))?;
-    recovery.trace = path.map(|it| it.display().to_string());
-    Ok(())
-}
 
 /// Prints the answers for `can-recover`: in full for one configuration, and as a summary for several. `by_name` returns
 /// the arguments that select a configuration.

@@ -62,6 +62,8 @@ pub struct Json<'a> {
     properties_tested: Vec<Property>,
     properties_not_tested: Vec<Property>,
     properties_missed: Vec<Property>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    properties_excepted: Vec<Property>,
     witnesses_missing: Vec<Witness>,
     configs_not_begun: &'a [&'a str],
     baseline_changes: &'a [Changes],
@@ -136,6 +138,11 @@ impl<'a> Total<'a> {
         PropertySet::all().without(self.tested)
     }
 
+    /// Returns the properties that some configuration leaves out.
+    fn excepted(&self) -> PropertySet {
+        self.reports.iter().flat_map(|it| it.except.iter()).collect()
+    }
+
     /// Returns the properties that apply, but that a search of cells could not check, and that no other search has tested.
     fn unchecked(&self) -> PropertySet {
         let of_merged: PropertySet = self.merged().flat_map(|it| &it.unchecked).copied().collect();
@@ -165,6 +172,7 @@ impl<'a> Total<'a> {
             properties_tested: self.tested.iter().collect(),
             properties_not_tested: self.not_tested().iter().collect(),
             properties_missed: self.missed.iter().collect(),
+            properties_excepted: self.excepted().iter().collect(),
             witnesses_missing: self.not_tested().iter().map(Property::witness).collect(),
             configs_not_begun: &self.not_begun,
             baseline_changes: self.changes,
@@ -216,14 +224,16 @@ impl<'a> Total<'a> {
         out
     }
 
-    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1, or are unchecked.
+    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1, or were not checked.
     fn holds(&self, claim: &str) -> String {
         let probable = self.only_with_probability_one().into_iter();
         let probable = probable.map(|(_, property)| property).unique().join(", ");
         let limit = if probable.is_empty() { "" } else { "; only with probability 1: " };
         let unchecked = self.unchecked().iter().map(Property::name).join(", ");
         let gap = if unchecked.is_empty() { "" } else { "; not checked in every state: " };
-        wrap(&format!("{claim}{limit}{probable}{gap}{unchecked}."), "") + "\n"
+        let excepted = self.excepted().iter().map(Property::name).join(", ");
+        let choice = if excepted.is_empty() { "" } else { "; left out by `except`: " };
+        wrap(&format!("{claim}{limit}{probable}{gap}{unchecked}{choice}{excepted}."), "") + "\n"
     }
 
     /// Returns the liveness properties that hold with probability 1 but not in every fair run, each after the name of its
@@ -321,7 +331,7 @@ impl<'a> Total<'a> {
         format!(
             "{counts}: {}; not tested here (their witness did not occur): {}",
             names(self.tested),
-            names(self.not_tested().without(self.unchecked())),
+            names(self.not_tested().without(self.unchecked()).without(self.excepted())),
         )
     }
 
@@ -376,20 +386,17 @@ pub fn exit(verdict: Verdict) -> Exit {
 /// Formats the final line of `cargo verify`: the worse of the verdicts on single-server transitions (`steps`) and on
 /// whole clusters (`clusters`), followed by the outcome of each check. `clusters` is `None` if the cluster check was
 /// skipped.
-pub fn overall(steps: Verdict, clusters: Option<Verdict>) -> String {
-    let worst = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous]
-        .into_iter()
-        .find(|it| steps == *it || clusters == Some(*it))
-        .unwrap_or(Verdict::Holds);
-    let result = |verdict: Verdict| match verdict {
-        Verdict::Holds => "passed",
-        Verdict::Violated => "failed",
-        Verdict::Incomplete => "did not finish",
-        Verdict::Vacuous => "was vacuous",
+pub fn overall(steps: Exit, clusters: Option<Verdict>) -> String {
+    let clusters = clusters.map(exit);
+    let result = |exit: Exit| match exit {
+        Exit::Fine => "passed",
+        Exit::Incomplete => "did not finish",
+        Exit::Vacuous => "was vacuous",
+        _ => "failed",
     };
     format!(
         "{}: the single-step check {}, and the cluster check {}; see above.",
-        worst.name(),
+        clusters.map_or(steps, |it| it.min(steps)).verdict(),
         result(steps),
         clusters.map_or("was skipped", result)
     )

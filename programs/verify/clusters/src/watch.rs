@@ -16,6 +16,7 @@ use raft_cli::interrupt::Interrupt;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::{bytes, count};
+use raft_core::Paper;
 use raft_support::watchdog::watched;
 use serde::{Deserialize, Serialize};
 
@@ -168,7 +169,8 @@ impl<'a> Watch<'a> {
         self.progress.clear();
     }
 
-    /// Checks a configuration within the limits, and records the peak memory in its report.
+    /// Checks a configuration within the limits, and records the peak memory in its report. If only auxiliary invariants are
+    /// violated, it checks the configuration again without them.
     pub fn check(
         &mut self,
         name: &str,
@@ -178,6 +180,15 @@ impl<'a> Watch<'a> {
         let (report, peak_bytes) = self.run(name, |control| check(config, options, control));
         let mut report = report?;
         report.summary.peak_bytes = peak_bytes;
+        if report.violates_only_auxiliary() && options.scale.is_plain() && !self.is_interrupted() {
+            let (config, own_limit) = (config.without_auxiliary(), self.growth_limit);
+            let options =
+                Options { on_transitions: None, demands_all_actions: false, ..options.clone() };
+            self.growth_limit = own_limit.or(Some(GrowthLimit::AFTER_VIOLATION));
+            let (second, _) = self.run(name, |control| check(&config, &options, control));
+            self.growth_limit = own_limit;
+            report.add_second_check(second?, options.mutant.as_deref().map_or(&Paper, |it| it));
+        }
         Ok(report)
     }
 

@@ -28,6 +28,7 @@ fn cluster(term: u64, logs: [&[u64]; 3]) -> Vec<Replica> {
             voters,
             limits: Limits::default(),
             stability: LeaderStability::off(),
+            variant: raft_core::Variant::default(),
         };
         let state = PersistentState {
             current_term: Term(term),

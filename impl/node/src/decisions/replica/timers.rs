@@ -256,7 +256,13 @@ mod tests {
     fn follower(in_contact: bool) -> Node {
         let voters = BTreeSet::from([NodeId(1), NodeId(2), NodeId(3)]);
         let (limits, stability) = (Limits::default(), LeaderStability::default());
-        let config = Config { id: NodeId(1), voters, limits, stability };
+        let config = Config {
+            id: NodeId(1),
+            voters,
+            limits,
+            stability,
+            variant: raft_core::Variant::default(),
+        };
         let mut node = Node::boot(&Paper, config).expect("a sound configuration");
         node.role = Role::Follower { leader: in_contact.then_some(NodeId(2)), in_contact };
         node

@@ -104,7 +104,8 @@ impl SymmetryCheck {
     ) {
         let Config { id, limits, stability, .. } = *config;
         let differs = |renaming: &&Renaming| {
-            let config = Config::new(renaming.id(id), self.founders.clone(), limits, stability);
+            let renamed = Config::new(renaming.id(id), self.founders.clone(), limits, stability);
+            let config = Config { variant: config.variant.clone(), ..renamed };
             let restarted = self.protocol.restart(config, renaming.disk(disk), applied);
             restarted.ok() != node.map(|it| renaming.node(it))
         };

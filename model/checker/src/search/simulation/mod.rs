@@ -172,7 +172,7 @@ impl Simulation<'_> {
 
     /// Shrinks a run by delta debugging. The result stays within the bounds, violates the same property or query, and
     /// has no removable action.
-    fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
+    pub(crate) fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
         let (start, _) = Walk::start(self.system);
         loop {
             let before = actions.len();

@@ -1,34 +1,33 @@
 //! Searches for a run of a whole cluster in which a wrong step does harm, and prints it.
 //!
 //! The check of single steps also covers unreachable states, so a step that violates an obligation is not necessarily a
-//! bug. A run from empty disks that ends in harm confirms the bug. `plan` lists the searches.
+//! bug. A run from empty disks that ends in harm confirms the bug. `clusters` builds clusters from the step, and `plan` lists the
+//! searches in them.
 
+mod clusters;
 mod plan;
 mod short_table;
 
 use itertools::Itertools as _;
-use raft_checker::config::{BoundedConfig, Catalog};
-use raft_checker::control::{Control, StopReason};
-use raft_checker::evidence::damage::{self, Harm, Search};
+use raft_checker::evidence::damage::{self, Harm};
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::evidence::symptoms::{self, Symptom};
-use raft_cli::interrupt::Interrupt;
+use raft_checker::evidence::symptoms::Symptom;
 use raft_cli::output::Output;
-use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_steps::{Failure as WrongStep, Fault};
 use raft_support::quantity::counted;
 use raft_support::text_width::{terminal_width, wrap};
-use raft_support::watchdog::watched;
-use raft_trace::{ApplyMode, ClusterTrace, DiskMode, Settings};
+use raft_trace::{ApplyMode, DiskMode, Settings};
 use raft_verify::claims::paragraph;
 use raft_verify::wrong_step;
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
+use raft_view::verdict::Summary;
 
-use self::plan::{Attempt, Method};
+use self::plan::{Found, Plan};
 use self::short_table::short_table;
 use crate::counterexample::{ExplainedRun, Traces};
 use crate::error::Error;
+use crate::watch::Watch;
 
 /// The lines for the wrong step and its run. Three more lines remain for the verdict and a kept counterexample, and
 /// two for the result of an earlier search, so a report has at most 60.
@@ -38,17 +37,19 @@ const MIN_TABLE_LINES: usize = 12;
 /// The inputs of a search for harm. The servers run `mutant` (raft-core with an injected bug) if given, and otherwise
 /// raft-core.
 pub struct HarmSearch<'a> {
-    pub catalog: &'a Catalog,
+    pub wrong: &'a WrongStep,
     pub traces: &'a Traces,
     pub mutant: Option<&'a Mutant>,
-    pub threads: usize,
-    pub interrupt: &'a Interrupt,
 }
 
-/// A run with harm.
-enum Found {
-    Violation(Harm, ClusterTrace),
-    Symptom(Symptom),
+/// The result of a search for harm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Harm,
+    /// None was found, but other searches of clusters may find some.
+    NotFound,
+    /// No search of clusters can help, or the user has interrupted it.
+    GivenUp,
 }
 
 /// Formats the report on a wrong step. The server runs `mutant` if given, and otherwise raft-core.
@@ -60,91 +61,75 @@ pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>) -> String {
 pub fn may_be_right(fault: Fault) -> String {
     let otherwise = match fault {
         Fault::Broken(..) => {
-            "the code may be safe, and the obligation too narrow: see CONTRIBUTING.md#widen-an-obligation"
+            "widen the obligation, and prove that safe (CONTRIBUTING.md#widen-an-obligation)"
         }
         Fault::Stalls(..) => {
-            "the code may make progress in another way, and the obligation be too narrow: see docs/steps.md#progress"
+            "add its way of making progress to the obligation (docs/steps.md#progress)"
         }
-        _ => "the state may be harmless",
+        _ => "allow the state (docs/steps.md#the-search-for-harm)",
     };
     paragraph(&format!(
-        "Every other check has passed. Harm may need a larger cluster or a longer run. Or {otherwise}."
+        "No other check has found a violation either. Harm may need a larger cluster or a longer run: describe one in a file, and \
+         run `cargo verify FILE`. If the change is right, {otherwise}."
     ))
 }
 
 impl HarmSearch<'_> {
-    /// Prints a run in which the wrong step does harm, or says that none was found. Returns whether that is the last word.
-    /// If not, the default configurations may still show a violation.
-    pub fn report(&self, out: &mut Output, wrong: &WrongStep) -> Result<bool, Error> {
-        if let Fault::Moved(_) = wrong.fault {
+    /// Prints a run in which the wrong step does harm, or says that none was found.
+    pub fn report(&self, out: &mut Output, watch: &mut Watch<'_>) -> Result<Outcome, Error> {
+        if let Fault::Moved(_) = self.wrong.fault {
             out.print(&paragraph("No search for harm reaches such large numbers."));
-            return Ok(true);
+            return Ok(Outcome::GivenUp);
         }
-        let attempts = plan::attempts(wrong, self.protocol(), self.catalog);
-        if let Some((config, found)) = self.search(&attempts) {
-            return self.show(out, &config.name, &found, wrong).map(|()| true);
+        // The panic would end the search too.
+        if self.wrong.fault.is_panic() {
+            return Ok(Outcome::GivenUp);
         }
-        let is_interrupted = self.interrupt.requested();
-        let result = if is_interrupted {
-            "was interrupted"
+        let (plan, mut found) = (Plan::new(self.wrong, self.mutant), None);
+        watch.run_each(
+            &plan.attempts(),
+            |_| "searching for harm",
+            |attempt, _, control| plan.run(attempt, control),
+            |_, result| {
+                found = found.take().or(result);
+                found.is_none()
+            },
+        );
+        if let Some(found) = found {
+            return self.show(out, &found).map(|()| Outcome::Harm);
+        }
+        let (outcome, result) = if watch.is_interrupted() {
+            (Outcome::GivenUp, "was interrupted")
         } else {
-            "found none, in clusters with this step's settings"
+            (Outcome::NotFound, "found none, in clusters with this step's settings")
         };
         out.print(&paragraph(&format!("The search for a run with harm {result}.")));
-        Ok(is_interrupted)
+        Ok(outcome)
     }
 
-    /// Prints a counterexample of the default configurations as the run of a wrong step.
-    pub(crate) fn show_violation(
-        &self,
-        out: &mut Output,
-        wrong: &WrongStep,
-        name: &str,
-        trace: &ClusterTrace,
-    ) -> Result<(), Error> {
-        self.show(out, name, &Found::Violation(Harm::Any, trace.clone()), wrong)
+    /// Prints the counterexample of a configuration, if it has one, as the run of the wrong step.
+    pub(crate) fn show_violation(&self, out: &mut Output, report: &Summary) -> Result<(), Error> {
+        let Some(violation) = &report.violation else { return Ok(()) };
+        self.show(out, &Found::Violation(Harm::Any, violation.trace.clone()))
     }
 
     fn protocol(&self) -> &dyn Protocol {
         damage::protocol(self.mutant)
     }
 
-    fn search<'p>(&self, attempts: &'p [Attempt]) -> Option<(&'p BoundedConfig, Found)> {
-        let (control, mut progress) = (Control::default(), Progress::new());
-        (0..).zip(attempts).take_while(|_| !self.interrupt.requested()).find_map(
-            |(done, attempt)| {
-                let look = || {
-                    if self.interrupt.requested() {
-                        control.stop(StopReason::Interrupted);
-                    }
-                    let share = Share { done, all: attempts.len() as u64 };
-                    progress.show(
-                        format_args!("searching {} for harm", attempt.config.name),
-                        Some(share),
-                    );
-                };
-                let found = watched(INTERVAL, look, || {
-                    attempt_once(attempt, self.mutant, self.threads, &control)
-                });
-                progress.clear();
-                Some((&attempt.config, found?))
-            },
-        )
-    }
-
-    fn show(
-        &self,
-        out: &mut Output,
-        name: &str,
-        found: &Found,
-        wrong: &WrongStep,
-    ) -> Result<(), Error> {
+    fn show(&self, out: &mut Output, found: &Found) -> Result<(), Error> {
+        let (wrong, name) = (self.wrong, self.wrong.fault.name());
         let (harm, trace) = match found {
             Found::Violation(harm, trace) => (*harm, trace),
             Found::Symptom(symptom) => (Harm::Stall, &symptom.trace),
         };
-        let replay = damage::replay_harm(harm, trace, self.mutant)
-            .map_err(|it| Error::unusable(name, &it))?;
+        let replay =
+            damage::replay(harm, trace, self.mutant).map_err(|it| Error::unusable(name, &it))?;
+        let is_auxiliary = replay.violation().is_some_and(|(_, it)| it == it.auxiliary());
+        let heading = match found {
+            Found::Violation(..) if is_auxiliary => "A run that breaks an auxiliary invariant",
+            _ => "A run with the harm",
+        };
         let (explained, width) =
             (ExplainedRun::new(trace, &replay, self.protocol(), None), terminal_width());
         let (mut run, explanation, whole) = match found {
@@ -166,17 +151,19 @@ impl HarmSearch<'_> {
             }
         };
         let faults = damage::faults(whole, self.protocol());
-        let cause = faults.iter().min_by_key(|(_, it)| it.name() != wrong.fault.name());
+        let cause = faults.iter().min_by_key(|(_, it)| it.name() != name);
         run.also_wrong.extend(cause.map(|it| it.0));
         let cause = cause.map(|(place, it)| {
-            format!("> The cause is step {}, which violates {}.\n", place + 1, it.name())
+            let how = if it.name() == name { String::new() } else { format!(": {}", it.wrong()) };
+            wrap(
+                &format!("> The cause is step {}, which violates {}{how}.", place + 1, it.name()),
+                "",
+            ) + "\n"
         });
-        let advice =
-            self.traces.store_and_advise(&format!("{name}-damage"), &explained, self.mutant)?;
-        let above = paragraph(&format!(
-            "A run with the harm, from empty disks ({}):",
-            describe(&trace.settings)
-        )) + "\n";
+        let advice = self.traces.store_and_advise(name, &explained, self.mutant)?;
+        let above =
+            paragraph(&format!("{heading}, from empty disks ({}):", describe(&trace.settings)))
+                + "\n";
         let below = format!("\n{explanation}{}\n{advice}", cause.unwrap_or_default());
         let taken: usize = [&explain(wrong, self.mutant), &above, &below]
             .map(|it| it.lines().count())
@@ -185,27 +172,6 @@ impl HarmSearch<'_> {
         let room = MAX_REPORT_LINES.saturating_sub(taken).max(MIN_TABLE_LINES);
         write!(out, "{above}{}{below}", short_table(&run, room, width, out.has_colours()));
         Ok(())
-    }
-}
-
-fn attempt_once(
-    Attempt { config, method }: &Attempt,
-    mutant: Option<&Mutant>,
-    threads: usize,
-    control: &Control,
-) -> Option<Found> {
-    let search = |harm| Search::new(harm, config, mutant, control);
-    match *method {
-        Method::LevelOrder { harm, max_states } => {
-            Some(Found::Violation(harm, search(harm).in_level_order(max_states, threads)?))
-        }
-        Method::Random { harm, max_steps } => {
-            Some(Found::Violation(harm, search(harm).at_random(max_steps)?))
-        }
-        Method::Symptoms { max_states } => {
-            symptoms::search(config, damage::protocol(mutant), max_states, control)
-                .map(Found::Symptom)
-        }
     }
 }
 

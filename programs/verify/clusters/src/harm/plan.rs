@@ -1,278 +1,230 @@
-//! Decides where to search for the harm of a wrong step, and in which order.
+//! The searches for the harm of a wrong step, and their order.
 //!
-//! Every cluster has the settings that the step needs. Every search is limited by a count, so the same code gets the same
-//! report on any machine.
+//! Small clusters with only what the step needs come first. Then come searches in *two legs*: random runs find a short way
+//! to a step that is wrong in the same way, and a second search goes on from there. Random runs in wide clusters come last,
+//! and at the very end they accept an auxiliary invariant.
+//! Every search is limited by a count, so the same code gets the same report on any machine.
 
-use raft_checker::cluster::budget::{ANY, Bounds, Members};
-use raft_checker::config::features::Feature;
-use raft_checker::config::{BoundedConfig, Catalog, Network, Tier};
-use raft_checker::evidence::damage::{self, Harm};
-use raft_core::{Input, LeaderStability, Limits, Message, NodeId, Role};
-use raft_steps::{Case, Failure as WrongStep, Fault, Stimulus};
-use raft_trace::{ApplyMode, DiskMode, Settings};
-use raft_view::obligations::Obligation;
-use raft_view::obligations::whole_log::configurations;
-use raft_view::protocol::Protocol;
+use itertools::Itertools as _;
+use raft_checker::check::trace;
+use raft_checker::cluster::budget::ANY;
+use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::control::Control;
+use raft_checker::evidence::damage::{self, Harm, Search};
+use raft_checker::evidence::mutants::Mutant;
+use raft_checker::evidence::symptoms::{self, Symptom};
+use raft_core::LeaderStability;
+use raft_steps::{Failure as WrongStep, Fault};
+use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode};
 
-/// The limits of one search for wrong data: under a second in level order, and about ten for the random runs.
-const MAX_STATES: u64 = 400_000;
-const MAX_RANDOM_STEPS: u64 = 1_200_000;
+use super::clusters::Needs;
 
-/// The limits of one search for a stall, which examines the fair runs from every state.
-const MAX_STATES_FOR_STALL: u64 = 40_000;
-const MAX_RANDOM_STEPS_FOR_STALL: u64 = 20_000;
+/// The limits of the searches for an unsafe run. Each takes about a second, but the random runs in a wide cluster several.
+const MAX_STATES: u64 = 50_000;
+const MAX_STATES_OF_LEG: u64 = 20_000;
+const MAX_STEPS_OF_LEG: u64 = 100_000;
+const MAX_STEPS: u64 = 400_000;
+
+/// The limits of the searches for a stall, which examine the fair runs from every state.
+const MAX_STATES_FOR_STALL: u64 = 20_000;
+const MAX_STEPS_FOR_STALL: u64 = 20_000;
 const MAX_STATES_FOR_SYMPTOM: usize = 10_000;
 
-/// The maximum number of built-in configurations that are chosen only by their features.
-const MAX_OTHER_CONFIGS: usize = 12;
-
-/// The limits of the built-in configurations. With one entry in a message, logs can differ in every way.
-const SMALL_LIMITS: Limits = Limits { batch: 1, window: 2, reads: 1024 };
+/// A run with harm.
+pub(super) enum Found {
+    Violation(Harm, ClusterTrace),
+    Symptom(Symptom),
+}
 
 /// One search in one cluster.
+#[derive(PartialEq)]
 pub(super) struct Attempt {
     pub(super) config: BoundedConfig,
-    pub(super) method: Method,
+    harm: Harm,
+    method: Method,
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum Method {
-    LevelOrder { harm: Harm, max_states: u64 },
-    Random { harm: Harm, max_steps: u64 },
-    Symptoms { max_states: usize },
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Method {
+    Exhaustive,
+    TwoLegs { seed: u64 },
+    Random,
 }
 
-/// Returns the searches in order: for the harm that the fault suggests, then for other harm that a client sees, and last
-/// for a broken invariant.
-pub(super) fn attempts(
-    wrong: &WrongStep,
-    protocol: &dyn Protocol,
-    catalog: &Catalog,
-) -> Vec<Attempt> {
-    let plan = Plan { wrong, protocol, catalog };
-    let mut all = [plan.for_wrong_data(Harm::WrongData), plan.for_stall()];
-    if let Fault::Stalls(..) = wrong.fault {
-        // The step is safe, but may drop a read.
-        all[0].retain(|it| {
-            matches!(it.method, Method::LevelOrder { .. }) && it.config.bounds.reads > 0
-        });
-        all.reverse();
-        return all.into_iter().flatten().collect();
-    }
-    all.into_iter().flatten().chain(plan.for_wrong_data(Harm::Danger)).collect()
+/// The searches for one wrong step.
+pub(super) struct Plan<'a> {
+    fault: Fault,
+    needs: Needs,
+    mutant: Option<&'a Mutant>,
 }
 
-struct Plan<'a> {
-    wrong: &'a WrongStep,
-    protocol: &'a dyn Protocol,
-    catalog: &'a Catalog,
-}
-
-impl Plan<'_> {
-    fn for_wrong_data(&self, harm: Harm) -> Vec<Attempt> {
-        let random = [self.around_step(), self.with_every_feature()];
-        let random = random.map(|config| Attempt {
-            config,
-            method: Method::Random { harm, max_steps: MAX_RANDOM_STEPS },
-        });
-        self.built_in(harm, MAX_STATES).chain(random).collect()
+impl<'a> Plan<'a> {
+    pub(super) fn new(wrong: &WrongStep, mutant: Option<&'a Mutant>) -> Plan<'a> {
+        Plan { fault: wrong.fault, needs: Needs::of(wrong, damage::protocol(mutant)), mutant }
     }
 
-    fn for_stall(&self) -> Vec<Attempt> {
-        let mut small = self.around_step();
-        small.settings =
-            Settings { disk: DiskMode::Atomic, apply: ApplyMode::AtOnce, ..small.settings };
-        (small.bounds.max_term, small.bounds.in_flight, small.recover) = (3, 4, true);
-        let mut plain = small.clone();
-        plain.bounds = Bounds { proposals: 1, heartbeats: 0, reads: 0, crashes: 0, ..plain.bounds };
-        let random = Method::Random { harm: Harm::Stall, max_steps: MAX_RANDOM_STEPS_FOR_STALL };
-        let others = [
-            Attempt {
-                config: plain,
-                method: Method::Symptoms { max_states: MAX_STATES_FOR_SYMPTOM },
-            },
-            Attempt { config: small, method: random },
-        ];
-        self.built_in(Harm::Stall, MAX_STATES_FOR_STALL).chain(others).collect()
-    }
-
-    /// Returns searches of the built-in configurations that suit the fault, and then of others that have all features of the
-    /// step. A user's catalog may lack any of them.
-    fn built_in(&self, harm: Harm, max_states: u64) -> impl Iterator<Item = Attempt> {
-        let names = damage::configurations_for_harm(self.wrong, harm);
-        let features = Features::of(self.wrong);
-        let others = self.catalog.all().iter().filter(|it| {
-            !names.contains(&it.name.as_str())
-                && features.are_in(it)
-                && (harm != Harm::Stall || it.recover && it.tier == Tier::Smoke)
-        });
-        let others: Vec<_> = others.take(MAX_OTHER_CONFIGS).cloned().collect();
-        names.into_iter().filter_map(|name| self.catalog.find(name).ok()).chain(others).map(
-            move |mut config| {
-                config.settings = self.adapted(config.settings);
-                config.recover_on_any_graph &=
-                    config.settings.stability == LeaderStability::default();
-                Attempt { config, method: Method::LevelOrder { harm, max_states } }
-            },
-        )
-    }
-
-    /// Returns the settings, changed as far as the step needs it.
-    fn adapted(&self, mut settings: Settings) -> Settings {
-        let of_step = &self.wrong.case.server.node.config;
-        // The slices have pre-vote and check quorum only where the plainer ones found nothing.
-        if of_step.stability != LeaderStability::off() {
-            settings.stability = of_step.stability;
-        }
-        let mut case = self.wrong.case.clone();
-        case.server.node.config.limits = settings.limits;
-        if case.judge(self.protocol).is_ok() && case.judge_progress(self.protocol).is_ok()
-            || is_batch(&case)
-        {
-            settings.limits = of_step.limits;
-        }
-        settings
-    }
-
-    /// Returns a cluster for random runs, with wide bounds and with the features that occur in the step.
-    fn around_step(&self) -> BoundedConfig {
-        let has = Features::of(self.wrong);
-        let voters = self.wrong.case.server.node.membership.voters.len() as u64;
-        self.cluster(voters.clamp(3, 5), &has)
-    }
-
-    fn with_every_feature(&self) -> BoundedConfig {
-        let all = Features {
-            snapshots: true,
-            reads: true,
-            transfers: true,
-            changes: true,
-            slow_disk: true,
-            lag: true,
+    /// Returns the searches in order: the cheap ones first, and first for the harm that the fault suggests.
+    pub(super) fn attempts(&self) -> Vec<Attempt> {
+        let (needs, sizes) = (&self.needs, self.needs.sizes());
+        let plain = needs.without_commands();
+        let of_step = [(&plain, 2), (needs, 2), (&plain, 3)].into_iter().cartesian_product(&sizes);
+        let of_step = of_step.map(|((needs, terms), size)| needs.small_cluster(*size, terms));
+        let with_crashes = sizes.iter().map(|it| plain.with_crashes().small_cluster(*it, 2));
+        let small = of_step.chain(with_crashes).collect_vec();
+        let with_more =
+            [needs.with_slow_disk().small_cluster(sizes[0].min(2), 2), plain.small_cluster(4, 2)];
+        let mut wide = sizes.iter().map(|it| needs.wide_cluster_of_step(*it)).collect_vec();
+        wide.push(needs.wide_cluster(3));
+        wide.push(needs.with_every_feature().wide_cluster(3));
+        let with_five = [&wide[..], &[needs.wide_cluster(5)]].concat();
+        let (danger, stall, legs) = (Harm::Danger, Harm::Stall, |seed| Method::TwoLegs { seed });
+        let stages: &[(Harm, Method, &[BoundedConfig])] = if let Fault::Stalls(..) = self.fault {
+            &[
+                (stall, Method::Exhaustive, &small),
+                (stall, legs(0), &wide),
+                // The step is safe, but may drop a read.
+                (danger, Method::Exhaustive, if needs.reads > 0 { &small } else { &[] }),
+                (stall, legs(1), &wide),
+                (stall, Method::Random, &wide),
+            ]
+        } else {
+            &[
+                (danger, Method::Exhaustive, &small),
+                (danger, legs(0), &with_five),
+                (danger, Method::Exhaustive, &with_more),
+                (stall, Method::Exhaustive, &small),
+                (danger, legs(1), &with_five),
+                (danger, Method::Random, &with_five),
+                (stall, legs(0), &wide),
+                (Harm::Any, Method::Random, &with_five),
+            ]
         };
-        self.cluster(3, &all)
+        let mut all = Vec::new();
+        for &(harm, method, clusters) in stages {
+            for attempt in clusters.iter().map(|it| Attempt { config: it.clone(), harm, method }) {
+                if !all.contains(&attempt) {
+                    all.push(attempt);
+                }
+            }
+        }
+        all
     }
 
-    fn cluster(&self, voters: u64, has: &Features) -> BoundedConfig {
-        let spares = u64::from(has.changes && voters < 5);
-        let settings = self.adapted(Settings {
-            servers: voters + spares,
-            spares,
-            limits: SMALL_LIMITS,
-            stability: LeaderStability::off(),
-            disk: if has.slow_disk { DiskMode::Queued } else { DiskMode::Atomic },
-            apply: if has.lag { ApplyMode::Separate } else { ApplyMode::AtOnce },
-        });
-        let any_if = |is_on: bool| if is_on { ANY } else { 0 };
-        let bounds = Bounds {
-            max_term: 5,
-            proposals: 3,
-            heartbeats: u8::MAX,
-            reads: 3 * u8::from(has.reads),
-            crashes: ANY,
-            duplicates: u8::MAX,
-            snapshots: any_if(has.snapshots),
-            transfers: any_if(has.transfers),
-            changes: 3 * u8::from(has.changes),
-            members: if has.changes { memberships(settings.servers, voters) } else { Vec::new() },
-            in_flight: usize::MAX,
+    pub(super) fn run(&self, attempt: &Attempt, control: &Control) -> Option<Found> {
+        let Attempt { ref config, harm, method } = *attempt;
+        let searches = Searches { plan: self, harm, control };
+        let found = match (method, harm) {
+            (Method::Exhaustive, Harm::Stall) => searches.for_stall(&with_instant_work(config)),
+            (Method::Exhaustive, _) => searches.with(config, |it| it.over_any_network(MAX_STATES)),
+            (Method::Random, Harm::Stall) => {
+                let config = BoundedConfig { recover: true, ..with_instant_work(config) };
+                searches.with(&config, |it| it.at_random(0, MAX_STEPS_FOR_STALL))
+            }
+            (Method::Random, Harm::Any) => {
+                searches.with(config, |it| it.at_random(0, MAX_STEPS_OF_LEG))
+            }
+            (Method::Random, _) => searches.with(config, |it| it.at_random(0, MAX_STEPS)),
+            (Method::TwoLegs { seed }, _) => {
+                let to_wrong_step =
+                    Search::new(harm, config, self.mutant, control).for_wrong_step(self.fault);
+                searches.second_leg(config, &to_wrong_step.at_random(seed, MAX_STEPS_OF_LEG)?, seed)
+            }
         };
-        let network = Network::Bounded;
-        BoundedConfig {
-            settings,
-            network,
-            bounds,
-            omits_crashes: false,
-            ..BoundedConfig::named("custom")
+        match found? {
+            Found::Violation(Harm::Danger, run) => {
+                Some(Searches { harm: Harm::Unsafe, ..searches }.after_danger(config, run))
+            }
+            other => Some(other),
         }
     }
 }
 
-/// Returns whether the step gets several entries in one message, which only a leader with larger batches sends.
-fn is_batch(case: &Case) -> bool {
-    let Stimulus::Input(Input::Receive { message, .. }, _) = &case.stimulus else { return false };
-    matches!(message, Message::AppendEntries(it) if it.entries.len() > 1)
+/// The searches of one attempt.
+struct Searches<'a> {
+    plan: &'a Plan<'a>,
+    harm: Harm,
+    control: &'a Control,
 }
 
-/// Returns the targets of membership changes: the first server alone, each initial voter removed, and the last server added
-/// as a voter, as a learner, and in place of the first.
-fn memberships(servers: u64, voters: u64) -> Vec<Members> {
-    let of = |ids: &mut dyn Iterator<Item = u64>| Members {
-        voters: ids.map(NodeId).collect(),
-        ..Members::default()
-    };
-    let mut all = vec![of(&mut (1..=1)), of(&mut (1..=servers)), of(&mut (2..=servers))];
-    all.extend((1..=voters).map(|removed| of(&mut (1..=voters).filter(|it| *it != removed))));
-    all.push(Members { learners: [NodeId(servers)].into(), ..of(&mut (1..servers)) });
-    all
-}
-
-/// The features that a cluster needs, besides elections, commands and crashes.
-#[expect(clippy::struct_excessive_bools, reason = "the features are independent")]
-struct Features {
-    snapshots: bool,
-    reads: bool,
-    transfers: bool,
-    changes: bool,
-    slow_disk: bool,
-    lag: bool,
-}
-
-impl Features {
-    fn are_in(&self, config: &BoundedConfig) -> bool {
-        let needs = [
-            (self.snapshots, Feature::Snapshots),
-            (self.reads, Feature::Reads),
-            (self.transfers, Feature::Transfers),
-            (self.changes, Feature::Members),
-            (self.slow_disk, Feature::QueuedDisk),
-            (self.lag, Feature::SeparateApply),
-        ];
-        needs.into_iter().all(|(is_needed, feature)| !is_needed || feature.is_in(config))
+impl Searches<'_> {
+    fn with(
+        &self,
+        config: &BoundedConfig,
+        search: impl Fn(Search<'_>) -> Option<Vec<Action>>,
+    ) -> Option<Found> {
+        let run = search(Search::new(self.harm, config, self.plan.mutant, self.control))?;
+        let about = format!("the harm of a step that violates {}", self.plan.fault.name());
+        Some(Found::Violation(self.harm, trace(config, run, &about)))
     }
 
-    fn of(WrongStep { case, fault, .. }: &WrongStep) -> Features {
-        use Obligation as O;
-        let node = &case.server.node;
-        let (input, offered) = match &case.stimulus {
-            Stimulus::Input(input, offered) => (Some(input), &offered[..]),
-            _ => (None, &[][..]),
-        };
-        let message =
-            if let Some(Input::Receive { message, .. }) = input { Some(message) } else { None };
-        let leads = if let Role::Leader(leadership) = &node.role { Some(leadership) } else { None };
-        Features {
-            snapshots: node.log.base().index.0 > 0
-                || matches!(input, Some(Input::SnapshotTaken { .. }))
-                || matches!(
-                    message,
-                    Some(Message::InstallSnapshot(_) | Message::InstallSnapshotReply(_))
-                ),
-            reads: matches!(fault, Fault::Broken(O::ReadNotesCommit | O::ReadWaitsForMajority, _))
-                || matches!(input, Some(Input::Read { .. }))
-                || leads.is_some_and(|it| !it.reads.is_empty()),
-            transfers: matches!(input, Some(Input::TransferLeadership { .. }))
-                || matches!(message, Some(Message::TimeoutNow(_)))
-                || matches!(message, Some(Message::RequestVote(it)) if it.leadership_transfer)
-                || leads.is_some_and(|it| it.transfer.is_some()),
-            changes: matches!(input, Some(Input::ChangeMembers { .. }))
-                || [&case.server.log[..], offered]
-                    .iter()
-                    .any(|it| configurations(it).next().is_some()),
-            slow_disk: matches!(
-                fault,
-                Fault::Broken(O::StateIsWritten | O::PromiseWaitsForDisk, _)
-            ) || node.disk.issued > node.disk.durable,
-            lag: node.last_applied < node.commit_index,
+    /// The fair runs depend on the messages in flight, so this search has a bounded network.
+    fn for_stall(&self, config: &BoundedConfig) -> Option<Found> {
+        let mut config =
+            BoundedConfig { network: Network::Bounded, recover: true, ..config.clone() };
+        config.bounds.limit_free_actions(1);
+        let is_stable = config.settings.stability == LeaderStability::default();
+        config.recover_on_any_graph =
+            is_stable && config.settings.servers == 3 && config.bounds.changes == 0;
+        self.with(&config, |it| it.in_level_order(MAX_STATES_FOR_STALL))
+            .or_else(|| self.for_symptom(&config))
+    }
+
+    fn for_symptom(&self, config: &BoundedConfig) -> Option<Found> {
+        let protocol = damage::protocol(self.plan.mutant);
+        symptoms::search(config, protocol, MAX_STATES_FOR_SYMPTOM, self.control).map(Found::Symptom)
+    }
+
+    /// Goes on from a committed entry on too few disks, until it is lost. Returns the run itself if that fails.
+    fn after_danger(&self, config: &BoundedConfig, run: ClusterTrace) -> Found {
+        let replay = damage::replay(Harm::Unsafe, &run, self.plan.mutant);
+        if replay.is_ok_and(|it| it.steps.iter().any(|step| !step.broken.is_empty())) {
+            return Found::Violation(Harm::Unsafe, run);
         }
+        self.second_leg(config, &run.actions, 0).unwrap_or(Found::Violation(Harm::Danger, run))
     }
+
+    /// Searches on from the end of a run: exhaustively with little more than it has used, and then at random.
+    fn second_leg(&self, config: &BoundedConfig, first_leg: &[Action], seed: u64) -> Option<Found> {
+        let (needs, is_for_stall) = (&self.plan.needs, self.harm == Harm::Stall);
+        let mut near =
+            damage::after_run(config, first_leg, is_for_stall, damage::protocol(self.plan.mutant));
+        let bounds = &mut near.bounds;
+        bounds.max_term += 1;
+        bounds.reads += u8::from(needs.reads > 0);
+        if is_for_stall {
+            bounds.in_flight = usize::try_from(config.settings.servers).unwrap_or(0).max(2);
+            (bounds.crashes, bounds.heartbeats) = (bounds.crashes + 1, bounds.heartbeats + 1);
+            return self.for_stall(&near);
+        }
+        bounds.crashes = if needs.crashes { ANY } else { bounds.crashes };
+        let exhaustive =
+            |config: &BoundedConfig| self.with(config, |it| it.over_any_network(MAX_STATES_OF_LEG));
+        let mut with_two_terms = near.clone();
+        with_two_terms.bounds.max_term += 1;
+        exhaustive(&near).or_else(|| exhaustive(&with_two_terms)).or_else(|| {
+            let (mut far, max_term) = (
+                BoundedConfig { script: near.script.clone(), ..config.clone() },
+                near.bounds.max_term + 2,
+            );
+            (far.bounds.max_term, far.bounds.crashes) = (max_term, ANY);
+            self.with(&far, |it| it.at_random(seed, MAX_STEPS_OF_LEG))
+        })
+    }
+}
+
+/// Slow disks and state machines multiply the fair runs, and seldom matter for a stall.
+fn with_instant_work(config: &BoundedConfig) -> BoundedConfig {
+    let mut config = config.clone();
+    (config.settings.disk, config.settings.apply) = (DiskMode::Atomic, ApplyMode::AtOnce);
+    config
 }
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Config, Effect, HaltReason, Index, Node, Paper, PersistentState};
+    use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
     use raft_steps::{Scale, Watch, enumerate, slices};
-    use raft_view::protocol::Memory;
+    use raft_trace::Settings;
+    use raft_view::protocol::{Memory, Protocol};
 
     use super::*;
 
@@ -306,7 +258,8 @@ mod tests {
         let slice =
             slices(Scale::DEFAULT).into_iter().find(|it| it.name == "stable-probes").unwrap();
         let wrong = enumerate(&slice.size, protocol, 1, &Watch::default()).stall.unwrap();
-        let all = attempts(&wrong, protocol, &Catalog::embedded().unwrap());
+        let plan = Plan { fault: wrong.fault, needs: Needs::of(&wrong, protocol), mutant: None };
+        let all = plan.attempts();
         assert!(!all.is_empty());
         all.into_iter().map(|it| it.config.settings).collect()
     }

@@ -1,4 +1,6 @@
 //! The table of properties. Each has a name, a sentence, and a witness against vacuity.
+//!
+//! The searches call these functions in every step, and this crate is not optimised. So they are `#[inline]`.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,16 +21,19 @@ macro_rules! properties {
             pub const ALL: [Property; [$($name),+].len()] = [$(Property::$property),+];
 
             /// Returns its name in reports.
+            #[inline]
             pub const fn name(self) -> &'static str {
                 match self { $(Property::$property => $name,)+ }
             }
 
             /// Returns the sentence of the paper (or the thesis) in our words, with its source.
+            #[inline]
             pub const fn sentence(self) -> &'static str {
                 match self { $(Property::$property => $sentence,)+ }
             }
 
             /// Returns the situation that must have occurred, or else the property holds vacuously.
+            #[inline]
             pub const fn witness(self) -> Witness {
                 match self { $(Property::$property => Witness::$witness,)+ }
             }
@@ -46,6 +51,7 @@ macro_rules! properties {
             pub const ALL: [Witness; Property::ALL.len()] = [$(Witness::$witness),+];
 
             /// Returns its name on the command line and in reports.
+            #[inline]
             pub const fn name(self) -> &'static str {
                 match self { $(Witness::$witness => $witness_name,)+ }
             }
@@ -56,42 +62,42 @@ macro_rules! properties {
 // A row has a property with its name, its sentence, and its witness with its name. The place of a row is the bit of
 // both in the findings of a search.
 properties! {
-    /// See [`election_safety`](super::election_safety).
+    /// See raft-view's `properties::election_safety`.
     ElectionSafety "election-safety"
         "At most one leader can be elected in a given term (paper, Figure 3; 5.2)."
         /// Two servers lead at once, in different terms.
         TwoLeadersOfDifferentTerms "two-leaders-of-different-terms";
-    /// See [`leader_append_only`](super::leader_append_only).
+    /// See raft-view's `properties::leader_append_only`.
     LeaderAppendOnly "leader-append-only"
         "A leader never overwrites or deletes entries in its log, it only appends new ones \
          (paper, Figure 3; 5.3)."
         /// A leader appended a command to a log that ends in, or holds, entries of an older term.
         LeaderBuildsOnOlderEntry "leader-builds-on-older-entry";
-    /// See [`log_matching`](super::log_matching).
+    /// See raft-view's `properties::log_matching`.
     LogMatching "log-matching"
         "If two logs contain an entry with the same index and term, they are identical in \
          all entries up through that index (paper, Figure 3; 5.3)."
         /// A follower removed conflicting entries.
         ConflictTruncated "conflict-truncated";
-    /// See [`leader_completeness`](super::leader_completeness).
+    /// See raft-view's `properties::leader_completeness`.
     LeaderCompleteness "leader-completeness"
         "An entry committed in a term is in the logs of the leaders of all higher terms \
          (paper, Figure 3; 5.4)."
         /// A leader was elected after an entry was committed in a lower term.
         LeaderAfterCommit "leader-after-commit";
-    /// See [`state_machine_safety`](super::state_machine_safety).
+    /// See raft-view's `properties::state_machine_safety`.
     StateMachineSafety "state-machine-safety"
         "If a server has applied an entry at an index, no server ever applies a different \
          one there (paper, Figure 3; 5.4.3)."
         /// Every server has applied a client's command.
         AppliedEverywhere "applied-everywhere";
-    /// See [`committed_on_majority`](super::committed_on_majority).
+    /// See raft-view's `properties::committed_on_majority`.
     CommittedOnMajority "committed-on-majority"
         "A committed entry is on the disks of a majority of the voters: those of the latest \
          committed configuration, or those that its leader counted (paper, 5.3; thesis, 4.1)."
         /// An entry was committed that one server does not have.
         CommittedWithoutOne "committed-without-one";
-    /// See [`own_term_commit`](super::own_term_commit).
+    /// See raft-view's `properties::own_term_commit`.
     OwnTermCommit "own-term-commit"
         "A leader commits by counting replicas only entries of its own term (paper, 5.4.2 \
          and Figure 8)."
@@ -103,13 +109,13 @@ properties! {
          Figure 2, Leaders)."
         /// A leader committed several entries in one step.
         SeveralCommittedAtOnce "several-committed-at-once";
-    /// See [`monotonic`](super::monotonic).
+    /// See raft-view's `properties::monotonic`.
     Monotonic "monotonic"
         "Terms, commit_index, last_applied and match_index only increase (paper, Figure 2, \
          State)."
         /// A leader received an acknowledgement of less than it already knew.
         LateAcknowledgement "late-acknowledgement";
-    /// See [`vote_once`](super::vote_once).
+    /// See raft-view's `properties::vote_once`.
     VoteOnce "vote-once"
         "A server votes at most once in a term, across crashes (paper, 5.2 and Figure 2)."
         /// A server refused a vote because it had voted for another candidate in that term.
@@ -150,7 +156,7 @@ properties! {
          State; thesis, 10.2.1)."
         /// A message had to wait for the disk.
         MessageWaited "message-waited";
-    /// See [`reads`](super::reads).
+    /// See raft-view's `properties::reads`.
     Reads "reads"
         "A read sees everything that was committed when it began (paper, 8; thesis, 6.4)."
         /// A read was served.
@@ -218,12 +224,39 @@ properties! {
 
 impl Property {
     /// Returns its bit in the findings of an exploration.
+    #[inline]
     pub const fn bit(self) -> u64 {
         1 << self as u64
     }
 
+    /// Returns whether it is an auxiliary invariant: it detects a bug early, but is neither in Figure 3 nor felt by a
+    /// client. So a correct variant of Raft may violate it.
+    #[inline]
+    pub const fn is_auxiliary(self) -> bool {
+        use Property as P;
+        matches!(
+            self,
+            P::CommittedOnMajority
+                | P::OwnTermCommit
+                | P::CommitNotStalled
+                | P::Monotonic
+                | P::VoteOnce
+                | P::SnapshotIsPrefix
+                | P::VotesAreFacts
+                | P::MatchIsFact
+                | P::CommitIsFact
+                | P::DiskIsFact
+                | P::PromiseIsDurable
+                | P::PreVotesAreHonest
+                | P::LatestMembership
+                | P::OneChangeAtATime
+                | P::NothingRejected
+        )
+    }
+
     /// Returns whether a violation ends the search. A rejection or a halt does not: it is noted,
     /// and the search goes on to find other violations.
+    #[inline]
     pub const fn ends_search(self) -> bool {
         !matches!(self, Property::NothingRejected | Property::NobodyHalts)
     }
@@ -231,6 +264,7 @@ impl Property {
 
 impl Witness {
     /// Returns its bit in the findings of an exploration.
+    #[inline]
     pub const fn bit(self) -> u64 {
         1 << self as u64
     }
