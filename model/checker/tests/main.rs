@@ -22,6 +22,7 @@ mod invariants;
 mod layered;
 mod layers;
 mod merged;
+mod multiplication;
 mod node_log;
 mod pictures;
 mod progress;

@@ -26,6 +26,7 @@ use crate::regressions::Regressions;
 use crate::runs::{Generated, Pass};
 use crate::seed::Seed;
 use crate::tally::Tally;
+use crate::verdict::describe_except;
 
 /// The runs from which a sample is drawn.
 pub(crate) enum Population {
@@ -71,12 +72,15 @@ impl Population {
     }
 
     /// Returns the number of servers, and a sentence about any bounds.
-    fn describe(&self) -> (u64, Option<String>) {
+    fn describe(&self) -> (u64, Vec<String>) {
         match self {
-            Population::Servers(servers) => (*servers, None),
+            Population::Servers(servers) => (*servers, Vec::new()),
             Population::Within(scope, config) => {
-                let network = describe_network(config);
-                (scope.settings.servers, Some(format!("Within bounds, over {network}.")))
+                let bounds = format!("Within bounds, over {}.", describe_network(config));
+                (
+                    scope.settings.servers,
+                    [bounds].into_iter().chain(describe_except(config)).collect(),
+                )
             }
         }
     }

@@ -44,8 +44,14 @@ pub(crate) fn check(config: &BoundedConfig, claim: &Claim) -> Result<Vec<String>
     }
 }
 
+/// Names the built-in properties that a configuration leaves out, if there are any.
+pub(crate) fn describe_except(config: &BoundedConfig) -> Option<String> {
+    let names = config.settings.except.iter().map(raft_trace::Property::name).join(", ");
+    (!names.is_empty()).then(|| format!("Not checked, because of `except`: {names}."))
+}
+
 fn describe_pass(config: &BoundedConfig, checked: &Report) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(describe_except(config));
     if !checked.queries.is_empty() {
         let network = describe_network(config);
         notes.push(format!("The configuration's queries hold over {network}."));

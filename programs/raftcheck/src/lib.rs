@@ -98,7 +98,10 @@ fn run(args: Args) -> Result<Exit, Failure> {
             refuse_without_effect(configs.is_some(), "--configs", "on `raftcheck merge`")?;
             merge::run(&args)
         }
-        Command::Steps(args) => steps::run(&args),
+        Command::Steps(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on single steps")?;
+            steps::run(&args)
+        }
         Command::Prove(args) => {
             refuse_without_effect(configs.is_some(), "--configs", "on the proof")?;
             prove::run(&args)

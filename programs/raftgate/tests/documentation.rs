@@ -246,7 +246,7 @@ fn each_of_the_nine_tutorials_has_at_most_1200_words() {
     let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
     let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
     let links: Vec<_> = tutorials.filter_map(|line| line.split(['(', ')']).nth(1)).collect();
-    assert_eq!(links.len(), 8);
+    assert_eq!(links.len(), 9);
     for link in links {
         assert!(words(Path::new("docs").join(link)) <= 1200, "{link} is too long");
     }

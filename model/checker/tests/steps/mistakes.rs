@@ -6,11 +6,13 @@ use raft_checker::control::Control;
 use raft_checker::evidence::damage::Harm;
 use raft_checker::evidence::mutants::{self, Mutant};
 use raft_checker::evidence::{damage, symptoms};
+use raft_core::Rule;
 use raft_steps::{Failure, Scale, Watch, enumerate, slices};
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
 
 use super::slice;
+use crate::variants::{Answer, Changed};
 
 fn mutant(id: &str) -> Mutant {
     mutants::all().into_iter().find(|it| it.id == id).expect(id)
@@ -70,6 +72,16 @@ fn a_run_with_damage_has_the_wrong_step_before_its_end() {
         (replay.violation().unwrap(), damage::faults(&trace, &mutant)[0]);
     assert_eq!(broken.iter().collect_vec(), [Property::ElectionSafety]);
     assert!(place < end && fault.name() == "one-vote-per-term");
+}
+
+#[test]
+fn a_leader_that_steps_down_although_a_majority_answers_shows_a_symptom() {
+    let resigns = Changed(|node, input, effects| {
+        raft_core::step(&Answer(Rule::StepDownWithoutQuorum, true), node, input, effects);
+    });
+    let config = Catalog::embedded().unwrap().find("production-3").unwrap();
+    let symptom = symptoms::search(&config, &resigns, 3000, &Control::default()).unwrap();
+    assert!(symptom.description.starts_with("A needless step-down"), "{}", symptom.description);
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod cell_searches;
 mod checkpoints;
 mod configurations;
 mod drivers;
+mod except;
 mod files;
 #[cfg(unix)]
 mod hunt;

@@ -41,7 +41,7 @@ fn an_enumeration_that_is_cut_short_is_incomplete() {
 }
 
 #[test]
-fn a_broken_obligation_is_shown_with_its_step_its_rules_and_harm_that_a_client_sees() {
+fn a_broken_obligation_is_shown_with_its_step_its_rules_and_its_harm() {
     let output = run("steps votes --mutant EL-02");
     assert_exit(&output, 1);
     let text = stdout(&output);
@@ -52,7 +52,7 @@ fn a_broken_obligation_is_shown_with_its_step_its_rules_and_harm_that_a_client_s
         "input   n1 <- n2 vote?",
         "one-vote-per-term no",
         "A run with the harm",
-        "X state-machine-safety is violated",
+        "X election-safety is violated",
         "> The cause is step",
         "VIOLATED: ",
     ];
@@ -61,9 +61,14 @@ fn a_broken_obligation_is_shown_with_its_step_its_rules_and_harm_that_a_client_s
 }
 
 #[test]
+fn a_wrong_step_without_a_run_is_unproven_and_no_pass() {
+    assert_says(&run("steps votes --mutant EL-04 --no-damage"), 7, &["UNPROVEN"]);
+}
+
+#[test]
 fn the_json_report_has_the_wrong_step() {
     let report = parse_json(&stdout(&run("steps votes --mutant EL-04 --no-damage --json -")));
-    assert_eq!(report["verdict"], "VIOLATED");
+    assert_eq!(report["verdict"], "UNPROVEN");
     assert_eq!(report["failure"]["broken"], "vote-needs-up-to-date-log");
     assert!(report["failure"]["input"]["receive"].is_object());
 }
