@@ -131,7 +131,7 @@ pub fn compare(
 fn first_start(config: Config, model: &mut Model) -> Result<Option<Difference>, ModelError> {
     /// The variant that only the model's `Case` has.
     const BOOT: u8 = 3;
-    let model = postcard::from_bytes(&model.exchange(&postcard::to_stdvec(&(BOOT, &config))?)?)?;
+    let model = postcard::from_bytes(&model.exchange(&postcard::to_vec(&(BOOT, &config))?)?)?;
     let Config { id, voters: founders, limits, stability, .. } = config.clone();
     let is_equal =
         Answer::Restart(Node::boot(&Paper, Config::new(id, founders, limits, stability))) == model;
@@ -172,7 +172,7 @@ impl Frame {
 }
 
 fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    postcard::to_io(value, bytes).expect("memory takes any value");
+    postcard::to_extend(value, bytes).expect("memory takes any value");
 }
 
 /// Returns the first small cases among the far ones of the sample, each followed by the answer of this program's

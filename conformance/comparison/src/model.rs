@@ -1,5 +1,6 @@
 //! The model as a process: the program of `specs/proof/Compare.lean`.
 
+use std::convert::Infallible;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -14,8 +15,11 @@ pub enum ModelError {
     #[error("no response from the Lean model: {0}")]
     Process(#[from] io::Error),
     /// What it has written is no answer.
-    #[error("cannot decode the Lean model's response: {0}")]
-    Format(#[from] postcard::Error),
+    #[error("cannot decode the Lean model's response: {0:?}")]
+    Format(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, Infallible>),
+    /// The question has no form in postcard.
+    #[error("cannot encode a question for the Lean model: {0:?}")]
+    Question(#[from] postcard::SerializerError<Infallible, Infallible>),
 }
 
 /// A process of the model. It ends with this value.
@@ -39,7 +43,7 @@ impl Model {
     ///
     /// If the model does not understand the case.
     pub fn answer(&mut self, case: &Case) -> Result<Answer, ModelError> {
-        Ok(postcard::from_bytes(&self.exchange(&postcard::to_stdvec(case)?)?)?)
+        Ok(postcard::from_bytes(&self.exchange(&postcard::to_vec(case)?)?)?)
     }
 
     /// Sends a frame of cases, and returns that of the answers. The model reads a whole frame before it writes, so

@@ -82,7 +82,7 @@ impl<F: FnMut(&Case) -> bool> Shrinker<F> {
         if self.effort == 0 {
             return false;
         }
-        let size = postcard::to_stdvec(&self.case).map_or(0, |bytes| bytes.len());
+        let size = postcard::to_vec(&self.case).map_or(0, |bytes| bytes.len());
         self.effort = self.effort.saturating_sub(size);
         let mut json = self.json.clone();
         edit(&mut json);

@@ -65,7 +65,7 @@ fn a_step_of_the_sample_applies_megabytes_at_once() {
         assert!(is_presumed(case));
         if let Answer::Step { effects, .. } = answer(&Paper, case).unwrap() {
             let applies = effects.iter().filter(|it| matches!(it, Effect::Apply { .. }));
-            max = applies.map(|it| postcard::to_stdvec(it).unwrap().len()).fold(max, usize::max);
+            max = applies.map(|it| postcard::to_vec(it).unwrap().len()).fold(max, usize::max);
         }
         true
     });

@@ -46,7 +46,7 @@ pub enum ReplayError {
 pub fn production_node(run: &ClusterTrace) -> Result<(), ReplayError> {
     let run = with_model_snapshots(&without_idle_steps(run)).map_err(ReplayError::BadTrace)?;
     let last = LAST_REFINEMENT.take().filter(|(settings, _)| *settings == run.settings);
-    let (refinement, control) = (last.map(|it| it.1).unwrap_or_default(), Control::default());
+    let (refinement, control) = (last.map_or_default(|it| it.1), Control::default());
     let found = Projected::of(&run).iter().find_map(|server| {
         server.replay(&refinement, Effort::default(), &control, &mut ReplayCounts::default())
     });

@@ -108,8 +108,7 @@ pub(super) fn churn(tester: &mut Tester) -> Result<(), Stop> {
 
 /// Checks that all writes that clients saw committed are in a server's state.
 fn holds_all(tester: &Tester, id: NodeId, seen: &[&String]) -> Result<(), Stop> {
-    let value =
-        tester.cluster.get(id, KEY.as_bytes())?.map(|found| found.value).unwrap_or_default();
+    let value = tester.cluster.get(id, KEY.as_bytes())?.map_or_default(|found| found.value);
     let value = String::from_utf8_lossy(&value);
     let held: std::collections::HashSet<&str> = value.split_inclusive(',').collect();
     for text in seen {

@@ -194,6 +194,6 @@ mod tests {
         view.verify_stored(open).unwrap();
         let (mut empty, restored) = machine(0, "");
         empty.restore_stored(view.index(), open).unwrap();
-        assert!(*restored.read().unwrap() == *state.read().unwrap());
+        assert_eq!(*restored.read().unwrap(), *state.read().unwrap());
     }
 }

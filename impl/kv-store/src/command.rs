@@ -205,8 +205,8 @@ pub enum CommandError {
         found: u8,
     },
     /// The bytes are not a valid encoding.
-    #[error("invalid command or response encoding: {0}")]
-    Malformed(#[from] postcard::Error),
+    #[error("invalid command or response encoding")]
+    Malformed,
     /// Further bytes follow the encoding.
     #[error("{count} trailing bytes after the encoded command or response")]
     Trailing {
@@ -237,8 +237,7 @@ impl Command {
     ///
     /// The key, the value or the serial is outside its limits.
     pub fn encode(&self) -> Result<Vec<u8>, CommandError> {
-        self.check()?;
-        Ok(postcard::to_extend(self, vec![FORMAT])?)
+        self.encode_as(FORMAT)
     }
 
     /// Like [`encode`](Command::encode), and makes the store tell a retry from a [reused serial](Answer::ReusedSerial) from
@@ -248,8 +247,12 @@ impl Command {
     ///
     /// As for `encode`.
     pub fn encode_hashed(&self) -> Result<Vec<u8>, CommandError> {
+        self.encode_as(HASHED_FORMAT)
+    }
+
+    fn encode_as(&self, format: u8) -> Result<Vec<u8>, CommandError> {
         self.check()?;
-        Ok(postcard::to_extend(self, vec![HASHED_FORMAT])?)
+        postcard::to_vec(&(format, self)).or(Err(CommandError::Malformed))
     }
 
     /// Returns whether an encoded command asks for hashes.
@@ -330,7 +333,7 @@ fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], latest: u8) -> Result<T, Comm
     match bytes {
         [] => Err(CommandError::Empty),
         [format, encoded @ ..] if (FORMAT..=latest).contains(format) => {
-            match postcard::take_from_bytes(encoded)? {
+            match postcard::take_from_bytes(encoded).or(Err(CommandError::Malformed))? {
                 (decoded, []) => Ok(decoded),
                 (_, rest) => Err(CommandError::Trailing { count: rest.len() }),
             }

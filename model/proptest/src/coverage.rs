@@ -128,7 +128,7 @@ impl Coverage {
         let mut table = format!("{unit:>15}{}", if self.runs > 0 { "          runs" } else { "" });
         for (name, Count { total, runs, .. }) in rows {
             let share = (100 * runs).checked_div(self.runs);
-            let runs = share.map(|it| format!("{:>9} {it:>3}%", count(*runs))).unwrap_or_default();
+            let runs = share.map_or_default(|it| format!("{:>9} {it:>3}%", count(*runs)));
             let _ = write!(table, "\n{:>15}{runs}  {}", count(*total), printable_line(name));
         }
         table

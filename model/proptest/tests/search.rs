@@ -40,7 +40,7 @@ fn a_closure_sees_exactly_the_steps_of_the_plain_model() {
         Ok(())
     });
     property.regressions(None).search(SMALL);
-    assert!(*seen.lock().unwrap() == plain_steps());
+    assert_eq!(*seen.lock().unwrap(), plain_steps());
 }
 
 #[test]

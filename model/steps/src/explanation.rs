@@ -156,7 +156,7 @@ fn effect(effect: &Effect) -> Option<String> {
     Some(match effect {
         Effect::Persist { mark, write: it } => format!("write {}: {}", mark.0, write(it)),
         Effect::Send { to, message: it, after } => {
-            let after = after.map(|mark| format!(", after write {}", mark.0)).unwrap_or_default();
+            let after = after.map_or_default(|mark| format!(", after write {}", mark.0));
             format!("to {to}: {}{after}", message(it))
         }
         Effect::Apply { first, entries: it } => {

@@ -250,7 +250,7 @@ pub fn describe_signal(effect: &Effect) -> Option<Signal> {
         Effect::ResetElectionTimer => ("resets its election timer", String::new()),
         Effect::Proposed { first, term } => ("accepts a command", format!(" at {first}@{term}")),
         Effect::ProposalRefused { leader } => {
-            ("refuses a command", leader.map(|id| format!(", naming {id}")).unwrap_or_default())
+            ("refuses a command", leader.map_or_default(|id| format!(", naming {id}")))
         }
         Effect::ReadReady { id, read_index } => {
             ("serves a read", format!(" (read {}, index {read_index})", id.0))

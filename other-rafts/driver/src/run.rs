@@ -123,7 +123,7 @@ impl RunStep {
 
 /// Describes the input of a server as raft-view describes an action.
 pub fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
-    let message = message.map(Sent::line).unwrap_or_default();
+    let message = message.map_or_default(Sent::line);
     let what = match input {
         Input::Receive { from, .. } => &format!("<- n{from} {message}"),
         Input::Host(input) => &printable_line(&input.to_string()),

@@ -34,7 +34,7 @@ pub(crate) fn run(
         complain("MPI cannot distribute a --driver search, so each process runs the whole search.");
     }
     if let Some(other) = args.bounds.except.iter().find(|it| !raft_driver::CHECKED.contains(it)) {
-        let checked = raft_driver::CHECKED.map(|it| it.name()).join(", ");
+        let checked = raft_driver::CHECKED.map(raft_trace::Property::name).join(", ");
         return Err(Failure::Bounds(format!(
             "--except {}: a driver is checked only for {checked}",
             other.name()

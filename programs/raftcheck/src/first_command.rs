@@ -64,7 +64,7 @@ fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) 
         }
         (Exit::Fine, _) | (_, Verdict::Violated) => clusters.conclusion() + advice,
         (_, Verdict::Holds) => {
-            steps.failure().map(|it| harm::may_be_right(it.fault)).unwrap_or_default()
+            steps.failure().map_or_default(|it| harm::may_be_right(it.fault))
                 + &paragraph(&steps.sentence())
         }
         _ => clusters.conclusion() + advice + &paragraph(&steps.sentence()),

@@ -62,7 +62,7 @@ fn suite(args: &LabArgs, all: &[String], outcomes: &[Outcome]) -> Suite {
     let case = |it: &Outcome| {
         let message = format!("{} {}", it.verdicts().join(" "), it.remark());
         let report = it.report.as_ref().filter(|_| it.exit() != Exit::Fine);
-        let details = report.map(|report| report.show(args.table.width())).unwrap_or_default();
+        let details = report.map_or_default(|report| report.show(args.table.width()));
         Case::new(&it.name, it.exit(), message.trim_end(), details)
     };
     let class = digest(&all.join("\n"));

@@ -186,8 +186,7 @@ impl Replayer<'_> {
             let headline = wrap(&format!("{property} {result}."), "");
             let evidence =
                 query.filter(|_| is_violation).and_then(|it| it.first_evidence(&stem, protocol));
-            let values =
-                evidence.map(|it| queries::values(it.step, &it.values)).unwrap_or_default();
+            let values = evidence.map_or_default(|it| queries::values(it.step, &it.values));
             let verdict = format!("{headline}\n{values}{}", lasso.explain(width));
             (lasso.run(protocol), verdict, String::new())
         };

@@ -107,7 +107,7 @@ fn perform(operation: &Operation, stored: &mut Option<Value>, Index(version): In
         Operation::Put { value } | Operation::CompareAndSet { value, .. } => (None, value),
         Operation::Append { suffix } => (stored.take(), suffix),
     };
-    let text = start.map(|it| it.text).unwrap_or_default() + &*String::from_utf8_lossy(end);
+    let text = start.map_or_default(|it| it.text) + &*String::from_utf8_lossy(end);
     let length = text.len() as u64;
     *stored = Some(Value { text, version });
     Answer::Written { version, length }

@@ -14,7 +14,7 @@ fn the_core_gives_the_recorded_answers() {
             |node, input, effects| raft_core::step(&Paper, node, input, effects),
             |config, disk, applied| Node::restart(&Paper, config, disk, applied),
         );
-        let answer = postcard::to_stdvec(&answer).unwrap();
+        let answer = postcard::to_vec(&answer).unwrap();
         rest = recorded.strip_prefix(&answer[..]).expect("the answer is the recorded one");
     }
 }

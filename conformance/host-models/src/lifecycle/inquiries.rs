@@ -113,7 +113,7 @@ impl World {
 
     /// Returns the request that the operator at a pod would send, unless that is refused.
     pub(super) fn bootstrap_request(&self, from: usize) -> Option<BTreeSet<u64>> {
-        let founders = self.assigned(from).map(|it| it.founders.clone()).unwrap_or_default();
+        let founders = self.assigned(from).map_or_default(|it| it.founders.clone());
         offline::bootstrap(self.settings(from), &founders, |it| self.ask(from, it)).ok()
     }
 

@@ -319,6 +319,6 @@ impl EventBuilder {
     }
 
     fn state_text(&self) -> String {
-        self.before.as_ref().map(|digest| State::of(digest).to_string()).unwrap_or_default()
+        self.before.as_ref().map_or_default(|digest| State::of(digest).to_string())
     }
 }

@@ -214,5 +214,5 @@ fn named<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 fn compact<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("a schema is plain data")
+    postcard::to_vec(value).expect("a schema is plain data")
 }

@@ -194,7 +194,7 @@ async fn an_initial_member_that_is_salvaged_without_its_log_fences_the_members_t
     let has_recorded_its_disk = || {
         let peers = std::fs::read_to_string(cluster.folder(2).join("raft/peers")).ok()?;
         let disk = peers.lines().find_map(|it| it.strip_prefix("1 "))?;
-        let disk = postcard::to_stdvec(&u64::from_str_radix(disk, 16).unwrap()).unwrap();
+        let disk = postcard::to_vec(&u64::from_str_radix(disk, 16).unwrap()).unwrap();
         let record = std::fs::read(cluster.folder(1).join("raft/lifecycle")).ok()?;
         record.windows(disk.len()).any(|it| it == disk).then_some(())
     };

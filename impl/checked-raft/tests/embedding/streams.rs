@@ -88,7 +88,7 @@ where
             std::future::ready(Ok(near))
         })
     });
-    transport.check("itself").await.err().map(|error| error.to_string()).unwrap_or_default()
+    transport.check("itself").await.err().map_or_default(|error| error.to_string())
 }
 
 #[tokio::test(start_paused = true)]

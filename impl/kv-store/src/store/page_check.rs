@@ -81,7 +81,7 @@ impl Expected {
             self.add(links);
         }
         // The header is shorter than a page, and has checksums that the engine compares.
-        for (place, bytes) in (place(offset)..).zip(bytes.chunks_exact(PAGE)) {
+        for (place, bytes) in (place(offset)..).zip(bytes.as_chunks::<PAGE>().0) {
             if self.sums.len() <= place {
                 self.sums.resize(place + 1, None);
             }

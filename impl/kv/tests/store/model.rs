@@ -184,11 +184,8 @@ impl Model {
         let (key, value) = match operation {
             Operation::Put { key, value } => (key, value.as_slice().to_owned()),
             Operation::Append { key, suffix } => {
-                let mut value = self
-                    .keys
-                    .get(key.as_slice())
-                    .map(|(_, value)| value.clone())
-                    .unwrap_or_default();
+                let mut value =
+                    self.keys.get(key.as_slice()).map_or_default(|(_, value)| value.clone());
                 value.extend(suffix.as_slice());
                 (key, value)
             }

@@ -75,13 +75,13 @@ impl Envelope {
         const FITS: &str = "memory takes numbers and text";
         let mut bytes = Scratch::default();
         bytes.push(if self.retention.is_some() { FORMAT_WITH_RETENTION } else { FORMAT });
-        postcard::to_io(self, &mut *bytes).expect(FITS);
+        postcard::to_extend(self, &mut *bytes).expect(FITS);
         if let (true, Some(last)) = (self.is_strict, bytes.last_mut()) {
             *last |= CONTINUED;
             bytes.push(0);
         }
         if let Some(retention) = &self.retention {
-            postcard::to_io(retention, &mut *bytes).expect(FITS);
+            postcard::to_extend(retention, &mut *bytes).expect(FITS);
         }
         bytes.extend_from_slice(command);
         bytes[..].into()

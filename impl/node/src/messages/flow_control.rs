@@ -351,7 +351,7 @@ mod tests {
         two.extend_from_within(..);
         for (lane, bytes) in [(0_u8, &two[..]), (0, &two[..3]), (0, &two[1..]), (2, &two[..HEADER])]
         {
-            let body = postcard::to_stdvec(&(tag::FRAGMENT, lane, bytes)).unwrap();
+            let body = postcard::to_vec(&(tag::FRAGMENT, lane, bytes)).unwrap();
             assert!(Reassembly::default().add(&body).is_err(), "{lane} {bytes:?}");
         }
     }

@@ -168,7 +168,7 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
 pub(crate) fn encode_body(frame: &impl Serialize, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER]);
-    postcard::to_io(frame, &mut *out).expect("memory takes every frame");
+    postcard::to_extend(frame, out).expect("memory takes every frame");
     let body = &out[start + HEADER..];
     assert!(body.len() <= MAX_BODY, "what is sent is cut to fit a frame");
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX).to_le_bytes();

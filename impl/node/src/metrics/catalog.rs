@@ -144,11 +144,11 @@ pub fn describe<'m>(metrics: impl IntoIterator<Item = &'m Metric>) {
             Kind::Histogram => metrics::describe_histogram!(*name, *unit, *help),
         }
         let unit =
-            metrics_0_25::Unit::from_string(unit.as_str()).unwrap_or(metrics_0_25::Unit::Count);
+            metrics_0_24::Unit::from_string(unit.as_str()).unwrap_or(metrics_0_24::Unit::Count);
         match kind {
-            Kind::Counter => metrics_0_25::describe_counter!(*name, unit, *help),
-            Kind::Gauge => metrics_0_25::describe_gauge!(*name, unit, *help),
-            Kind::Histogram => metrics_0_25::describe_histogram!(*name, unit, *help),
+            Kind::Counter => metrics_0_24::describe_counter!(*name, unit, *help),
+            Kind::Gauge => metrics_0_24::describe_gauge!(*name, unit, *help),
+            Kind::Histogram => metrics_0_24::describe_histogram!(*name, unit, *help),
         }
     }
 }

@@ -20,7 +20,7 @@ use recorder::{Counter, Gauge};
 #[doc(hidden)]
 pub use service_scope::ServiceScope;
 #[cfg(feature = "metrics")]
-pub use {metrics as metrics_0_24, metrics_0_25};
+pub use {metrics as metrics_0_25, metrics_0_24};
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::service_scope::ServiceScope;
 type Labels<'l> = &'l [(&'static str, &'l str)];
 
 #[derive(Clone, Debug)]
-struct Series(metrics::Key, metrics_0_25::Key);
+struct Series(metrics::Key, metrics_0_24::Key);
 
 impl Series {
     fn new(name: &'static str, labels: Labels<'_>) -> Series {
@@ -20,7 +20,7 @@ impl Series {
                 $version::Key::from_parts(name, service.chain(others).collect::<Vec<_>>())
             }};
         }
-        Series(key!(metrics), key!(metrics_0_25))
+        Series(key!(metrics), key!(metrics_0_24))
     }
 }
 
@@ -28,7 +28,7 @@ impl Series {
 macro_rules! update {
     ($series:expr, $register:ident, $method:ident($($value:expr),*)) => {
         update!(metrics: &$series.0, $register, $method($($value),*));
-        update!(metrics_0_25: &$series.1, $register, $method($($value),*));
+        update!(metrics_0_24: &$series.1, $register, $method($($value),*));
     };
     ($version:ident: $key:expr, $register:ident, $method:ident($($value:expr),*)) => {
         let source = $version::Metadata::new(module_path!(), $version::Level::INFO, None);

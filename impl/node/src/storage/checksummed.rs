@@ -16,7 +16,7 @@ pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
 
 /// A value of another format than [`FORMAT`] makes a release that does not know it stop.
 pub(crate) fn encode_as(format: u8, value: &impl Serialize) -> io::Result<Vec<u8>> {
-    let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+    let body = postcard::to_vec(value).map_err(io::Error::other)?;
     let (length, checksum) = (body.len() as u64, crc32fast::hash(&body));
     Ok([&[format][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
 }

@@ -139,7 +139,7 @@ mod tests {
             }
             assert_eq!(queue.get(key ^ 1), tree.get(&(key ^ 1)));
             assert_eq!(queue.last_mut(), tree.values_mut().next_back());
-            assert_eq!(postcard::to_stdvec(&queue), postcard::to_stdvec(&tree));
+            assert_eq!(postcard::to_vec(&queue), postcard::to_vec(&tree));
             assert!(queue.slots.len() <= 2 * tree.len());
         }
     }

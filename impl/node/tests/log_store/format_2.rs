@@ -22,7 +22,7 @@ const LAST: u64 = 12;
 const BEGUN: u64 = 8;
 
 fn bytes(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).unwrap()
+    postcard::to_vec(value).unwrap()
 }
 
 fn record(number: u64, body: &[u8]) -> Vec<u8> {

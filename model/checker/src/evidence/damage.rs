@@ -264,7 +264,7 @@ pub fn after_run(
         changes,
         ..counting
     };
-    BoundedConfig { script, bounds, ..config.clone() }
+    BoundedConfig { bounds, script, ..config.clone() }
 }
 
 /// Returns the mutant if given, and unmodified raft-core otherwise.
@@ -300,7 +300,7 @@ pub fn faults(trace: &ClusterTrace, protocol: &dyn Protocol) -> Vec<(usize, Faul
     let (mut cluster, mut faults) = (Cluster::boot(settings, protocol), Vec::new());
     for (place, action) in actions.iter().enumerate() {
         let server = action.server().and_then(|id| cluster.server(id));
-        let cases = server.map(|it| it.cases(settings, protocol, action)).unwrap_or_default();
+        let cases = server.map_or_default(|it| it.cases(settings, protocol, action));
         faults.extend(cases.iter().filter_map(|it| Some((place, fault_of(it, protocol)?))));
         if cluster.act(settings, protocol, action).is_err() {
             break;

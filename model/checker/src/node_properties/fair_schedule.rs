@@ -97,7 +97,7 @@ impl<'a> FairSchedule<'a> {
 
     /// Returns the steps that were recorded since the last call.
     pub(crate) fn take_recorded(&mut self) -> Vec<Recorded> {
-        self.recorded.as_mut().map(std::mem::take).unwrap_or_default().into()
+        self.recorded.as_mut().map_or_default(std::mem::take).into()
     }
 
     /// Returns a server.

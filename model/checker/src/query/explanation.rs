@@ -174,7 +174,7 @@ impl Explanation<'_> {
             Sequence::OldDecided => (None, "old committed"),
         };
         let Some(index) = self.index(server, &place.1) else { return };
-        let server = server.map(|it| self.name(it) + " ").unwrap_or_default();
+        let server = server.map_or_default(|it| self.name(it) + " ");
         let entry = self.state.entry(place).map_or("nothing".to_owned(), describe_entry);
         self.facts.push(format!("{server}{word} {index} = {entry}"));
     }

@@ -412,7 +412,7 @@ fn read_failed(path: &Path, source: io::Error) -> CheckpointError {
 }
 
 fn encode(frame: &impl Serialize) -> io::Result<Vec<u8>> {
-    postcard::to_stdvec(frame).map_err(io::Error::other)
+    postcard::to_vec(frame).map_err(io::Error::other)
 }
 
 fn read_frame<T: DeserializeOwned>(file: &mut impl Read) -> io::Result<T> {
@@ -424,7 +424,7 @@ fn read_frame<T: DeserializeOwned>(file: &mut impl Read) -> io::Result<T> {
     if crc32fast::hash(&bytes) != u32::from_le_bytes(checksum) {
         return Err(invalid("checksum mismatch"));
     }
-    postcard::from_bytes(&bytes).map_err(|error| invalid(&error.to_string()))
+    postcard::from_bytes(&bytes).map_err(|_| invalid("it cannot be decoded"))
 }
 
 /// Reads `length` bytes. The buffer grows as they arrive, so a corrupt length allocates no memory.

@@ -121,7 +121,7 @@ impl PeerError {
 }
 
 fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_stdvec(&(type_tag::<T>(), value)).map_err(io::Error::other)
+    postcard::to_vec(&(type_tag::<T>(), value)).map_err(io::Error::other)
 }
 
 fn decode<T: DeserializeOwned>(block: &[u8]) -> io::Result<T> {

@@ -102,7 +102,7 @@ impl Cause {
     }
 
     fn with_places(self, places: Vec<Change>) -> Cause {
-        let place = places.first().map(|it| format!("{}{}", it.part, it.place)).unwrap_or_default();
+        let place = places.first().map_or_default(|it| format!("{}{}", it.part, it.place));
         Cause { place, places, ..self }
     }
 }
@@ -256,8 +256,7 @@ impl Judged<'_> {
                     )
                 }
                 _ => late
-                    .map(|term| format!(". The reply is to a request of term {term}"))
-                    .unwrap_or_default(),
+                    .map_or_default(|term| format!(". The reply is to a request of term {term}")),
             };
             let is_harmless = clause == Clause::MixesLogs && self.keeps_stale_entries();
             // Blame the first write of the vote: a timer may have cleared it before a correct handler voted again.

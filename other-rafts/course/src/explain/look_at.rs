@@ -72,7 +72,7 @@ fn of_old_snapshot(played: &RunRecord) -> Vec<Change> {
         let request = record.request.as_ref().filter(|_| step.what == StepKind::Request);
         request.is_some_and(|it| it.is_snapshot() && natural(it.index) < reached)
     };
-    since_start(played).find(is_old).map(|it| Change::at(&it.1.place)).unwrap_or_default()
+    since_start(played).find(is_old).map_or_default(|it| Change::at(&it.1.place))
 }
 
 /// Returns the steps of the failing server in reverse order, back to its latest start.

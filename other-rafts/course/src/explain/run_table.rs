@@ -59,7 +59,7 @@ fn action(played: &RunRecord, place: usize) -> String {
             .reply
             .as_ref()
     };
-    let text = |it: Option<&Message>| it.map(|it| format!(" {}", it.text)).unwrap_or_default();
+    let text = |it: Option<&Message>| it.map_or_default(|it| format!(" {}", it.text));
     let what = match step.what {
         StepKind::Timeout => "election timeout",
         StepKind::Heartbeat => "heartbeat timer",

@@ -244,7 +244,7 @@ impl Evidence<'_> {
             return None;
         };
         let caller = Some(&started.place).filter(|it| !it.is_empty());
-        let caller = caller.map(|it| format!("\nStart is called in {it}.")).unwrap_or_default();
+        let caller = caller.map_or_default(|it| format!("\nStart is called in {it}."));
         (!self.applications(call).contains_key(&index)).then(|| {
             format!(
                 "Likely cause: a result is matched to its request by log index alone, or by an id that is not unique. \

@@ -36,12 +36,12 @@ fn writer(story: &Story<'_>, check: &Check, at: usize) -> Vec<Change> {
     let places = match record.change(field_of(check, step.after.role)) {
         Some(write) => write.places(),
         None if matches!(step.action.input, Input::Restart { .. }) => restart(),
-        None => unsure(record.changes.first().map(Write::places).unwrap_or_default()),
+        None => unsure(record.changes.first().map_or_default(Write::places)),
     };
     match check {
         // A receiver has to trust parts of a message, so the sender may be at fault instead.
         Check::Obligation(O::AcknowledgementIsTrue | O::FollowerLearnsCommit) => {
-            one_of([places, story.sender(at).map(Write::places).unwrap_or_default()].concat())
+            one_of([places, story.sender(at).map_or_default(Write::places)].concat())
         }
         Check::Obligation(_) | Check::SnapshotHasItsMembers => places,
         // A correct step can cause the failure after an earlier wrong step that the server's view did not reveal.

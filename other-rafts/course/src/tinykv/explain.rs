@@ -70,8 +70,7 @@ fn cause(finding: &Finding, story: &Story<'_>) -> Option<(String, usize)> {
 
 /// Returns the note about a violated obligation that led to no observable failure.
 pub(super) fn remark(finding: &Finding, story: &Story<'_>) -> String {
-    let (cause, step) =
-        cause(finding, story).map(|it| (it.0, action(story, it.1))).unwrap_or_default();
+    let (cause, step) = cause(finding, story).map_or_default(|it| (it.0, action(story, it.1)));
     let advice = if has_two_changes(finding) {
         "\nRaft or your raftstore must reject that change."
     } else {

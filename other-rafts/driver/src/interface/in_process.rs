@@ -135,7 +135,7 @@ fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if RUNS_SERVER.get() {
-                PLACE.set(panic.location().map(place).unwrap_or_default());
+                PLACE.set(panic.location().map_or_default(place));
             } else {
                 before(panic);
             }

@@ -250,7 +250,7 @@ impl Table {
 
     /// Returns the path that ends with a step, or that of a first start.
     pub(crate) fn path(&self, step: Option<(StateId, Event)>) -> Path {
-        step.map(|(from, event)| self.state(from).path.then(event)).unwrap_or_default()
+        step.map_or_default(|(from, event)| self.state(from).path.then(event))
     }
 
     pub(crate) fn find_state(&self, key: &StateKey) -> Option<StateId> {

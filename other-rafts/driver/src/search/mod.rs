@@ -241,7 +241,7 @@ impl Search<'_, '_, '_> {
             ..any_network::Options::default()
         };
         control.progress.distinct.store(0, std::sync::atomic::Ordering::Relaxed);
-        let scale = folder.map(Folder::scale).unwrap_or_default();
+        let scale = folder.map_or_default(Folder::scale);
         let outcome = any_network::search_at_scale(&cluster, options, &scale, control);
         if let Some(problem) = cluster.problem.get() {
             return Err(problem.clone().into());

@@ -344,7 +344,7 @@ impl Cluster {
             }
             Stimulus::Failure(envelope) => {
                 let packet = Arc::clone(self.network.packet(envelope));
-                let message = packet.sent().map(|sent| sent.message).unwrap_or_default();
+                let message = packet.sent().map_or_default(|sent| sent.message);
                 let trigger = Trigger::Failure(self.mention(envelope, packet.to));
                 (Arc::new(Input::Fail { to: packet.to, message }), Some(packet), trigger)
             }

@@ -53,7 +53,7 @@ struct Pooled<'l, 'd> {
 
 impl Connection for Pooled<'_, '_> {
     fn about(&self) -> About {
-        self.connection.as_ref().map(|it| it.about()).unwrap_or_default()
+        self.connection.as_ref().map_or_default(|it| it.about())
     }
 
     fn needs_order(&self) -> bool {

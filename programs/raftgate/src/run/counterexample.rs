@@ -83,7 +83,7 @@ pub(crate) struct AskedRule {
 /// Returns the counterexamples that a report of `raftcheck check` names, the shortest ones first. Those
 /// that cannot be read are left out; the report names them.
 pub(crate) fn of_report(report: &Value) -> Vec<Counterexample> {
-    let configs = report["configs"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let configs = report["configs"].as_array().map_or_default(Vec::as_slice);
     let named = configs.iter().filter_map(|config| {
         let trace = config["trace"].as_str()?;
         read(config["name"].as_str()?, Path::new(trace))

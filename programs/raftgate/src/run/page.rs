@@ -260,7 +260,7 @@ fn baseline_change(change: &Value) -> Markup {
 
 fn numbers(title: &str, changes: &Value) -> Markup {
     let number = |value: &Value| value.as_u64().map_or_else(|| "none".to_owned(), count);
-    let changes = changes.as_array().map(Vec::as_slice).unwrap_or_default();
+    let changes = changes.as_array().map_or_default(Vec::as_slice);
     let rows = html! {
         @for change in changes {
             tr {
@@ -289,7 +289,7 @@ fn proved(results: &Results) -> Markup {
         .filter(|config| config["distinct_states"].is_u64() && config["verdict"] == "HOLDS")
         .collect();
     let any = configs.iter().filter(|config| config["network"] == "any").count();
-    let number = |value: &Value| value.as_u64().map(count).unwrap_or_default();
+    let number = |value: &Value| value.as_u64().map_or_default(count);
     let header = ["configuration", "network", "states", "transitions", "properties tested"];
     let rows = html! {
         @for config in &configs {

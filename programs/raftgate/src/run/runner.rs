@@ -208,7 +208,7 @@ impl Runner<'_> {
         if let Ok(text) = std::fs::read_to_string(&files.report) {
             result.report = serde_json::from_str(&text).ok();
             result.counterexamples =
-                result.report.as_ref().map(counterexample::of_report).unwrap_or_default();
+                result.report.as_ref().map_or_default(counterexample::of_report);
         }
         Ok(result)
     }

@@ -24,7 +24,7 @@ pub(crate) fn show(
     baseline: &Path,
     bless: &str,
 ) -> String {
-    let mut out = steps.map(StepChanges::show).unwrap_or_default();
+    let mut out = steps.map_or_default(StepChanges::show);
     for change in changes {
         show_configuration(&mut out, change);
     }
@@ -48,7 +48,7 @@ pub(crate) fn accepted(
     compared: usize,
     baseline: &Path,
 ) -> String {
-    let mut out = String::from("\n") + &steps.map(StepChanges::show).unwrap_or_default();
+    let mut out = String::from("\n") + &steps.map_or_default(StepChanges::show);
     for change in changes {
         show_configuration(&mut out, change);
     }

@@ -90,7 +90,7 @@ fn run_command(catalog: Catalog, args: &Args, limits: &SearchArgs) -> Result<Exi
         Some(Command::Keep(args)) => keep::run(args),
         Some(Command::Bless { names }) => {
             let (chosen, all) = (catalog.choose(names, None)?, names.is_empty());
-            let steps = Some(output_hashes()?).filter(|_| all);
+            let steps = all.then_some(output_hashes()?);
             let selection = Selection { chosen, with_accepted: all, removes_unknown: all, steps };
             if !keep::replay_all(&mut Output::stdout(), None)? {
                 Output::stdout().print(NOT_BLESSED);

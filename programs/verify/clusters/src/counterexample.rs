@@ -67,7 +67,7 @@ impl Traces {
         let command = path.map(|it| {
             format!("raftcheck replay {}    # --html run.html writes a page", shell_word(it))
         });
-        command.or_else(|| self.excuse()).map(|line| format!("    {line}\n")).unwrap_or_default()
+        command.or_else(|| self.excuse()).map_or_default(|line| format!("    {line}\n"))
     }
 
     /// Saves the report's counterexample, if it has one, in a new file. Existing files are never overwritten. A violation
@@ -191,7 +191,7 @@ pub fn print(
         reports.iter().flat_map(|it| &it.recovery).find(|it| it.config == shortest.name);
     let lasso = of_shortest.filter(|_| shortest.property == Some(Property::CanRecover));
     print_run(out, shortest, lasso.and_then(|it| it.lasso.as_ref()), by_name);
-    out.print(&shortest.trace.as_ref().map(|it| traces.how_to_keep(it)).unwrap_or_default());
+    out.print(&shortest.trace.as_ref().map_or_default(|it| traces.how_to_keep(it)));
     if let Some(excuse) = traces.excuse() {
         writeln!(out, "\n{excuse}");
     }

@@ -48,7 +48,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Args, watch: &mut Watch<'_>) -> Resu
                     of_fair_runs += &paragraph(&format!(
                         "No violation was found, but {}",
                         fair_runs::advice(&config.name)
-                    ))
+                    ));
                 }
                 Verdict::Incomplete | Verdict::Vacuous => {}
             }

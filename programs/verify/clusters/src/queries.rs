@@ -124,7 +124,7 @@ pub fn headline(report: &QueryReport) -> String {
     let of_liveness = report.liveness.as_ref().map(|it| liveness::result(it, *verdict));
     let result = of_liveness.as_deref().unwrap_or(plain);
     let reason = reason.as_ref().filter(|_| *verdict == Verdict::Vacuous);
-    let reason = reason.map(|it| format!(": {it}")).unwrap_or_default();
+    let reason = reason.map_or_default(|it| format!(": {it}"));
     let subject =
         if *verdict == Verdict::Violated { format!("`{}`", query.text) } else { name(query) };
     format!("{config}: {subject} {result}{reason}.")

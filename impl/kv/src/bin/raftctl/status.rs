@@ -63,7 +63,7 @@ fn is_redundant(seen: &[ServerReply], agreement: Option<Agreement>) -> bool {
 }
 
 fn report(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
-    let followers = agreement.map(|it| followers(seen, it.leader)).unwrap_or_default();
+    let followers = agreement.map_or_default(|it| followers(seen, it.leader));
     table(seen) + &followers + &summary(seen, agreement) + &advice(seen, agreement)
 }
 

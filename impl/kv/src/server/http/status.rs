@@ -20,7 +20,7 @@ pub(crate) fn describe(
         let progress = peer.progress;
         let address = address(id);
         let (peer_address, client_address) =
-            address.map(|address| (address.peer, address.client)).unwrap_or_default();
+            address.map_or_default(|address| (address.peer, address.client));
         api::Member {
             id: id.0,
             peer_address,

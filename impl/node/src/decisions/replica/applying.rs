@@ -346,6 +346,6 @@ mod tests {
             panic!("the rest is lost");
         };
         assert_eq!((batch.len(), first), (3, Index(14)));
-        assert!([batch, rest].concat() == all);
+        assert_eq!([batch, rest].concat(), all);
     }
 }

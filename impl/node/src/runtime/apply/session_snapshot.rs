@@ -50,7 +50,7 @@ fn read_parts(data: &mut dyn Read) -> io::Result<Parts> {
 
 pub(super) fn read(data: &mut dyn Read) -> io::Result<Restored> {
     let Parts { keys, table, answers } = read_parts(data)?;
-    let decode = || -> postcard::Result<Restored> {
+    let decode = || -> Result<Restored, postcard::DeserializerError<_, _>> {
         let mut table: Table = postcard::from_bytes(&table)?;
         let keys = keys.map(|it| postcard::from_bytes::<StoredKeys>(&it)).transpose()?;
         table.keys = keys.map(Into::into);

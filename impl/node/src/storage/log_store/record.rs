@@ -86,7 +86,7 @@ impl Record<'_> {
 pub(super) fn encode(number: u64, salt: u64, body: &impl Serialize) -> Scratch {
     let mut bytes = Scratch::default();
     bytes.resize(HEADER, 0);
-    postcard::to_io(body, &mut *bytes).expect("plain data has a form in postcard");
+    postcard::to_extend(body, &mut *bytes).expect("plain data has a form in postcard");
     let length = u32::try_from(bytes.len() - HEADER).expect("a transaction is far below 4 GiB");
     bytes[0..4].copy_from_slice(&MAGIC);
     bytes[4..8].copy_from_slice(&length.to_le_bytes());

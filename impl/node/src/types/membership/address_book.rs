@@ -79,7 +79,7 @@ impl AddressBook {
     ///
     /// Never: text, numbers and lists can always be encoded.
     pub fn encode(&self) -> Bytes {
-        let bytes = postcard::to_stdvec(self);
+        let bytes = postcard::to_vec(self);
         Bytes::from(bytes.expect("text, numbers and lists can always be encoded"))
     }
 }

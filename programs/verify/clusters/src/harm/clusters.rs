@@ -180,8 +180,8 @@ impl Needs {
 
     /// Returns the requests that lead to the step's memberships. Their servers are renamed, so that the founders come first.
     fn requests(&self, founders: u64) -> Vec<Members> {
-        let named = self.memberships.iter().flat_map(|it| it.voters.union(&it.learners));
-        let spares = named.filter(|it| !self.founders.contains(it)).unique();
+        let members = self.memberships.iter().flat_map(|it| it.voters.union(&it.learners));
+        let spares = members.filter(|it| !self.founders.contains(it)).unique();
         let names = self
             .founders
             .iter()
@@ -239,7 +239,7 @@ fn settings(WrongStep { case, fault, .. }: &WrongStep, protocol: &dyn Protocol) 
     let needs_slow_disk = is_about_disk || node.disk.issued > node.disk.durable;
     let needs_lag = node.last_applied < node.commit_index
         && is_right_after(|it| {
-            (it.last_applied, it.apply_requested) = (it.commit_index, it.commit_index)
+            (it.last_applied, it.apply_requested) = (it.commit_index, it.commit_index);
         });
     Settings {
         limits: if needs_limits { node.config.limits } else { SMALL_LIMITS },

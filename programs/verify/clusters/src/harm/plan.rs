@@ -44,7 +44,7 @@ pub(super) struct Attempt {
     method: Method,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, PartialEq)]
 enum Method {
     Exhaustive,
     TwoLegs { seed: u64 },
@@ -70,7 +70,7 @@ impl<'a> Plan<'a> {
         let of_step = [(&plain, 2), (needs, 2), (&plain, 3)].into_iter().cartesian_product(&sizes);
         let of_step = of_step.map(|((needs, terms), size)| needs.small_cluster(*size, terms));
         let with_crashes = sizes.iter().map(|it| plain.with_crashes().small_cluster(*it, 2));
-        let small = of_step.chain(with_crashes).collect_vec();
+        let narrow = of_step.chain(with_crashes).collect_vec();
         let with_more =
             [needs.with_slow_disk().small_cluster(sizes[0].min(2), 2), plain.small_cluster(4, 2)];
         let mut wide = sizes.iter().map(|it| needs.wide_cluster_of_step(*it)).collect_vec();
@@ -80,19 +80,19 @@ impl<'a> Plan<'a> {
         let (danger, stall, legs) = (Harm::Danger, Harm::Stall, |seed| Method::TwoLegs { seed });
         let stages: &[(Harm, Method, &[BoundedConfig])] = if let Fault::Stalls(..) = self.fault {
             &[
-                (stall, Method::Exhaustive, &small),
+                (stall, Method::Exhaustive, &narrow),
                 (stall, legs(0), &wide),
                 // The step is safe, but may drop a read.
-                (danger, Method::Exhaustive, if needs.reads > 0 { &small } else { &[] }),
+                (danger, Method::Exhaustive, if needs.reads > 0 { &narrow } else { &[] }),
                 (stall, legs(1), &wide),
                 (stall, Method::Random, &wide),
             ]
         } else {
             &[
-                (danger, Method::Exhaustive, &small),
+                (danger, Method::Exhaustive, &narrow),
                 (danger, legs(0), &with_five),
                 (danger, Method::Exhaustive, &with_more),
-                (stall, Method::Exhaustive, &small),
+                (stall, Method::Exhaustive, &narrow),
                 (danger, legs(1), &with_five),
                 (danger, Method::Random, &with_five),
                 (stall, legs(0), &wide),
