@@ -42,7 +42,7 @@ def run(copy: pathlib.Path, block: str) -> None:
         command, *shown = part.splitlines()
         print(f"$ {command}", flush=True)
         isolated = f"export CARGO_TARGET_DIR=target; {command}"
-        done = subprocess.run(isolated, shell=True, cwd=copy, text=True, capture_output=True)
+        done = subprocess.run(isolated, shell=True, cwd=copy, text=True, capture_output=True, check=False)
         output = " ".join(done.stdout.split())
         missing = [line for line in shown if " ".join(line.split()) not in output]
         expected = 1 if any("VIOLATED" in line or line.startswith("X ") for line in shown) else 0

@@ -13,16 +13,14 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 FOUNDERS = (1, 2, 3)
 PATIENCE = 30
 
 Answer = collections.namedtuple("Answer", "status headers body")
-T = TypeVar("T")
 
 
-def wait_for(what: str, found: Callable[[], T | None]) -> T:
+def wait_for[T](what: str, found: Callable[[], T | None]) -> T:
     """Calls `found` until it returns something true."""
     deadline = time.monotonic() + PATIENCE
     while not (result := found()):

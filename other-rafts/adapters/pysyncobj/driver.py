@@ -57,7 +57,7 @@ class Machine(SyncObj):
 class Network(Transport):
     """Like TCPTransport, it is connected to exactly the members that the server knows."""
 
-    def __init__(self, server: "Server") -> None:
+    def __init__(self, server: Server) -> None:
         super().__init__(None, None, None)
         self.server = server
         self.peers: set[int] = set()

@@ -1,6 +1,6 @@
 """An event loop of asyncio in virtual time, without sockets and threads."""
 
-# The signatures of the base class need `TypeVarTuple`, which needs Python 3.11.
+# The signatures of the base class have a `TypeVarTuple`, which these leave out.
 # mypy: disable-error-code="override, assignment"
 
 from __future__ import annotations

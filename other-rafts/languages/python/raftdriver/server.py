@@ -2,12 +2,12 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Coroutine
-from typing import Any, Optional
+from typing import Any
 
 Json = dict[str, Any]
 """An object of JSON."""
 
-Task = Optional[Coroutine[Any, Any, None]]
+Task = Coroutine[Any, Any, None] | None
 """What the method of an input returns: nothing, unless it is `async`."""
 
 

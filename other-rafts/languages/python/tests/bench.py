@@ -17,7 +17,7 @@ START = {"id": 1, "servers": [1, 2, 3]}
 class Puppet(raftdriver.Server):
     """At a heartbeat, it runs what the test has laid ready."""
 
-    def __init__(self, bench: "Bench") -> None:
+    def __init__(self, bench: Bench) -> None:
         self.bench = bench
         self.held: list[object] = []
 
