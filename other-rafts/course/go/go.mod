@@ -1,6 +1,6 @@
 module harness
 
-go 1.25
+go 1.27
 
 require raftdriver v0.0.0
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// goSettings let virtual time and seeds work in modules for any version of Go.
-	goSettings = ",asynctimerchan=0,randseednop=0"
+	// goSettings let seeds work in modules for any version of Go.
+	goSettings = ",randseednop=0"
 	// attempts is how often a test takes its run, with ten seeds for the random timeouts. Go also chooses at
 	// random in a select, and between timers that run out together.
 	attempts = 50

@@ -1,6 +1,6 @@
 module etcd-3.5-driver
 
-go 1.25
+go 1.27
 
 require (
 	go.etcd.io/etcd/raft/v3 v3.5.16

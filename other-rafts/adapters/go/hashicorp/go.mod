@@ -1,9 +1,9 @@
 module hashicorp-driver
 
-go 1.25
+go 1.27
 
 require (
-	github.com/hashicorp/go-hclog v1.6.2
+	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3
 	raftdriver v0.0.0
 )

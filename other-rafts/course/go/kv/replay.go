@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// goSettings let virtual time and seeds work in modules for any version of Go.
-	goSettings = ",asynctimerchan=0,randseednop=0"
+	// goSettings let seeds work in modules for any version of Go.
+	goSettings = ",randseednop=0"
 	// A test takes its run so often, unless that takes too many messages. The first attempts have one seed, because Go
 	// chooses at random in a select and in a loop over a map. Each later one has another seed for the timeouts.
 	attempts, withFirstSeed, messagesOfATest = 200, 5, 100_000

@@ -2,7 +2,7 @@
 // the tests in its place.
 module tinykvdriver
 
-go 1.25
+go 1.27
 
 require (
 	github.com/pingcap-incubator/tinykv v0.0.0

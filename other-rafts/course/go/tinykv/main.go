@@ -1,4 +1,4 @@
-//go:build go1.25
+//go:build go1.27
 
 // The driver for the package raft of a solution of TinyKV. It stands in for raftstore.
 package main

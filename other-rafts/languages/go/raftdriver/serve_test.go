@@ -1,15 +1,13 @@
-//go:build go1.25
+//go:build go1.27
 
 package raftdriver_test
 
 import (
 	"encoding/json"
 	"fmt"
-	"go/version"
 	"log"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -165,10 +163,6 @@ func expect(t *testing.T, mode, requests string, texts ...string) {
 	t.Helper()
 	driver := exec.CommandContext(t.Context(), os.Args[0])
 	driver.Env = append(os.Environ(), "PUPPET="+mode)
-	// The timers are those of a module for an old version of Go, as long as Go has them.
-	if version.Compare(runtime.Version(), "go1.27") < 0 && version.IsValid(runtime.Version()) {
-		driver.Env = append(driver.Env, "GODEBUG=asynctimerchan=1")
-	}
 	driver.Stdin = strings.NewReader(requests)
 	out, err := driver.Output()
 	var got string

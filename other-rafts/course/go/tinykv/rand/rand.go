@@ -1,4 +1,4 @@
-//go:build go1.25
+//go:build go1.27
 
 // Package rand takes the place of math/rand in the copy of a solution. It draws the same number every time, because a
 // server has to repeat itself. The check decides whose timer runs out.
