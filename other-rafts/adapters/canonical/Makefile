@@ -2,7 +2,8 @@
 OUT ?= ../target
 VERSION = 0.15.0
 CFLAGS ?= -O2 -g
-STRICT = -std=c11 -D_XOPEN_SOURCE=700 -Wall -Wextra -Wpedantic -Wshadow -Werror
+# C23, by the name that the GCC of Debian 12 knows too.
+STRICT = -std=c2x -D_XOPEN_SOURCE=700 -Wall -Wextra -Wpedantic -Wshadow -Werror
 LIBRARY = ../../languages/c
 
 $(OUT)/canonical-driver: $(wildcard *.c *.h) $(LIBRARY)/raftdriver.h Makefile

@@ -14,9 +14,11 @@ HERE = pathlib.Path(__file__).parent
 STRICT = ["-O1", "-Wall", "-Wextra", "-Wpedantic", "-Wshadow", "-Wconversion", "-Werror"]
 SANITIZERS = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all"]
 COMPILERS = {
-    "C": [os.environ.get("CC", "cc"), "-std=c11"],
-    "C++": [os.environ.get("CXX", "c++"), "-xc++", "-std=c++17"],
+    "C": [os.environ.get("CC", "cc"), "-std=c23"],
+    "C++": [os.environ.get("CXX", "c++"), "-xc++", "-std=c++23"],
 }
+# The header is compiled with the flags of the Raft that includes it, which may be older.
+OLDEST_STANDARDS = {"C": "-std=c11", "C++": "-std=c++17"}
 
 
 def request(orders: str) -> str:
@@ -87,6 +89,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         probe = os.path.join(folder, "probe")
         for language, compiler in COMPILERS.items():
+            sources = [HERE / "probe.c", *([HERE / "rest_test.c"] if sys.platform == "linux" else [])]
+            subprocess.run([*compiler, OLDEST_STANDARDS[language], *STRICT, "-fsyntax-only", *sources], check=True)
             if sys.platform == "linux":
                 test_rest(compiler, probe)
             for sanitizers in ([], SANITIZERS):

@@ -1,6 +1,6 @@
 # `make test` hunts for bugs in the Raft behind driver.c. A longer hunt goes further: make test RAFTCHECK_TIME=10m
 RAFTCHECK_TIME ?= 30s
-CFLAGS ?= -std=c11 -O2 -g -Wall -Wextra -Wpedantic
+CFLAGS ?= -std=c23 -O2 -g -Wall -Wextra -Wpedantic
 # Put the files of your Raft in the place of raft.c.
 SOURCES = driver.c raft.c
 
