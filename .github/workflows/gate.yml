@@ -26,7 +26,7 @@ env:
   SINCE: ${{ github.event.pull_request.base.sha }}
   PROGRAMS: target/debug
   # The oldest supported Rust. The job `stable` has the newest.
-  RUST: 1.95.0
+  RUST: 1.100.1
 
 jobs:
   build:
@@ -90,6 +90,7 @@ jobs:
           path: |
             ~/.cargo/registry
             target/*
+            !target/compilers
             !target/debug
             !target/lean
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
@@ -98,11 +99,12 @@ jobs:
         with:
           toolchain: ${{ env.RUST }}
           components: clippy, rustfmt
+          target: x86_64-pc-windows-msvc
           cache: false
           rustflags: ""
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - name: Let `raftgate chaos` mount small disks in a user namespace
         run: test -z "${RUNNER_ENVIRONMENT-}" || sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       # These two steps are `.ci/run`, for one shard.
@@ -159,12 +161,15 @@ jobs:
           components: clippy
           cache: false
           rustflags: ""
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: cargo verify figure-3
       - run: cargo suite
       - run: cargo test --locked --no-fail-fast
       - run: cargo clippy --locked --all-targets -- --deny warnings
 
-  # The README's commands on a Mac, with Apple's Python and its limit on open files. This job has not run yet.
+  # The README's commands on a Mac, with its limit on open files. This job has not run yet.
   macos:
     runs-on: macos-latest
     timeout-minutes: 90
@@ -176,8 +181,11 @@ jobs:
         with:
           toolchain: ${{ env.RUST }}
           rustflags: ""
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: cargo verify
-      - run: ulimit -S -n 256 && PATH=/usr/bin:$PATH cargo test --locked --no-fail-fast
+      - run: ulimit -S -n 256 && cargo test --locked --no-fail-fast
 
   # All tests of `raftcheck lab`, with every mistake that is planted in its subjects.
   solutions:
@@ -188,9 +196,14 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          cache: false
+          rustflags: ""
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - run: cargo test --locked --test solutions -- --include-ignored
 
@@ -199,7 +212,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     if: ${{ github.event_name == 'schedule' }}
-    container: rust:1.95-bookworm
+    container: python:3.15-bookworm
     strategy:
       fail-fast: false
       matrix:
@@ -211,12 +224,15 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          cache: false
+          rustflags: ""
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
-      - name: Pip
-        run: apt-get update && apt-get install --yes python3-pip
       - name: Benchmark
         run: other-rafts/adapters/benchmark/run --shard "$SHARD/$SHARDS" --json "$PWD/shard-$SHARD.json"
       - uses: actions/upload-artifact@v7
@@ -237,6 +253,11 @@ jobs:
         with:
           pattern: benchmark-*
           merge-multiple: true
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          cache: false
+          rustflags: ""
       - name: Page
         working-directory: other-rafts/adapters
         run: cargo run --locked --bin bug-benchmark -- --merge ../../shard-*.json
@@ -251,7 +272,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 40
     if: ${{ github.event_name == 'schedule' }}
-    container: rust:1.95-bookworm
+    container: python:3.15-bookworm
     strategy:
       fail-fast: false
       matrix:
@@ -263,12 +284,21 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          cache: false
+          rustflags: ""
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
       - name: Packages
-        run: apt-get update && apt-get install --yes default-jdk-headless libraft-dev maven python3-pip
+        run: apt-get update && apt-get install --yes libraft-dev maven
       - name: Build
         run: cargo build --locked --release -p raftcheck
       - name: Hunt
@@ -293,7 +323,9 @@ jobs:
           path: ${{ runner.temp }}
       - name: Unpack the built tree
         run: tar --extract --file "$RUNNER_TEMP/tree.tar"
-      # Ubuntu's own Python refuses packages.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - name: Playwright
         run: |
           python3 -m venv "$RUNNER_TEMP/python"

@@ -19,7 +19,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "3.15"
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: 1.100.1
+          cache: false
+          rustflags: ""
       - run: docs/site/build.py
       - run: pip install playwright pytest && pytest docs/site
       - uses: actions/upload-pages-artifact@v4

@@ -23,12 +23,15 @@ jobs:
     env:
       STEP: ${{ matrix.step }}
       # A later Rust has new warnings, which are errors here, and another format of rustdoc's JSON.
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy
       - if: ${{ matrix.step == 'packages' }}
         run: sudo apt-get update && sudo apt-get install --yes debootstrap systemd-container
@@ -61,7 +64,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       # For Linux it builds in a container with an old glibc.
       - uses: PyO3/maturin-action@v1
         with:
