@@ -3,7 +3,7 @@
 
     docs/site/build.py
 
-Needs git, Rust and Python 3.10 with pip. Installs mdBook into target/mdbook unless version 0.5 is in PATH.
+Needs git, Rust and Python 3.15 with pip. Installs mdBook into target/mdbook unless version 0.5 is in PATH.
 Exits with 1 if a link of a page is broken.
 
 Pages live beside their code, and link by relative paths so that they work on GitHub. The site keeps those paths.

@@ -4,7 +4,7 @@
 #   impl/kv/benchmark/restart.sh [SIZE] [VALUE-SIZE] [ROUNDS]      for example 1GB 1000 3, which are the defaults
 #
 # Three servers on this machine are filled with SIZE. Right after that, 16 clients write. In each round every
-# server gets SIGTERM and is started again, as soon as the one before is ready. Needs Python 3.10, and
+# server gets SIGTERM and is started again, as soon as the one before is ready. Needs Python 3.15, and
 # what cluster.sh says.
 source "$(dirname "$(realpath "$0")")/cluster.sh"
 
