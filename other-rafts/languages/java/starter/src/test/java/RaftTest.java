@@ -34,6 +34,8 @@ class RaftTest {
                 "-XX:+UnlockExperimentalVMOptions -XX:hashCode=2",
                 // Warnings of the JVM must stay out of the pipe.
                 "-Xlog:disable -Xlog:all=warning:stderr",
+                // The driver library seeds Math.random through sun.misc.Unsafe.
+                "--sun-misc-unsafe-memory-access=allow",
                 "-ea -cp \"" + System.getProperty("java.class.path").replace("\\", "\\\\") + "\"",
                 "Driver"));
         return "\"" + Path.of(System.getProperty("java.home"), "bin", "java") + "\" @target/driver.args";
