@@ -14,8 +14,8 @@ use crate::shared::deadline::Deadline;
 use crate::shared::error::Error;
 use crate::shared::exit_cause::{EXIT, RUNTIME_REPORTS};
 
-/// The oldest supported minor version. Go 1.25 is the first with `testing/synctest`.
-pub(crate) const LEAST_MINOR: u32 = 25;
+/// The oldest supported minor version.
+pub(crate) const LEAST_MINOR: u32 = 27;
 
 /// The maximum number of bytes that are read from a command's standard output.
 const MAX_READ: u64 = 32 << 20;

@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_copy_keeps_the_language_of_its_module() {
-        let wanted = ["", "1.15", "1.21.3", "1.22", "1.26", "1.26rc1", "1.27.1"];
-        assert_eq!(wanted.map(|it| language(it, 26)), [21, 21, 21, 25, 26, 26, 26]);
+        let wanted = ["", "1.15", "1.21.3", "1.22", "1.28", "1.28rc1", "1.29.1"];
+        assert_eq!(wanted.map(|it| language(it, 28)), [21, 21, 21, 27, 28, 28, 28]);
     }
 }

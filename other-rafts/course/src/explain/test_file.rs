@@ -70,7 +70,7 @@ impl Frame<'_> {
         let (imports, bodies) = merged(harness.map(|(_, text)| *text));
         let failure = printable_line(failure.lines().next().unwrap_or_default());
         format!(
-            "//go:build go1.25
+            "//go:build go1.27
 
 // Written by raftcheck lab. Put it beside {beside}, and run: {command}
 

@@ -11,8 +11,8 @@ pub enum Error {
     /// The `go` command cannot be run.
     #[error("Go is not installed: {0}")]
     NoGo(io::Error),
-    /// Go is older than 1.25, the first version with virtual time.
-    #[error("Go 1.25 or newer is required, but `go` is {0:?}")]
+    /// Go is older than 1.27.
+    #[error("Go 1.27 or newer is required, but `go` is {0:?}")]
     OldGo(String),
     /// The folder contains no solution.
     #[error("{} {}", lack(.0).0, printable_line(&.0.to_string_lossy()))]
@@ -63,7 +63,7 @@ impl Error {
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
             Error::NoGo(_) | Error::OldGo(_) => {
-                "install Go 1.25 or newer from https://go.dev/dl, and add its bin directory to your PATH"
+                "install Go 1.27 or newer from https://go.dev/dl, and add its bin directory to your PATH"
             }
             Error::NoSolution(folder) => lack(folder).1,
             Error::Build(text) if NO_MODULE.iter().any(|it| text.contains(it)) => {

@@ -43,7 +43,7 @@ pub(super) fn test(
     let steps = (0..story.length).map(step).join("");
     let failure = printable_line(failure.lines().next().unwrap_or_default());
     let text = format!(
-        "//go:build go1.25
+        "//go:build go1.27
 
 // Written by raftcheck lab. Put it beside rawnode.go, and run: {COMMAND}
 

@@ -13,7 +13,7 @@ use super::shared::TableArgs;
 #[command(group = clap::ArgGroup::new("files").multiple(true))]
 pub(crate) struct LabArgs {
     /// A checkout of MIT's labs or TinyKV, its Raft or key/value package, or a directory of several of these. It is not
-    /// modified. The code runs with your permissions, as with `go test`. Requires Go 1.25
+    /// modified. The code runs with your permissions, as with `go test`. Requires Go 1.27
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 

@@ -110,7 +110,7 @@ impl Course {
             "ApplyMsg) raftapi.Raft { tester.Annotate(\"\", \"\", \"\")",
         )
         .edit(RAFT, "ApplyMsg", "raftapi.ApplyMsg")
-        .edit("src/go.mod", "go 1.22", "go 1.22\nrequire github.com/anishathalye/porcupine v1.0.3")
+        .edit("src/go.mod", "go 1.23", "go 1.23\nrequire github.com/anishathalye/porcupine v1.0.3")
         .moved(RAFT, "src/raft1/raft.go", "raft")
         .moved("src/raft/stored.go", "src/raft1/stored.go", "raft")
         .moved("src/raft/api.go", "src/raftapi/api.go", "raftapi")

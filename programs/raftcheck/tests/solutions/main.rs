@@ -1,4 +1,4 @@
-//! `raftcheck lab` on a subject of our own. These tests need Go 1.25.
+//! `raftcheck lab` on a subject of our own. These tests need Go 1.27.
 
 mod folder;
 mod kv;

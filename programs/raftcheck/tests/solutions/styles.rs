@@ -30,8 +30,8 @@ impl Course {
     /// Adds a module with one file, which `go.mod` finds in a folder.
     fn with_library(self, path: &str, text: &str) -> Course {
         let version = if path.ends_with("v2") { "v2.0.0" } else { "v1.0.0" };
-        let lines = format!("go 1.22\nrequire {path} {version}\nreplace {path} => ../lib");
-        self.edit("src/go.mod", "go 1.22", &lines)
+        let lines = format!("go 1.23\nrequire {path} {version}\nreplace {path} => ../lib");
+        self.edit("src/go.mod", "go 1.23", &lines)
             .with("lib/go.mod", &format!("module {path}\n"))
             .with("lib/lib.go", text)
     }
@@ -395,8 +395,8 @@ fn a_vendored_module_an_embedded_file_and_all_of_sync_are_built() {
         .with("src/raft/a.go", "//go:build ignore\n\npackage main\n")
         .edit(
             "src/go.mod",
-            "go 1.22",
-            "go 1.22\nrequire example.com/lib/v2 v2.0.0\nrequire example.com/unused v1.0.0",
+            "go 1.23",
+            "go 1.23\nrequire example.com/lib/v2 v2.0.0\nrequire example.com/unused v1.0.0",
         )
         .with("src/vendor/modules.txt", modules)
         .with(
