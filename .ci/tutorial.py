@@ -22,7 +22,7 @@ def copy_clone(copy: pathlib.Path) -> None:
             shutil.rmtree(old) if old.is_dir() else old.unlink()
     for name in subprocess.check_output(["git", "ls-files", "-z"], text=True).split("\0")[:-1]:
         (copy / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(name, copy / name)
+        shutil.copy(name, copy / name, follow_symlinks=False)
     commit = "git init -q && git add -A && git -c user.name=test -c user.email=test@example.org commit -qm copy"
     subprocess.run(commit, shell=True, cwd=copy, check=True)
 

@@ -103,12 +103,18 @@ impl Functions {
     /// Adds the functions in the text of a file.
     pub fn add(&mut self, file: &str, text: &str) {
         let is_rust = file.starts_with(RUST);
-        let (keyword, comment, all) =
-            if is_rust { ("fn", "//", &mut self.rust) } else { ("def", "--", &mut self.model) };
+        let (comment, all) = if is_rust { ("//", &mut self.rust) } else { ("--", &mut self.model) };
+        // An `abbrev` without parameters names a type.
+        let begins = |word: &str, line: &str| match word {
+            "fn" => is_rust,
+            "def" => !is_rust,
+            "abbrev" => !is_rust && line.contains('('),
+            _ => false,
+        };
         let lines: Vec<_> = text.lines().map(|it| it.split(comment).next().unwrap_or(it)).collect();
         let indentation = |line: &str| line.len() - line.trim_start().len();
         for (place, first) in lines.iter().enumerate() {
-            let mut tokens = first.split_whitespace().skip_while(|it| *it != keyword).skip(1);
+            let mut tokens = first.split_whitespace().skip_while(|it| !begins(it, first)).skip(1);
             let Some(path) = tokens.next().and_then(|it| it.split(['(', '<']).next()) else {
                 continue;
             };

@@ -7,6 +7,7 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 mod any_network;
+mod auxiliary;
 mod baseline;
 mod catalog;
 mod claims;

@@ -1,4 +1,4 @@
-//! The choice of the oracle: `except`, auxiliary invariants, and queries that count servers.
+//! The choice of the oracle: `except`, and queries that count servers.
 
 use std::process::Output;
 
@@ -12,9 +12,6 @@ use crate::support::{SMALL, folder_with, raftcheck};
 fn run(line: &str, folder: &TempDir) -> Output {
     raftcheck(&line.split(' ').collect::<Vec<_>>(), folder.path())
 }
-
-/// This mutant votes twice in a term.
-const TWO_VOTES: &str = "check --servers 3 --terms 1 --commands 0 --mutant EL-02";
 
 #[test]
 fn every_property_can_be_left_out_and_the_verdict_names_it() {
@@ -43,29 +40,6 @@ fn a_misspelt_property_and_an_undeclared_setting_are_refused() {
         let (folder, _) = folder_with("my.toml", &format!("{before}{SMALL}{after}"));
         assert_says(&run("check my.toml", &folder), 2, &[named]);
     }
-}
-
-#[test]
-fn the_replay_of_a_trace_leaves_out_what_its_check_left_out() {
-    let folder = TempDir::new().unwrap();
-    let check = run(&format!("{TWO_VOTES} --except term-and-vote-only-advance"), &folder);
-    assert_says(&check, 1, &["X election-safety is violated"]);
-    let trace = std::fs::read_dir(folder.path().join("raftcheck-traces")).unwrap().next().unwrap();
-    let path = trace.unwrap().path();
-    let replay = raftcheck(&["replay", path.to_str().unwrap()], folder.path());
-    assert_says(&replay, 1, &["X election-safety is violated"]);
-}
-
-#[test]
-fn after_an_auxiliary_invariant_the_check_goes_on_to_figure_3() {
-    assert_says(&run(TWO_VOTES, &TempDir::new().unwrap()), 1, &["X election-safety is violated"]);
-}
-
-#[test]
-fn an_auxiliary_invariant_without_harm_is_still_violated_and_says_so() {
-    // With two servers, the second vote of a term has no candidate to go to.
-    let line = "check --servers 2 --terms 1 --commands 0 --crashes 1 --mutant PE-02";
-    assert_says(&run(line, &TempDir::new().unwrap()), 1, &["auxiliary", "VIOLATED"]);
 }
 
 #[test]

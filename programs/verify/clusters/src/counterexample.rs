@@ -177,7 +177,7 @@ fn without_harm(report: &Report) -> Option<String> {
     )))
 }
 
-/// Prints the [`worst`] counterexample in full. Then lists the other violations.
+/// Prints the worst counterexample in full. Then lists the other violations.
 pub fn print(
     out: &mut Output,
     reports: &[Report],

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use raft_checker::cluster::budget::{ANY, Bounds, Members};
 use raft_checker::config::{BoundedConfig, Network};
-use raft_core::{Input, Limits, Membership, Message, Node, NodeId, Payload, Role};
+use raft_core::{Input, LeaderStability, Limits, Membership, Message, Node, NodeId, Payload, Role};
 use raft_steps::{Case, Failure as WrongStep, Fault, Stimulus};
 use raft_trace::{ApplyMode, DiskMode, Settings};
 use raft_view::obligations::Obligation;
@@ -154,6 +154,12 @@ impl Needs {
     pub(super) fn with_slow_disk(&self) -> Needs {
         let settings = Settings { disk: DiskMode::Queued, ..self.settings.clone() };
         Needs { settings, ..self.with_crashes() }
+    }
+
+    /// Returns these needs with pre-vote and check quorum. Without them, the next election ends many a stall.
+    pub(super) fn with_stable_leader(&self) -> Needs {
+        let settings = Settings { stability: LeaderStability::default(), ..self.settings.clone() };
+        Needs { settings, ..self.clone() }
     }
 
     pub(super) fn with_every_feature(&self) -> Needs {

@@ -13,12 +13,14 @@ use raft_checker::evidence::damage::{self, Harm};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::evidence::symptoms::Symptom;
 use raft_cli::output::Output;
+use raft_core::NodeId;
 use raft_steps::{Failure as WrongStep, Fault};
 use raft_support::quantity::counted;
 use raft_support::text_width::{terminal_width, wrap};
-use raft_trace::{ApplyMode, DiskMode, Settings};
+use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
 use raft_verify::claims::paragraph;
 use raft_verify::wrong_step;
+use raft_view::notation::describe_action;
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::verdict::Summary;
@@ -117,6 +119,33 @@ impl HarmSearch<'_> {
         damage::protocol(self.mutant)
     }
 
+    /// Returns the wrong step of a run, counted from 0, and a sentence about it. A fair run omits a timer that changes
+    /// nothing, so such a step has no number.
+    fn cause(&self, run: &ClusterTrace) -> Option<(Option<usize>, String)> {
+        let (name, faults) = (self.wrong.fault.name(), damage::faults(run, self.protocol()));
+        if let Some((place, it)) = faults.iter().min_by_key(|(_, it)| it.name() != name) {
+            let how = if it.name() == name { String::new() } else { format!(": {}", it.wrong()) };
+            let step = place + 1;
+            let sentence = format!("The cause is step {step}, which violates {}{how}.", it.name());
+            return Some((Some(*place), sentence));
+        }
+        let timers = (1..=run.settings.servers).map(NodeId).flat_map(|server| {
+            [
+                Action::EndTransfer { server },
+                Action::CheckQuorum { server },
+                Action::Heartbeat { server },
+                Action::ElectionTimeout { server },
+            ]
+        });
+        let timer = timers.into_iter().find(|timer| {
+            let mut longer = run.clone();
+            longer.actions.push(timer.clone());
+            damage::faults(&longer, self.protocol()).iter().any(|(_, it)| it.name() == name)
+        })?;
+        let timer = describe_action(&timer);
+        Some((None, format!("The cause is step \"{timer}\", which violates {name} from then on.")))
+    }
+
     fn show(&self, out: &mut Output, found: &Found) -> Result<(), Error> {
         let (wrong, name) = (self.wrong, self.wrong.fault.name());
         let (harm, trace) = match found {
@@ -150,16 +179,9 @@ impl HarmSearch<'_> {
                 )
             }
         };
-        let faults = damage::faults(whole, self.protocol());
-        let cause = faults.iter().min_by_key(|(_, it)| it.name() != name);
-        run.also_wrong.extend(cause.map(|it| it.0));
-        let cause = cause.map(|(place, it)| {
-            let how = if it.name() == name { String::new() } else { format!(": {}", it.wrong()) };
-            wrap(
-                &format!("> The cause is step {}, which violates {}{how}.", place + 1, it.name()),
-                "",
-            ) + "\n"
-        });
+        let cause = self.cause(whole);
+        run.also_wrong.extend(cause.iter().filter_map(|it| it.0));
+        let cause = cause.map(|(_, sentence)| wrap(&format!("> {sentence}"), "") + "\n");
         let advice = self.traces.store_and_advise(name, &explained, self.mutant)?;
         let above =
             paragraph(&format!("{heading}, from empty disks ({}):", describe(&trace.settings)))

@@ -73,6 +73,7 @@ impl<'a> Plan<'a> {
         let narrow = of_step.chain(with_crashes).collect_vec();
         let with_more =
             [needs.with_slow_disk().small_cluster(sizes[0].min(2), 2), plain.small_cluster(4, 2)];
+        let stable = [2, 3].map(|terms| plain.with_stable_leader().small_cluster(3, terms));
         let mut wide = sizes.iter().map(|it| needs.wide_cluster_of_step(*it)).collect_vec();
         wide.push(needs.wide_cluster(3));
         wide.push(needs.with_every_feature().wide_cluster(3));
@@ -81,6 +82,7 @@ impl<'a> Plan<'a> {
         let stages: &[(Harm, Method, &[BoundedConfig])] = if let Fault::Stalls(..) = self.fault {
             &[
                 (stall, Method::Exhaustive, &narrow),
+                (stall, Method::Exhaustive, &stable),
                 (stall, legs(0), &wide),
                 // The step is safe, but may drop a read.
                 (danger, Method::Exhaustive, if needs.reads > 0 { &narrow } else { &[] }),
