@@ -328,9 +328,8 @@ fn files(top: &Path) -> io::Result<Vec<File>> {
 }
 
 fn package_of(source: &[u8]) -> Option<String> {
-    let text = String::from_utf8_lossy(source);
-    let mut lines = text.trim_start_matches('\u{feff}').lines();
-    lines.find_map(|line| {
+    let (text, ..) = encoding_rs::UTF_8.decode(source);
+    text.lines().find_map(|line| {
         let clause = line.split(['/', ';']).next()?.trim().strip_prefix("package ")?.trim();
         (!clause.contains(' ')).then(|| clause.to_owned())
     })

@@ -6,9 +6,10 @@
 //! input generators are known to exceed.
 
 use std::path::Path;
-use std::{fs, io};
+use std::io;
 
 use raft_support::printable::printable;
+use raft_support::text;
 use raft_support::text_width::{WIDTH, cut};
 
 use crate::proof_record::Sources;
@@ -53,7 +54,7 @@ impl Thresholds {
     /// Scans the raft-core files in `sources` for numeric thresholds, and compares them with those declared in the
     /// repository at `root`.
     pub fn read(root: &Path, sources: &Sources) -> io::Result<Thresholds> {
-        let declarations = match fs::read_to_string(root.join(DECLARATIONS)) {
+        let declarations = match text::read_settings(&root.join(DECLARATIONS)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             read => read?,
         };
@@ -64,7 +65,7 @@ impl Thresholds {
         let mut found = Thresholds::default();
         let mut declared = Vec::new();
         for (number, line) in
-            (1..).zip(declarations.trim_start_matches('\u{feff}').lines().map(str::trim))
+            (1..).zip(declarations.lines().map(str::trim))
         {
             if !line.is_empty() && !line.starts_with('#') {
                 match found.declare(line) {

@@ -6,10 +6,9 @@
 //! or the files of a server, are not read here.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 pub use crate::printable::{printable, printable_line};
@@ -19,19 +18,6 @@ pub(crate) const STDIN: &str = "-";
 
 /// The size of the buffer through which a text is read.
 const BUFFER: usize = 256 << 10;
-
-/// The first bytes of compressed files, with the format and the command that unpacks it.
-const COMPRESSED: [(&[u8], &str, &str); 6] = [
-    (b"\x1f\x8b", "gzip", "gzip -dc"),
-    (b"\x28\xb5\x2f\xfd", "zstd", "zstd -dc"),
-    (b"\xfd7zXZ", "xz", "xz -dc"),
-    (b"BZh", "bzip2", "bzip2 -dc"),
-    (b"\x04\x22\x4d\x18", "lz4", "lz4 -dc"),
-    (b"PK\x03\x04", "zip", "unzip -p"),
-];
-
-/// The number of bytes from which compression and encoding are recognised.
-const HEAD: u64 = 8;
 
 /// The most bytes of a file that people write by hand: a configuration, a scenario, bounds, a list, a certificate.
 /// A parser of TOML needs up to a hundred times as much memory.
@@ -50,17 +36,17 @@ pub type Text = Box<dyn BufRead + Send>;
 ///
 /// # Errors
 ///
-/// The file cannot be opened, or it is a folder or compressed. The message has advice, and does not
+/// The file cannot be opened, or it is a folder or no text. The message has advice, and does not
 /// name the file.
 pub fn open(path: &Path) -> io::Result<Text> {
     if path == Path::new(STDIN) {
-        return decode(path, io::stdin());
+        return decode(io::stdin());
     }
     let file = File::open(path)?;
     if file.metadata()?.is_dir() {
         return Err(unusable("expected a file, but found a directory"));
     }
-    decode(path, file)
+    decode(file)
 }
 
 /// Reads a whole text of at most 64 MiB, whose lines end with `\n` then. `-` is standard input.
@@ -131,23 +117,17 @@ pub fn name(path: &Path) -> String {
     }
 }
 
-fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Text> {
-    // A pipe may return fewer bytes at a time.
-    let mut head = Vec::new();
-    source.by_ref().take(HEAD).read_to_end(&mut head)?;
-    if let Some((_, format, unpack)) = COMPRESSED.iter().find(|(magic, ..)| head.starts_with(magic))
-    {
-        let path = shell_word(&path.to_string_lossy());
-        let advice = format!(
-            "the file is compressed with {format}; unpack it first: {unpack} {path} > FILE"
-        );
-        return Err(unusable(advice));
-    }
-    let mut decoder = DecodeReaderBytesBuilder::new();
-    decoder.encoding(utf16_without_mark(&head)).utf8_passthru(true).strip_bom(true);
-    let source = decoder.build(Cursor::new(head).chain(source));
+fn decode(source: impl Read + Send + 'static) -> io::Result<Text> {
+    let source = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(source);
     let source = ShortLines { source, max: LINE_BYTES, length: 0 };
-    Ok(Box::new(BufReader::with_capacity(BUFFER, source)))
+    let mut text = BufReader::with_capacity(BUFFER, source);
+    // Zeros are valid UTF-8, so a parser would blame something else. Later ones are damage, which the reader of a log reports.
+    if text.fill_buf()?.iter().take(16).any(|byte| *byte == 0) {
+        return Err(unusable(
+            "the file does not begin with text; unpack it if it is compressed, or save it as UTF-8",
+        ));
+    }
+    Ok(Box::new(text))
 }
 
 /// Fails at a line that does not end, before its reader runs out of memory.
@@ -173,16 +153,6 @@ impl<R: Read> Read for ShortLines<R> {
     }
 }
 
-/// Returns the encoding of a text that begins with an ASCII letter in two bytes. With a byte order mark,
-/// the decoder knows it.
-fn utf16_without_mark(head: &[u8]) -> Option<&'static Encoding> {
-    match head {
-        [1..=255, 0, 1..=255, 0, ..] => Some(UTF_16LE),
-        [0, 1..=255, 0, 1..=255, ..] => Some(UTF_16BE),
-        _ => None,
-    }
-}
-
 fn unusable(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }
@@ -190,11 +160,8 @@ fn unusable(reason: impl Into<String>) -> io::Error {
 /// Returns a path as one word of a shell command. The path is quoted if it contains characters that
 /// a shell might interpret.
 pub fn shell_word(path: &str) -> String {
-    let plain = |letter: char| letter.is_alphanumeric() || "/._-+:,@%=".contains(letter);
-    if !path.is_empty() && path.chars().all(plain) {
-        return path.to_owned();
-    }
-    format!("'{}'", path.replace('\'', r"'\''"))
+    // Only a zero byte cannot be quoted, and no path has one.
+    shlex::try_quote(path).unwrap_or_default().into_owned()
 }
 
 #[cfg(test)]
@@ -223,8 +190,6 @@ mod tests {
             marked.as_bytes().to_vec(),
             utf16(&marked, u16::to_le_bytes),
             utf16(&marked, u16::to_be_bytes),
-            utf16(TEXT, u16::to_le_bytes),
-            utf16(TEXT, u16::to_be_bytes),
         ];
         for bytes in forms {
             assert_eq!(saved("a.toml", &bytes).as_deref(), Ok(TEXT), "{bytes:?}");
@@ -245,14 +210,12 @@ mod tests {
     }
 
     #[test]
-    fn a_compressed_file_is_refused_with_the_command_that_unpacks_it() {
-        let refused =
-            saved("my run.gz", b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03").expect_err("gzip");
-        assert!(refused.starts_with("the file is compressed with gzip"), "{refused}");
-        assert!(
-            refused.contains("gzip -dc '/") && refused.contains("my run.gz' > FILE"),
-            "{refused}"
-        );
+    fn a_compressed_file_and_utf_16_without_its_mark_are_refused_with_advice() {
+        let gzip = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03".to_vec();
+        for bytes in [gzip, utf16(TEXT, u16::to_le_bytes), utf16(TEXT, u16::to_be_bytes)] {
+            let refused = saved("a", &bytes).expect_err("no text");
+            assert!(refused.contains("unpack it") && refused.contains("UTF-8"), "{refused}");
+        }
     }
 
     #[test]
@@ -297,6 +260,6 @@ mod tests {
     fn a_path_with_a_blank_is_quoted() {
         assert_eq!(shell_word("traces/a-1.jsonl"), "traces/a-1.jsonl");
         assert_eq!(shell_word("my traces/a"), "'my traces/a'");
-        assert_eq!(shell_word("it's"), r"'it'\''s'");
+        assert_eq!(shell_word("it's"), "\"it's\"");
     }
 }

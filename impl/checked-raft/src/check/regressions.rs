@@ -11,11 +11,11 @@ const HEADING: &str =
 
 /// Returns the stored runs. A file that does not exist has none.
 pub(super) fn read<S: Checkable>(path: &Path) -> Result<Vec<RunOf<S>>, String> {
-    let text = match fs::read_to_string(path) {
+    let text = match raft_support::text::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         text => text.map_err(|error| format!("{}: {error}", path.display()))?,
     };
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
+    let lines = text.lines().map(str::trim).zip(1..);
     let run = |(line, number): (&str, usize)| {
         ron::from_str(line).map_err(|error| {
             let (path, why) = (path.display(), error.code);

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use hyper::http::uri::{Authority, Scheme};
+
 /// A host in a URL or a `Host` header.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Host {
@@ -27,13 +29,11 @@ impl Host {
 
     /// Returns the host in `host` or `host:port`. An IPv6 address must have brackets.
     pub fn of_authority(text: &str) -> Option<Host> {
-        let (host, port) = match text.rfind(':') {
-            Some(colon) if !text.ends_with(']') => (&text[..colon], Some(&text[colon + 1..])),
-            _ => (text, None),
-        };
-        let is_port = |port: &str| port.is_empty() || port.parse::<u16>().is_ok();
-        let is_valid = port.is_none_or(is_port) && (host.starts_with('[') || !host.contains(':'));
-        is_valid.then(|| Host::parse(host)).flatten()
+        let authority: Authority = text.parse().ok()?;
+        // `Authority` also takes a user name, and any text as the port.
+        let rest = text.strip_prefix(authority.host())?;
+        let is_valid = matches!(rest, "" | ":") || authority.port().is_some();
+        Host::parse(authority.host()).filter(|_| is_valid && !text.contains('@'))
     }
 
     /// Returns whether the host is a loopback address or `localhost`, and therefore always means
@@ -50,9 +50,6 @@ impl Host {
 pub(super) fn is_origin(text: &str) -> bool {
     let parts = text.split_once("://");
     parts.is_some_and(|(scheme, authority)| {
-        let of_scheme = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
-        !scheme.is_empty()
-            && scheme.chars().all(of_scheme)
-            && Host::of_authority(authority).is_some()
+        !scheme.is_empty() && scheme.parse::<Scheme>().is_ok() && Host::of_authority(authority).is_some()
     })
 }

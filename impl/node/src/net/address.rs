@@ -7,19 +7,17 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use crate::types::MAX_ADDRESS;
 
-/// Why an address cannot work, with the right spelling if that can be guessed.
+/// Why an address cannot work.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid address {text:?}: {reason}; expected `host:port`, such as {spelling:?}")]
+#[error("invalid address {text:?}: {reason}; expected `host:port`, such as \"db1:7201\"")]
 pub struct AddressError {
     text: String,
     reason: &'static str,
-    spelling: String,
 }
 
 impl AddressError {
     fn new(text: &str, reason: &'static str) -> AddressError {
-        let spelling = respell(text).unwrap_or_else(|| "db1:7201".to_owned());
-        AddressError { text: text.chars().take(MAX_ADDRESS).collect(), reason, spelling }
+        AddressError { text: text.chars().take(MAX_ADDRESS).collect(), reason }
     }
 
     /// Returns what is wrong, without the address.
@@ -27,7 +25,7 @@ impl AddressError {
         self.reason
     }
 
-    /// Returns whether releases up to 0.4.0 started with this address, which they did if it ends with a port. A server that has
+    /// Returns whether a stored membership can have this address, which it can if it ends with a port. A server that has
     /// data then still starts, with a warning: it may never use the address.
     pub fn was_tolerated(&self) -> bool {
         self.reason != TOO_LONG && split(&self.text).is_ok()
@@ -164,22 +162,6 @@ fn check(text: &str) -> Result<HostPort<'_>, &'static str> {
     }
 }
 
-/// Guesses what was meant.
-fn respell(text: &str) -> Option<String> {
-    let text = text.replace(|c| is_invisible(c) || "\"'".contains(c), "");
-    let text = text.rsplit("://").next()?.split(['/', '?', '#', ',']).next()?.rsplit('@').next()?;
-    let (host, port) = match split(text) {
-        Ok((host, port)) if is_ipv6(host) || !is_ipv6(text) => (host, port),
-        _ => text.parse().map_or((text, 7201), |port| ("", port)),
-    };
-    let guess = match host.trim_matches(['[', ']']) {
-        "" | "*" => format!("db1:{port}"),
-        host if is_ipv6(host) => format!("[{host}]:{port}"),
-        host => format!("{host}:{port}"),
-    };
-    (port > 0 && check(&guess).is_ok()).then_some(guess)
-}
-
 fn is_invisible(c: char) -> bool {
     c.is_whitespace() || c.is_control()
 }
@@ -198,30 +180,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_that_cannot_work_is_refused_with_its_right_spelling() {
-        for (text, spelling) in [
-            ("http://a:1", "a:1"),
-            ("tcp://me@a:1/v1", "a:1"),
-            ("a:1/", "a:1"),
-            (" a:1\n", "a:1"),
-            ("'a':1", "a:1"),
-            ("a:1,b:2", "a:1"),
-            ("[a]:1", "a:1"),
-            ("a", "a:7201"),
-            ("fe80::1", "[fe80::1]:7201"),
-            ("[::1]", "[::1]:7201"),
-            (":1", "db1:1"),
-            ("1", "db1:1"),
-            ("a:65536", "db1:7201"),
-            ("a:1:2", "db1:7201"),
-            ("a..b:1", "db1:7201"),
-            ("${HOST}:1", "db1:7201"),
-            ("10.0.0.256:1", "db1:7201"),
-            ("224.0.0.1:1", "db1:7201"),
+    fn an_address_that_cannot_work_is_refused_with_the_reason() {
+        for (reason, texts) in [
+            ("a URL", &["http://a:1", "tcp://me@a:1/v1"][..]),
+            ("a space", &[" a:1\n"]),
+            ("port is missing", &["a", "1", "fe80::1", "[::1]"]),
+            ("end with a port", &["a:1/", "a:65536"]),
+            ("host is missing", &[":1"]),
+            ("neither a name", &["'a':1", "a:1,b:2", "[a]:1", "a:1:2", "a..b:1", "${HOST}:1"]),
+            ("four numbers", &["10.0.0.256:1"]),
+            ("multicast", &["224.0.0.1:1"]),
         ] {
-            assert_eq!(HostPort::parse(text).unwrap_err().spelling, spelling, "{text}");
+            for text in texts {
+                assert!(HostPort::parse(text).unwrap_err().reason.contains(reason), "{text}");
+            }
         }
-        assert_eq!(HostPort::parse_authority("::1:80").unwrap_err().spelling, "[::1]:80");
+        assert!(HostPort::parse_authority("::1:80").unwrap_err().reason.contains("brackets"));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Reads the lines of a log, whatever its line endings and encoding.
+//! Reads the lines of a log, whatever its line endings.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead};
@@ -6,19 +6,18 @@ use std::io::{self, BufRead};
 /// The maximum length of a line, in bytes. A longer line is split.
 const LONGEST_LINE: usize = 1 << 16;
 
-/// The lines of a log. They end with LF, CRLF or CR, and are in UTF-8 or in GBK.
+/// The lines of a log. They end with LF, CRLF or CR. Bytes that are not UTF-8 are shown as `\xNN`.
 pub struct Lines<R> {
     source: R,
     /// Whether the previous line ended with CR, in which case a following LF is part of the same line ending.
     after_cr: bool,
-    in_gbk: u64,
     unreadable: u64,
 }
 
 impl<R: BufRead> Lines<R> {
     /// Creates a reader that starts at the first line of `source`.
     pub fn new(source: R) -> Lines<R> {
-        Lines { source, after_cr: false, in_gbk: 0, unreadable: 0 }
+        Lines { source, after_cr: false, unreadable: 0 }
     }
 
     /// Returns the next line as soon as it is complete, or `None` at the end of the input.
@@ -49,13 +48,6 @@ impl<R: BufRead> Lines<R> {
             Ok(text) => return text,
             Err(error) => error.into_bytes(),
         };
-        // Much Latin-1 text is also valid GBK, but it seldom has two consecutive bytes above 0xa0.
-        let is_chinese = line.windows(2).any(|pair| pair.iter().all(|byte| *byte > 0xa0));
-        let gbk = encoding_rs::GBK.decode_without_bom_handling_and_without_replacement(&line);
-        if let Some(text) = gbk.filter(|_| is_chinese) {
-            self.in_gbk += 1;
-            return text.into_owned();
-        }
         self.unreadable += 1;
         line.utf8_chunks().fold(String::new(), |mut text, chunk| {
             let _ = write!(text, "{}{}", chunk.valid(), chunk.invalid().escape_ascii());
@@ -65,16 +57,14 @@ impl<R: BufRead> Lines<R> {
 
     /// Returns a note on the lines that were not UTF-8, or an empty string if there were none.
     pub fn summary(&self) -> String {
-        let mut text = String::new();
-        for (count, how) in
-            [(self.in_gbk, "were read as GBK"), (self.unreadable, r"have bytes shown as \xNN")]
-        {
-            if count > 0 {
-                let _ = writeln!(text, "\nLines that are not UTF-8 and {how}: {count}.");
-                text += "For another encoding, convert the log first: iconv -f ENCODING -t UTF-8 FILE\n";
-            }
+        if self.unreadable == 0 {
+            return String::new();
         }
-        text
+        format!(
+            "\nLines that are not UTF-8 and have bytes shown as \\xNN: {}.\n\
+             For another encoding, convert the log first: iconv -f ENCODING -t UTF-8 FILE\n",
+            self.unreadable
+        )
     }
 }
 
@@ -94,17 +84,10 @@ mod tests {
     }
 
     #[test]
-    fn gbk_is_read_and_named() {
-        let (lines, summary) = read(b"S1 \xd3\xae\xc1\xcb\n");
-        assert_eq!(lines, ["S1 赢了"]);
-        assert!(summary.contains("read as GBK: 1."), "{summary}");
-    }
-
-    #[test]
     fn bytes_of_another_encoding_are_shown_as_such() {
         let (lines, summary) = read(b"f\xfcr");
         assert_eq!(lines, [r"f\xfcr"]);
-        assert!(summary.contains("not UTF-8") && !summary.contains("GBK"), "{summary}");
+        assert!(summary.contains("not UTF-8") && summary.contains("iconv"), "{summary}");
     }
 
     #[test]

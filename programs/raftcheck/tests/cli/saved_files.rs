@@ -131,10 +131,10 @@ fn a_file_of_another_kind_is_said_to_be_one_with_its_command() {
 }
 
 #[test]
-fn a_compressed_file_is_refused_with_the_command_that_unpacks_it() {
+fn a_compressed_file_is_refused_with_the_advice_to_unpack_it() {
     let (folder, _) = folder_with("small.toml", SMALL);
     write(folder.path(), "run.jsonl.gz", b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\x03\x00");
     let output = raftcheck(&["replay", "run.jsonl.gz"], folder.path());
     assert_exit(&output, 2);
-    assert!(message(&output).contains("gzip -dc run.jsonl.gz > FILE"), "{}", message(&output));
+    assert!(message(&output).contains("unpack it"), "{}", message(&output));
 }

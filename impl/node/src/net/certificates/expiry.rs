@@ -4,6 +4,8 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::time::{Duration, UNIX_EPOCH};
 
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Decode as _, SliceReader, Tag, Tagged as _};
 use rustls::pki_types::CertificateDer;
 
 use crate::net::Security;
@@ -16,10 +18,6 @@ const LONGEST_NOTICE: Duration = Duration::from_hours(31 * 24);
 
 /// The time in which a certificate is valid, since the Unix epoch.
 pub(super) type Validity = Range<Duration>;
-
-/// Tags of DER.
-const SEQUENCE: u8 = 0x30;
-const UTC_TIME: u8 = 0x17;
 
 /// Returns an alarm if the certificate that a rustls configuration presents expires soon. Rustls does not reveal which
 /// authorities a configuration trusts, so their expiry is not covered.
@@ -53,50 +51,24 @@ pub(super) fn validities(certificates: &[CertificateDer<'_>]) -> Vec<Validity> {
 
 /// Reads a certificate's validity (RFC 5280, section 4.1).
 ///
-/// The usual parsers bring the crate `time`, whose operators on `Duration` break type inference in applications.
+/// A parser of whole certificates would lengthen every application's build, and `x509-parser` brings the crate `time`,
+/// whose operators on `Duration` break type inference there.
 fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
-    let (_, whole) = fields(certificate).next()?;
-    let (_, signed) = fields(whole).next()?;
+    let signed = fields(AnyRef::from_der(certificate).ok()?).next()?;
     // The sequences in the signed part begin with the algorithm, the issuer and the validity.
-    let (_, validity) = fields(signed).filter(|(tag, _)| *tag == SEQUENCE).nth(2)?;
-    let mut times = fields(validity).map(time);
-    Some(times.next()??..times.next()??)
+    let validity = fields(signed).filter(|it| it.tag() == Tag::Sequence).nth(2)?;
+    let mut times = fields(validity).map(|it| {
+        let short = it.decode_as::<UtcTime>().map(|it| it.to_unix_duration());
+        short.or_else(|_| it.decode_as::<GeneralizedTime>().map(|it| it.to_unix_duration())).ok()
+    });
+    // `der` has no dates before 1970.
+    Some(times.next()?.unwrap_or_default()..times.next()??)
 }
 
-fn time((tag, digits): (u8, &[u8])) -> Option<Duration> {
-    let mut pairs = digits.chunks(2).map(|it| str::from_utf8(it).ok()?.parse::<u64>().ok());
-    let mut next = || pairs.next().flatten();
-    let year = match (tag, next()?) {
-        (UTC_TIME, year @ 50..) => 1900 + year,
-        (UTC_TIME, year) => 2000 + year,
-        (_, century) => 100 * century + next()?,
-    };
-    let days = days_since_epoch(year, next()?, next()?);
-    Some(Duration::from_secs(((days * 24 + next()?) * 60 + next()?) * 60 + next()?))
-}
-
-/// Returns the tag and the content of each DER value, up to the first malformed one.
-fn fields(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
-    std::iter::from_fn(move || {
-        let (&[tag, length], mut rest) = der.split_first_chunk()?;
-        let mut length = usize::from(length);
-        if length >= 0x80 {
-            let digits = rest.split_off(..length - 0x80)?;
-            length = digits.iter().fold(0, |sum, digit| sum << 8 | usize::from(*digit));
-        }
-        let content = rest.split_off(..length)?;
-        der = rest;
-        Some((tag, content))
-    })
-}
-
-fn days_since_epoch(year: u64, month: u64, day: u64) -> u64 {
-    const EPOCH: u64 = 719_469;
-    // Years begin in March here, so that a leap day is the last of its year, and every five months have 153 days.
-    let (year, month) =
-        if month > 2 { (year, month - 3) } else { (year.saturating_sub(1), month + 9) };
-    let leap_days = year / 4 - year / 100 + year / 400;
-    (365 * year + leap_days + (153 * month + 2) / 5 + day).saturating_sub(EPOCH)
+/// Returns the fields of a sequence, up to the first malformed one.
+fn fields(sequence: AnyRef<'_>) -> impl Iterator<Item = AnyRef<'_>> {
+    let mut reader = SliceReader::new(sequence.value()).ok();
+    std::iter::from_fn(move || AnyRef::decode(reader.as_mut()?).ok())
 }
 
 #[cfg(test)]

@@ -39,10 +39,10 @@ fn tidied(bytes: &[u8]) -> Result<Vec<u8>, Error> {
     if bytes.starts_with(DER) {
         return Err(unusable("the file is in DER format; convert it to PEM with openssl"));
     }
-    // PEM is ASCII, so this drops byte order marks and decodes UTF-16.
-    let bytes: Vec<u8> = bytes.iter().copied().filter(|byte| (1..0x80).contains(byte)).collect();
-    let lines: Vec<&[u8]> = bytes.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).collect();
-    Ok(lines.join(&b'\n'))
+    // A byte order mark overrides the encoding.
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    let lines: Vec<&str> = text.lines().map(str::trim).collect();
+    Ok(lines.join("\n").into_bytes())
 }
 
 fn unusable(reason: &str) -> Error {
