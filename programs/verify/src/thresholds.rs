@@ -5,8 +5,8 @@
 //! reports that raft-core matches its Lean model. Every threshold must therefore be declared, with a value that the
 //! input generators are known to exceed.
 
-use std::path::Path;
 use std::io;
+use std::path::Path;
 
 use raft_support::printable::printable;
 use raft_support::text;
@@ -64,9 +64,7 @@ impl Thresholds {
     fn scan<'s>(files: impl Iterator<Item = (&'s str, &'s str)>, declarations: &str) -> Thresholds {
         let mut found = Thresholds::default();
         let mut declared = Vec::new();
-        for (number, line) in
-            (1..).zip(declarations.lines().map(str::trim))
-        {
+        for (number, line) in (1..).zip(declarations.lines().map(str::trim)) {
             if !line.is_empty() && !line.starts_with('#') {
                 match found.declare(line) {
                     Ok(code) => declared.push(tokens(code)),

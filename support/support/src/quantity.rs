@@ -47,6 +47,9 @@ mod tests {
 
     #[test]
     fn sizes_have_decimal_units_and_are_rounded() {
-        assert_eq!([999, 1000, 1960, 20_000_000].map(bytes), ["999 B", "1.0 kB", "2.0 kB", "20.0 MB"]);
+        assert_eq!(
+            [999, 1000, 1960, 20_000_000].map(bytes),
+            ["999 B", "1.0 kB", "2.0 kB", "20.0 MB"]
+        );
     }
 }

@@ -50,6 +50,8 @@ impl Host {
 pub(super) fn is_origin(text: &str) -> bool {
     let parts = text.split_once("://");
     parts.is_some_and(|(scheme, authority)| {
-        !scheme.is_empty() && scheme.parse::<Scheme>().is_ok() && Host::of_authority(authority).is_some()
+        !scheme.is_empty()
+            && scheme.parse::<Scheme>().is_ok()
+            && Host::of_authority(authority).is_some()
     })
 }
