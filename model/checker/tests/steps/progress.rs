@@ -238,9 +238,9 @@ fn a_server_may_put_off_its_election_until_its_state_machine_has_caught_up() {
 
 #[test]
 fn the_page_has_every_obligation() {
-    let page = include_str!("../../../../specs/progress.md");
+    let page = include_str!("../../../../specs/obligations.md");
     for it in ProgressObligation::ALL {
         let row = format!("| `{}` | {} | {} |", it.name(), it.sentence(), it.source());
-        assert!(page.contains(&row), "specs/progress.md should have: {row}");
+        assert!(page.contains(&row), "specs/obligations.md should have: {row}");
     }
 }
