@@ -16,10 +16,11 @@ fn the_page_about_metrics_is_up_to_date() {
 #[test]
 fn the_manual_names_only_metrics_that_exist() {
     let pages = [
-        include_str!("../../README.md"),
-        include_str!("../../FAILURES.md"),
-        include_str!("../../MONITORING.md"),
-        include_str!("../../../node/TLS.md"),
+        include_str!("../../../../docs/operate/clusters.md"),
+        include_str!("../../../../docs/operate/disks.md"),
+        include_str!("../../../../docs/operate/monitoring.md"),
+        include_str!("../../../../docs/operate/slowness.md"),
+        include_str!("../../../../docs/operate/tls.md"),
     ]
     .concat();
     let words = pages.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
