@@ -5,10 +5,12 @@ import argparse
 import json
 import re
 import sys
+import tomllib
 from pathlib import Path
 from typing import TypedDict
 
-PAGE = Path(__file__).resolve().parent.parent / "specs/measurements.md"
+ROOT = Path(__file__).resolve().parent.parent
+PAGE = ROOT / "specs/measurements.md"
 SECTION = "## The time of each check\n"
 
 
@@ -40,8 +42,9 @@ def row(check: Check) -> str:
 
 def table(results: Results, machine: str) -> str:
     checks = sorted(results["checks"], key=lambda check: -check["seconds"])
+    release = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     return (
-        f"The run took {results['seconds'] / 60:.0f} min on {machine}.\n\n"
+        f"Measured on {release}. The run took {results['seconds'] / 60:.0f} min on {machine}.\n\n"
         "| check | wall time, s |\n| --- | ---: |\n" + "".join(map(row, checks))
     )
 
