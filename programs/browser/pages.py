@@ -5,7 +5,7 @@
 
 With words, only tests whose names contain one of them. Exit codes: 0 every test passed; 1 a test
 failed; 2 wrong usage, or a program was not built; 6 nothing was tested, because Chromium or Playwright
-is missing. README.md beside this file says what is tested.
+is missing. CONTRIBUTING.md#browser-tests says what is tested.
 """
 
 import argparse

@@ -1,5 +1,5 @@
 //! Compares raft-core with its model in Lean, `specs/proof/Core`. Both get the same case, and their whole answers
-//! have to be equal. `docs/comparison.md` is the manual.
+//! have to be equal. `specs/proof.md#differential-testing` is the manual.
 //!
 //! | question | module |
 //! | --- | --- |

@@ -1,4 +1,4 @@
-//! A counter with mutual TLS. Create the certificates in `pki` as `impl/node/TLS.md` shows, and run
+//! A counter with mutual TLS. Create the certificates in `pki` as `docs/operate/tls.md` shows, and run
 //! `cargo run -p checked-raft --example tls -- ID` for the ids 1 to 3, and once with `1 init`. Each server keeps
 //! writing, and prints its alarms.
 

@@ -88,8 +88,8 @@
 //! # Further reading
 //!
 //! The tutorial is the `README.md` of this crate. The reference pages are next to it: `CALLS.md`, `TESTING.md`,
-//! `STORAGE.md`, `VALUES.md` (which values can be stored), `EMBEDDING.md`, `OPERATING.md`, `UPGRADING.md`,
-//! `MIGRATING.md`, `PERFORMANCE.md` and `LIMITS.md`. The pages on TLS, disk faults, slow servers and split brain are in `impl/node`.
+//! `EMBEDDING.md`, `VALUES.md` (which values can be stored, and how they can change), `PERFORMANCE.md` and `MIGRATING.md`.
+//! The pages about operating a service are in the repository's `docs/operate`.
 
 #[cfg(feature = "check")]
 mod check;

@@ -28,14 +28,12 @@ fn all_code_of_the_guide_is_code_that_is_built() {
         include_str!("../README.md"),
         include_str!("../CALLS.md"),
         include_str!("../TESTING.md"),
-        include_str!("../../node/TLS.md"),
+        include_str!("../../../docs/operate/tls.md"),
         include_str!("../VALUES.md"),
-        include_str!("../STORAGE.md"),
         include_str!("../EMBEDDING.md"),
-        include_str!("../OPERATING.md"),
-        include_str!("../UPGRADING.md"),
-        include_str!("../PERFORMANCE.md"),
-        include_str!("../LIMITS.md")
+        include_str!("../../../docs/operate/clusters.md"),
+        include_str!("../../../docs/operate/backup.md"),
+        include_str!("../PERFORMANCE.md")
     );
     let blocks: Vec<&str> = pages.split("```rust\n").skip(1).collect();
     assert!(blocks.len() >= 12);

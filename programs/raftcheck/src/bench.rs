@@ -190,7 +190,7 @@ fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let mut out = format!(
         "# Engines side by side\n\n\
-         Made by `raftcheck bench --write model/BENCHMARKS.md --svg model/benchmarks.svg` on a machine with \
+         Made by `raftcheck bench --write bench.md --svg specs/benchmarks.svg` on a machine with \
          {processors}\nprocessors. All numbers are of one run, so only their ratios say something. Every \
          exploration ran in a\nprocess of its own.\n\n\
          A state over any network stands for all states with fewer messages, so it needs fewer states and\n\

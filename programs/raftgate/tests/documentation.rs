@@ -142,7 +142,7 @@ fn assert_each_section_names_tests_that_exist(path: &Path) {
 #[test]
 fn the_manual_claims_the_steps_that_the_comparison_has() {
     let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
-    let page = read("docs/comparison.md");
+    let page = read("specs/proof.md");
     let row = page.lines().find(|line| line.starts_with("| all |")).unwrap();
     let steps: u64 = row.split('|').nth_back(1).unwrap().trim().replace(',', "").parse().unwrap();
     let claim = format!("on {} million steps", steps / 1_000_000);

@@ -1,4 +1,4 @@
-//! The calls of `EMBEDDING.md` and `OPERATING.md`, in the order of those pages.
+//! The calls of `EMBEDDING.md` and `docs/operate`.
 
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;

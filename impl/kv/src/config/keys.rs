@@ -211,7 +211,7 @@ longer than `election_min`. Typical causes are container CPU limits, VM migratio
 Set `election_min` above the longest pause plus `heartbeat`, and `election_max` to twice that. The price is a longer
 outage when a leader does fail.
 
-Three servers on one machine of two cores; the leader was paused with SIGSTOP ten times for each length, and killed
+Measured on 0.1.1, with three servers on one machine of two cores; the leader was paused with SIGSTOP ten times for each length, and killed
 five times:
 
 | `election_min`, `election_max` | new leaders after pauses of 100 ms | 200 ms | 400 ms | 800 ms | first write after `kill -9` |

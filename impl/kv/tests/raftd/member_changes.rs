@@ -1,4 +1,4 @@
-//! The commands of the page `MEMBERS.md`, in the right order and in wrong ones.
+//! The commands of `docs/operate/members.md`, in the right order and in wrong ones.
 
 use std::path::Path;
 use std::process::Output;

@@ -14,7 +14,7 @@
 //!   If several renamings lead to the least tuple, messages are compared under each of them.
 //!
 //! The set of maximal states, saturated with idle steps, is the same for any order of the search and
-//! any number of threads and processes. `specs/any-network.md` has the argument in full.
+//! any number of threads and processes. `specs/searches.md` has the argument in full.
 //!
 //! A system can allow a fifth one, *partial-order reduction* (`partial_order_reduction.rs`). It finds the same
 //! violations, but the kept states depend on the order of the search.

@@ -21,7 +21,7 @@
 //!   A cell is closed under the renamings that leave its key unchanged, so symmetry reduction changes only their
 //!   number.
 //!
-//! `specs/merged-search.md` has the argument in full.
+//! `specs/searches.md#the-merged-search` has the argument in full.
 //!
 //! | file | content |
 //! | --- | --- |

@@ -77,7 +77,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) network: Option<NetworkArg>,
 
-    /// The search [default: dfs for a bounded network; over any network exact, and merged once your own bounds prove
+    /// The search [default: dfs for a bounded network; over any network exact, and layered or merged once your own bounds prove
     /// large]. After a violation, the counterexample is shortened
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) strategy: Option<StrategyArg>,
@@ -110,7 +110,7 @@ pub(crate) struct OwnArgs {
     #[arg(long, value_name = "PREDICATE")]
     pub(crate) reachable: Vec<String>,
 
-    /// Must come true once the faults end, in every fair run or else with probability 1: 'eventually anybody leads', or
+    /// Must come true once the faults end, in every fair run: 'eventually anybody leads', or
     /// 'P leads to Q'; may be repeated
     #[arg(long, value_name = "PROPERTY")]
     pub(crate) liveness: Vec<String>,

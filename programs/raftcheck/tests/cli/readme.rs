@@ -80,6 +80,15 @@ fn the_readme_shows_what_its_first_command_prints() {
 }
 
 #[test]
+#[ignore = "sweep: five servers and four terms"]
+fn the_readme_shows_what_the_check_of_figure_8_prints() {
+    let output = cargo_verify(&["figure-8-5"]);
+    assert_exit(&output, 0);
+    let shown = shown_in_readme("$ cargo verify figure-8-5");
+    assert_prints("README.md", &stdout(&output), shown.iter());
+}
+
+#[test]
 fn cargo_verify_starts_in_any_directory_of_the_clone() {
     let mut cargo = raft_cli::cargo::cargo();
     let arguments = ["verify", "keep", "no-such-trace.jsonl"];

@@ -25,7 +25,7 @@ const COMPARED: &str = "\n## By the comparison with the model\n";
 
 const HEAD_OF_COMPARED: &str = "
 `raftgate mutate --compare --write` writes this part. Each changed core answers a recording of small cases from the
-sample of [`raftgate compare`](../docs/comparison.md). The recorded answers are those of the unchanged core, which the
+sample of [`raftgate compare`](proof.md#differential-testing). The recorded answers are those of the unchanged core, which the
 gate finds equal to the model's. A change in a function that no step, restart or write uses is not tried.
 
 | file | changes | differ | do not compile | not noticed | not tried |

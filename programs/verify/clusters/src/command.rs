@@ -286,7 +286,7 @@ fn undeclared(thresholds: &Thresholds) -> String {
     }
     let verdict = format!(
         "CHANGED: raft-core has a threshold that is not declared, so no check is known to cross it. Declare it in \
-         {DECLARATIONS}, or remove it (docs/comparison.md#thresholds):"
+         {DECLARATIONS}, or remove it (specs/proof.md#thresholds):"
     );
     paragraph(&verdict) + &thresholds.list()
 }

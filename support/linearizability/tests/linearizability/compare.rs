@@ -254,7 +254,7 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
     (result, start.elapsed())
 }
 
-/// Prints how long three of the checkers take; see `README.md`. Returns whether their verdicts
+/// Prints how long three of the checkers take. Returns whether their verdicts
 /// agree.
 fn race<M, P>(name: &str, history: &History<M::Operation, M::Answer>) -> bool
 where

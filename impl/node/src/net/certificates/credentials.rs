@@ -27,7 +27,7 @@ const LARGEST: u64 = 1 << 20;
 /// Returns the cryptography of all TLS connections.
 ///
 /// From 0.23.48 on, rustls deprecates ring because it has no post-quantum key exchange. The alternative, aws-lc-rs, would
-/// add a large C library to every user's build. `TLS.md` states the limit.
+/// add a large C library to every user's build. `docs/operate/tls.md` states the limit.
 #[allow(deprecated, reason = "earlier versions of rustls would not fulfil an `expect`")]
 pub fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())

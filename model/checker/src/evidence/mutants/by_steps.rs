@@ -137,7 +137,7 @@ pub fn section(trials: &[(&Mutant, StepsTrial)]) -> String {
         "{HEADING}\n\n{ABOUT}\n### Found\n\n\
          | mutant | broken | how | slice | although no cluster above is hurt |\n\
          | --- | --- | --- | --- | --- |\n{found}\n\
-         ### Safe\n\n| mutant | why it does not endanger safety | [progress obligation](progress.md) that it breaks |\n\
+         ### Safe\n\n| mutant | why it does not endanger safety | [progress obligation](obligations.md#progress-obligations) that it breaks |\n\
          | --- | --- | --- |\n{others}"
     )
 }

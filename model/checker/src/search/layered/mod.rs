@@ -15,7 +15,7 @@
 //! - An alarm proves nothing. The combination may be unreachable.
 //! - The result does not depend on the threads.
 //!
-//! `specs/layered-search.md` has the argument, and what it trusts.
+//! `specs/searches.md#the-layered-search` has the argument, and what it trusts.
 //!
 //! | file | content |
 //! | --- | --- |
