@@ -130,7 +130,7 @@ fn a_watch_shows_how_far_a_snapshot_is_received_and_restored() {
     });
     drop(first);
     // After a restart, no recent growth of the log speeds the snapshot up.
-    let slow = |id| site.config(id).tune(|it| it.bounds.snapshot_rate = 64 << 10);
+    let slow = |id| site.config(id).tune(|it| it.bounds.snapshot_rate = 16 << 10);
     let [_first, second] = [1, 2].map(|id| Service::<Texts<RIGHT>>::start(slow(id)).unwrap());
     let (mut watch, mut seen) = (second.watch(), Vec::new());
     std::thread::scope(|scope| {

@@ -58,7 +58,7 @@ impl InitialStateCheck {
             return None;
         }
         // A state machine may be unable to show a state before its first entry, for example for lack of tables.
-        let read = || Some(digest(&*machine.view_for_digest().ok()?, u64::MAX, &|| true));
+        let read = || Some(digest(&*machine.view_for_digest().ok()?));
         let Digest::Known { length, checksum } = catch_unwind(AssertUnwindSafe(read)).ok()?? else {
             return None;
         };

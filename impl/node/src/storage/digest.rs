@@ -6,10 +6,18 @@ use super::rate_limit::RateLimit;
 use crate::messages::digest::Digest;
 use crate::types::SnapshotView;
 
-/// Reads a view at the rate of a snapshot, `rate` bytes per second, as long as its digest is `wanted`.
-pub fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bool) -> Digest {
-    let mut out =
-        Hashed { checksum: crc32fast::Hasher::new(), limit: RateLimit::new(rate), wanted };
+/// Reads a view at full speed.
+pub fn digest(view: &dyn SnapshotView) -> Digest {
+    paced_digest(view, RateLimit::new(u64::MAX), &|| true)
+}
+
+/// Reads a view within a rate limit, as long as its digest is `wanted`.
+pub(crate) fn paced_digest(
+    view: &dyn SnapshotView,
+    limit: RateLimit,
+    wanted: &dyn Fn() -> bool,
+) -> Digest {
+    let mut out = Hashed { checksum: crc32fast::Hasher::new(), limit, wanted };
     match view.write_canonical(&mut out) {
         Ok(()) => Digest::Known { length: out.limit.passed, checksum: out.checksum.finalize() },
         // A later consistency check has begun, or the server stops. Nothing has failed.

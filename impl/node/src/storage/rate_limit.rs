@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use super::directory::File;
-use crate::types::BURST_FACTOR;
 
 /// The number of bytes of a snapshot that are written between two syncs. Small parts keep the
 /// disk's queue short, so that the syncs of the log stay fast.
@@ -15,6 +14,7 @@ const SYNC_EVERY: u64 = 256 << 10;
 /// The number of bytes of a snapshot that may pass at four times the rate. So a small snapshot is
 /// finished soon, and the log can be compacted soon.
 const BURST: u64 = 128 << 20;
+const BURST_FACTOR: u64 = 4;
 
 /// The time by which a reader or writer may be ahead of its rate without sleeping, and behind it without losing the credit.
 const SLACK: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(100));

@@ -16,9 +16,6 @@ pub const MAX_VOTERS: usize = 32;
 /// contains the addresses of all members that joined.
 pub const MAX_ADDRESS: usize = 260;
 
-/// The factor by which a snapshot may exceed its rate while the log does not need the disk.
-pub(crate) const BURST_FACTOR: u64 = 4;
-
 /// Returns the approximate memory that the entries take, in bytes.
 pub(crate) fn log_bytes(entries: &[Entry]) -> u64 {
     let size = |entry: &Entry| match &entry.payload {

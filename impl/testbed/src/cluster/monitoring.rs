@@ -55,7 +55,7 @@ impl Monitoring {
             self.monitor.digested(round, Digest::Missing, None);
         } else {
             let view = running.view()?;
-            let digest = raft_node::internal::digest(&*view, u64::MAX, &|| true);
+            let digest = raft_node::internal::digest(&*view);
             self.monitor.digested(round, digest, Some(view.order()));
         }
         Ok(())

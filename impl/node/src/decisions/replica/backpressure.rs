@@ -11,11 +11,13 @@ use super::backlog::is_over_limit;
 use super::context::Context;
 use crate::decisions::adaptive_window::Baseline;
 use crate::messages::server_health::ServerHealth;
-use crate::types::BURST_FACTOR;
 
 /// The rate of snapshots, as a multiple of the growth of the log. One is due when the log has a quarter of its size, and three
 /// servers take turns.
 const SNAPSHOT_SPEED_UP: u64 = 16;
+
+/// The rate of snapshots and consistency checks while no client writes, as a multiple of the configured rate.
+const IDLE_SPEED_UP: u64 = 16;
 
 /// How full the log is, in thousandths, when the delay of commands begins, and when it is longest.
 const DELAYED: (u32, u32) = (500, 875);
@@ -27,12 +29,15 @@ const LONGEST_DELAY: Duration = Duration::from_secs(1);
 pub(super) fn needed_snapshot_rate(cx: &Context, fullness: u32) -> u64 {
     if fullness > DELAYED.0 {
         u64::MAX
-    } else if cx.due_index() == cx.node().log.last_index() {
-        // No client needs the disk.
-        cx.bounds.snapshot_rate.saturating_mul(BURST_FACTOR)
     } else {
-        cx.log.growth().saturating_mul(SNAPSHOT_SPEED_UP)
+        idle_rate(cx).unwrap_or_else(|| cx.log.growth().saturating_mul(SNAPSHOT_SPEED_UP))
     }
+}
+
+/// Returns the bytes per second that background work may use, if the log has not grown lately, so that no client needs the disk.
+pub(super) fn idle_rate(cx: &Context) -> Option<u64> {
+    let is_idle = cx.due_index() == cx.node().log.last_index();
+    is_idle.then(|| cx.bounds.snapshot_rate.saturating_mul(IDLE_SPEED_UP))
 }
 
 /// Returns the time for which a leader should hold commands. It rises with the cube of the pressure, so it settles

@@ -130,6 +130,11 @@ impl Replica {
         }
     }
 
+    /// Returns the bytes per second that a consistency check may read, if no client writes.
+    pub(crate) fn idle_rate(&self) -> Option<u64> {
+        backpressure::idle_rate(&self.cx)
+    }
+
     /// Returns the bytes per second at which this server has to write, receive and restore snapshots.
     #[doc(hidden)]
     pub fn needed_snapshot_rate(&self, now: Duration) -> u64 {

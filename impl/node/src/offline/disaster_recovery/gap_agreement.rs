@@ -236,7 +236,7 @@ impl Founder<'_> {
 
     fn is_renumbered(&self, name: SnapshotName) -> bool {
         let SnapshotName { last_included, length, checksum } = name;
-        let digest = || digest(&*(self.state_at)(last_included.index), u64::MAX, &|| true);
+        let digest = || digest(&*(self.state_at)(last_included.index));
         let own = self.backup.last_included;
         last_included.term == own.term
             && last_included.index >= own.index

@@ -1,5 +1,6 @@
 //! The part of the event loop that runs the [monitor](crate::decisions::monitor), and shows the status.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use super::EventLoop;
@@ -9,7 +10,8 @@ use crate::interface::handle::Refusal;
 use crate::messages::digest::{ComparisonId, Digest};
 use crate::metrics::publish_alarms;
 use crate::net::By;
-use crate::storage::digest::digest;
+use crate::storage::digest::paced_digest;
+use crate::storage::rate_limit::RateLimit;
 use crate::threads::lock::Locked as _;
 use crate::types::{NodeStatus, Role, SnapshotView};
 
@@ -51,6 +53,7 @@ impl EventLoop {
     /// Does the work that follows each health report.
     fn tick(&mut self, now: Duration) {
         self.workers.snapshots.set_needed_rate(self.replica.needed_snapshot_rate(now));
+        self.idle_rate.store(self.replica.idle_rate().unwrap_or(0), Relaxed);
         self.peers.forget_removed();
         self.peers.offer_fallbacks();
         self.ticks.send_replace(self.refusal());
@@ -73,9 +76,11 @@ impl EventLoop {
     pub(super) fn digest(&mut self, round: ComparisonId, view: Option<Box<dyn SnapshotView>>) {
         self.replica.digest_captured(self.now(), view.is_some());
         let (monitor, rate) = (self.lifecycle.monitor.clone(), self.replica.bounds().snapshot_rate);
+        let limit = RateLimit::at_least(rate, self.idle_rate.clone());
         let thread = view.map(|view| {
             self.workers.supervisor.thread("raft-digest", move || {
-                let digest = digest(&*view, rate, &|| monitor.lock().consistency.awaits(round));
+                let digest =
+                    paced_digest(&*view, limit, &|| monitor.lock().consistency.awaits(round));
                 let order = (digest != Digest::Missing).then(|| view.order());
                 monitor.lock().digested(round, digest, order);
             })
