@@ -133,10 +133,22 @@ impl Source<'_> {
         let (help, place) = if message.starts_with("missing field") {
             // The place of this error would be the whole table.
             ("`raftd run --help` shows an example with all required keys", None)
+        } else if error.span().is_some_and(|it| self.has_special_space(it.start)) {
+            (
+                "this line has a no-break space or the like; replace it with a plain one",
+                error.span(),
+            )
         } else {
             ("`raftd run --help` describes every key", error.span())
         };
         self.error(message, help.to_owned(), place)
+    }
+
+    /// Returns whether the line at this offset has a space that TOML does not know, as text from a web page does.
+    fn has_special_space(&self, offset: usize) -> bool {
+        let number = self.text.bytes().take(offset).filter(|it| *it == b'\n').count();
+        let line = self.text.lines().nth(number).unwrap_or_default();
+        line.contains(|it: char| it.is_whitespace() && !it.is_ascii())
     }
 
     fn error(&self, message: String, help: String, place: Option<Range<usize>>) -> ConfigError {

@@ -24,6 +24,11 @@ fn with(line: &str, other: &str) -> String {
 }
 
 #[test]
+fn a_no_break_space_after_a_key() {
+    refused(&with("data =", "data\u{a0}="), "data", &["no-break space"]);
+}
+
+#[test]
 fn a_key_behind_the_header_of_another_table() {
     let text = SMALLEST.replace("data = \"data\"\n", "") + "data = \"data\"\n";
     let words = ["`data`", "inside the table [[members]]", "move `data` above the first [table]"];
