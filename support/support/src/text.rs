@@ -6,7 +6,7 @@
 //! or the files of a server, are not read here.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
@@ -119,15 +119,15 @@ pub fn name(path: &Path) -> String {
 
 fn decode(source: impl Read + Send + 'static) -> io::Result<Text> {
     let source = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(source);
-    let source = ShortLines { source, max: LINE_BYTES, length: 0 };
-    let mut text = BufReader::with_capacity(BUFFER, source);
+    let (mut source, mut head) = (ShortLines { source, max: LINE_BYTES, length: 0 }, Vec::new());
+    source.by_ref().take(8).read_to_end(&mut head)?;
     // Zeros are valid UTF-8, so a parser would blame something else. Later ones are damage, which the reader of a log reports.
-    if text.fill_buf()?.iter().take(16).any(|byte| *byte == 0) {
+    if head.contains(&0) {
         return Err(unusable(
             "the file does not begin with text; unpack it if it is compressed, or save it as UTF-8",
         ));
     }
-    Ok(Box::new(text))
+    Ok(Box::new(BufReader::with_capacity(BUFFER, Cursor::new(head).chain(source))))
 }
 
 /// Fails at a line that does not end, before its reader runs out of memory.

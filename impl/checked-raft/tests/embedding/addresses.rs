@@ -12,7 +12,7 @@ fn a_url_is_refused_at_the_first_start_and_keeps_no_existing_server_down() {
     let url = format!("http://{}", site.address(2));
     let wrong = site.config(1).tune(|it| drop(it.founders.insert(NodeId(2), url)));
     let error = Service::<Sum>::start(wrong.clone()).unwrap_err().to_string();
-    assert!(error.contains(&format!("such as {:?}", site.address(2))), "{error}");
+    assert!(error.contains(&site.address(2)) && error.contains("it is a URL"), "{error}");
     site.start::<Sum>(1).stop().unwrap();
     Service::<Sum>::start(wrong).unwrap();
 }

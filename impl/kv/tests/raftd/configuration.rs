@@ -127,14 +127,14 @@ fn a_server_waits_for_its_name_to_resolve_and_can_be_stopped_meanwhile() {
 fn a_url_as_an_address_is_refused_when_it_is_entered_and_keeps_no_existing_server_down() {
     let mut cluster = Cluster::new("");
     let address = format!("127.0.0.1:{}", cluster.client_ports[1]);
-    let (url, spelling) = (format!("http://{address}"), format!("\"{address}\""));
+    let url = format!("http://{address}");
     std::fs::write(cluster.config(1), cluster.config_text(1, "test").replace(&address, &url))
         .unwrap();
-    refused(&check(&cluster.config(1)), &["members[2].client", "it is a URL", &spelling]);
-    refused(&run(&["init", cluster.config(1).to_str().unwrap()]), &[&spelling]);
+    refused(&check(&cluster.config(1)), &["members[2].client", "it is a URL", &url]);
+    refused(&run(&["init", cluster.config(1).to_str().unwrap()]), &[&url, "`host:port`"]);
     refused(
         &cluster.raftctl(&["member", "add", "4", "--peer", "a:1", "--client", &url]),
-        &[&spelling],
+        &[&url, "`host:port`"],
     );
     cluster.start(1);
     wait_for("a start with a warning", || {
