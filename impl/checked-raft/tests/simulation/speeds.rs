@@ -213,6 +213,11 @@ fn a_slow_follower_does_not_use_up_its_log_while_the_leader_keeps_to_the_pace_of
 }
 
 #[test]
+fn commits_are_not_all_late_while_a_needed_follower_is_just_above_the_limit_of_its_log() {
+    assert_no_stall(2_669_394_989);
+}
+
+#[test]
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.

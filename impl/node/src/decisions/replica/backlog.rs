@@ -41,6 +41,8 @@ pub(super) struct Backlog {
     /// An index that the leader has had in its log since this time, and has not committed.
     pending: Option<(Duration, Index)>,
     commits: Commits,
+    /// The bytes of the backlog when commits last waited for this server, if the leader has been pacing ever since.
+    bytes_when_needed: u64,
     /// Whether the leader would replace this server's log if it were full.
     is_far_behind: bool,
     /// The term of the first leader that was heard after the start, and its commit index then.
@@ -67,6 +69,11 @@ impl Backlog {
         let committed = leader.commits.index.max(leader.applied);
         let is_open = |(_, index): &(Duration, Index)| committed < *index && *index <= end;
         self.pending = self.pending.into_iter().chain([(now, end)]).find(is_open);
+        self.bytes_when_needed = match self.commits {
+            Commits::Late => self.bytes,
+            Commits::Paced => self.bytes_when_needed,
+            Commits::InTime => 0,
+        };
         self.commits = match self.pending {
             Some((since, _)) if now >= since + lagging_round(cx) => Commits::Late,
             _ if leader.commits.are_paced => Commits::Paced,
@@ -94,14 +101,24 @@ impl Backlog {
             // A restore can take long, and a follower that accepted no entries would not count for any majority.
             () if cx.restores() => cx.is_log_full(),
             // No snapshot has the commands in flight, so the log may grow to 1.5 times its limit to take them.
-            // Pacing alone does not open this reserve: at a faster follower's pace, it would be gone before it is needed.
-            () if self.is_long(cx) && self.commits == Commits::Late && !self.is_far_behind => {
+            () if self.is_long(cx) && self.may_use_reserve() => {
                 cx.log.bytes() / 3 >= cx.bounds.log_bytes / 2
             }
             // Without a snapshot, a full log may need the next entry before any of it is committed.
             () if cx.is_log_full() => takes_snapshot || self.is_long(cx),
             () => self.is_long(cx) && self.commits == Commits::InTime,
         }
+    }
+
+    /// Pacing alone does not open the log's reserve: at a faster follower's pace, it would be gone before it is needed. But a
+    /// follower that was needed goes on at its own pace. Otherwise every commit would have to become late first.
+    fn may_use_reserve(&self) -> bool {
+        !self.is_far_behind
+            && match self.commits {
+                Commits::Late => true,
+                Commits::Paced => self.bytes <= self.bytes_when_needed,
+                Commits::InTime => false,
+            }
     }
 
     /// Follows a step of the node.
