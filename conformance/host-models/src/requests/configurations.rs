@@ -6,14 +6,14 @@ use super::action::{Kind, NEWCOMER, Request};
 use super::model::{Configuration, State, Witness};
 use crate::harness::Search;
 
-/// The configuration that would take minutes and gigabytes with a larger bound.
-const AT_ITS_LIMIT: &str = "non-member";
+/// The configurations that would take minutes and many gigabytes with a larger bound.
+const AT_THEIR_LIMIT: [&str; 2] = ["evicted-key", "non-member"];
 
 /// Returns the searches of the merge tier. The `larger` ones allow one more action of their last bound.
 pub fn searches(larger: bool) -> Vec<Search> {
     let search = |mut it: Configuration| {
         if let Some((count, _)) = it.bounds.last_mut() {
-            *count += u8::from(larger && it.name != AT_ITS_LIMIT);
+            *count += u8::from(larger && !AT_THEIR_LIMIT.contains(&it.name));
         }
         Search::new(it.name, it.to_string(), it)
     };
