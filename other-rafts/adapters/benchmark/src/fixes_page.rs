@@ -19,7 +19,7 @@ impl Row<'_> {
             Some(switch) => format!("`{}`", format!("{switch} {flags}").trim_end()),
             None => format!("no: {}", obstacle.as_deref().unwrap_or_default()),
         };
-        let [found, time, finding] = hunted.map(cells).unwrap_or_default();
+        let [found, time, finding] = hunted.map_or_default(cells);
         format!(
             "| {project} | {link} | {wrong} | {kind} | {expressed} | {found} | {time} | {finding} |"
         )

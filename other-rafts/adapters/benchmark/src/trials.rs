@@ -116,7 +116,7 @@ fn search(pipe: &Pipe, bugs: &[Bug]) -> Result<Vec<Option<Duration>>> {
         let time = began.elapsed();
         // A search names the damage. Which bug is behind it, the hunt's judge says.
         let replay = raft_hunt::replay(pipe, &Script::of_trace(&trace));
-        let findings = replay.map(|replay| replay.findings).unwrap_or_default();
+        let findings = replay.map_or_default(|replay| replay.findings);
         for (bug, found) in bugs.iter().zip(&mut times) {
             if bug.finds.is_empty() || findings.iter().any(|finding| bug.is_shown_by(finding)) {
                 found.get_or_insert(time);
