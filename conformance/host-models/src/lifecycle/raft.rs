@@ -125,18 +125,22 @@ impl World {
             && self.reaches(from, to)
     }
 
+    /// Returns whether `to` accepts a connection of `from`. It may be unable to dial back, and so to answer.
+    fn connects(&self, from: usize, to: usize) -> bool {
+        let (one, other) = (&self.pods[from], &self.pods[to]);
+        self.can_connect(from, to)
+            && (self.route(from, to).is_some()
+                || cached(("connects", one, other, &self.detours, self.network), || {
+                    self.dials(one, other).is_some() && accepts(one, other)
+                }))
+    }
+
     /// Makes all handshakes that are possible. Their receivers store the senders' disks.
     fn shake_hands(&mut self) {
         for (from, to) in itertools::iproduct!(self.places(), self.places()) {
             let (one, other) = (&self.pods[from], &self.pods[to]);
             let (Some(sender), Some(receiver)) = (one.data(), other.data()) else { continue };
-            if !receiver.known_disks.contains_key(&sender.identity.id)
-                && self.can_connect(from, to)
-                && (self.route(from, to).is_some()
-                    || cached(("greets", one, other, &self.detours, self.network), || {
-                        self.dials(one, other).is_some() && accepts(one, other)
-                    }))
-            {
+            if !receiver.known_disks.contains_key(&sender.identity.id) && self.connects(from, to) {
                 let mut data = receiver.clone();
                 data.known_disks.insert(sender.identity.id, sender.disk);
                 if self.network != Network::Flat {
@@ -280,8 +284,12 @@ impl World {
             },
         };
         let change = cached(("join", pod), step)?;
-        let through_contact =
-            || pod.contacts()?.keys().find_map(|id| self.leader_of(self.peer(place, *id)?));
+        // A request needs no answer, so a server whose own address leads elsewhere is added too.
+        let one_way = |id| {
+            self.places().find(|it| self.pods[*it].id() == Some(id) && self.connects(place, *it))
+        };
+        let contact = |id: &NodeId| self.peer(place, *id).or_else(|| one_way(*id));
+        let through_contact = || pod.contacts()?.keys().find_map(|id| self.leader_of(contact(id)?));
         Some((self.leader_of(place).or_else(through_contact)?, change))
     }
 
