@@ -119,6 +119,19 @@ mod tests {
     use raft_core::{Entry, Index, Leadership, Pace, Payload, Progress, ReadRound, Role, Term};
 
     use super::*;
+    use crate::decisions::replica::log_size::LAG;
+
+    #[test]
+    fn background_work_speeds_up_only_once_the_log_has_stopped_growing() {
+        let entry = Entry { term: Term(1), payload: Payload::Noop };
+        let mut cx = Context::of_follower_with(|node| node.log.append([entry]));
+        let (empty, grown) = (Context::of_follower().node().clone(), cx.node().clone());
+        cx.log.measure(Duration::ZERO, &empty, Duration::ZERO);
+        cx.log.measure(LAG, &grown, Duration::ZERO);
+        assert_eq!(idle_rate(&cx), None);
+        cx.log.measure(2 * LAG, &grown, Duration::ZERO);
+        assert_eq!(idle_rate(&cx), Some(16 * cx.bounds.snapshot_rate));
+    }
 
     #[test]
     fn pacing_goes_on_between_an_acknowledgement_and_the_next_report() {
