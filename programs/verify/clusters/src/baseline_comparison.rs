@@ -6,14 +6,14 @@
 //! merged search are checked, but not compared: their cells may contain transitions that no run takes.
 
 use std::path::PathBuf;
-use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
-use raft_checker::check::{Options, Report};
+use raft_checker::any_network::SearchError;
+use raft_checker::check::{Options, Report, check};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Strategy, Tier};
-use raft_checker::evidence::baseline::behaviour::{Behaviour, Example, first_difference};
+use raft_checker::evidence::baseline::behaviour::{Example, first_difference};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::fair_runs::Answer;
 use raft_cli::file::Destination;
@@ -30,6 +30,7 @@ use raft_view::verdict::{Network, Verdict};
 
 use crate::blessed_core::BlessedCore;
 use crate::error::Error;
+use crate::explored::Explored;
 use crate::growth_limit::GrowthLimit;
 use crate::step_changes::StepChanges;
 use crate::watch::Watch;
@@ -87,26 +88,16 @@ impl Comparison {
         options: &Options<'_>,
         watch: &mut Watch<'_>,
     ) -> Result<Report, Error> {
-        let strategy = match options.strategy_for(config) {
-            Strategy::Automatic => Strategy::Exact,
-            other => other,
-        };
-        let lists_all = self.transitions.is_some();
         let before = self.accepted(config, options.network_for(config));
-        let list =
-            |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
-        let observed = OnceLock::new();
-        let observe = |all: &[(&Server, Action)]| {
-            let behaviour = Behaviour::of(config, all.iter().cloned(), options.threads, &list);
-            let differs = before.is_some_and(|entry| entry.classes != behaviour.classes);
-            let kept =
-                all.iter().filter(|_| differs).map(|(it, action)| ((*it).clone(), action.clone()));
-            observed.get_or_init(|| (behaviour, kept.collect_vec()));
-        };
-        let on_transitions = (!strategy.has_cells()).then_some(&observe as _);
-        let options = Options { strategy: Some(strategy), on_transitions, ..options.clone() };
-        let checked = watch.check(place, config, &options)?;
-        let (mut behaviour, transitions) = observed.into_inner().unwrap_or_default();
+        let search = |options: &Options<'_>| watch.check(place, config, options);
+        let explored = Explored::by(search, config, options, before, self.transitions.is_some())?;
+        Ok(self.record(config, explored))
+    }
+
+    /// Compares a result with the baseline if its verdict is HOLDS, and keeps what a new baseline needs.
+    fn record(&mut self, config: &BoundedConfig, explored: Explored) -> Report {
+        let Explored { report: checked, mut behaviour, transitions, network } = explored;
+        let before = self.accepted(config, network);
         let listed = std::mem::take(&mut behaviour.listed);
         let entry = Entry::new(&checked.summary, behaviour);
         if let Some(mut entry) =
@@ -119,14 +110,14 @@ impl Comparison {
             }
             self.entries.push(entry);
         }
-        if lists_all {
+        if self.transitions.is_some() {
             self.lines.extend(listed.iter().map(|step| line(config, step)));
         }
-        Ok(checked)
+        checked
     }
 
-    /// Model-checks each configuration with the search options of the baseline, and prints its table row when it
-    /// finishes. Stops after the first violation of more than an auxiliary invariant. If `limits_growth` is set, a search that grows far
+    /// Model-checks each configuration with the search options of the baseline, and prints the table rows in
+    /// order. Stops after the first violation of more than an auxiliary invariant. If `limits_growth` is set, a search that grows far
     /// beyond its size in the baseline is aborted, and fair runs that do are searched again with ordered delivery. Without `out`, it prints nothing.
     pub(crate) fn explore_each(
         &mut self,
@@ -135,35 +126,87 @@ impl Comparison {
         watch: &mut Watch<'_>,
         mut out: Option<&mut Output>,
     ) -> Result<Vec<Report>, Error> {
-        let (threads, max_fair_states) = (watch.threads(), fair_runs::MAX_STATES);
-        let options = Options { threads, max_fair_states, ..Options::default() };
         watch.default_memory_limit = Some(memory::default_limit());
         let mut reports: Vec<Report> = Vec::new();
         let mut print = |text: &str| out.iter_mut().for_each(|out| out.print(text));
         print(&table::header());
-        for config in chosen {
-            let has_harm = |it: &Report| {
-                it.summary.verdict == Verdict::Violated && !it.violates_only_auxiliary()
-            };
-            if watch.is_interrupted() || reports.last().is_some_and(has_harm) {
-                break;
+        let has_harm =
+            |it: &Report| it.summary.verdict == Verdict::Violated && !it.violates_only_auxiliary();
+        while reports.len() < chosen.len()
+            && !watch.is_interrupted()
+            && !reports.last().is_some_and(has_harm)
+        {
+            let rest = &chosen[reports.len()..];
+            let all = self.explore_while_they_hold(rest, limits_growth, watch, &mut print)?;
+            for (config, explored) in rest.iter().zip(all) {
+                let mut report = self.record(config, explored);
+                if report.summary.verdict != Verdict::Holds {
+                    self.search_further(config, &mut report, limits_growth, watch)?;
+                    print(&row(&report));
+                }
+                reports.push(report);
             }
-            let place = format!("{} ({} of {})", config.name, reports.len() + 1, chosen.len());
-            let accepted = self.accepted(config, config.network).filter(|_| limits_growth);
-            watch.growth_limit = accepted.and_then(GrowthLimit::of);
-            let mut report = self.explore(config, &place, &options, watch)?;
-            if let Some(ordered) =
-                fair_runs::with_ordered_delivery(config, &report).filter(|_| limits_growth)
-            {
-                let again = self.explore(&ordered, &place, &options, watch)?;
-                self.unordered.push(std::mem::replace(&mut report, again));
-            }
-            let idle: String =
-                queries::idle_actions(&report).map(|it| wrap(&it, "") + "\n").collect();
-            print(&(table::row(&report) + &idle));
-            reports.push(report);
         }
         Ok(reports)
+    }
+
+    /// Explores configurations side by side, and prints the rows of those that hold. The first that does not is the last result.
+    /// One search cannot keep all threads busy: its fair runs, above all, take one thread.
+    fn explore_while_they_hold(
+        &self,
+        chosen: &[BoundedConfig],
+        limits_growth: bool,
+        watch: &mut Watch<'_>,
+        print: &mut dyn FnMut(&str),
+    ) -> Result<Vec<Explored>, SearchError> {
+        let items = chosen.iter().map(|it| (it, self.accepted(it, it.network))).collect_vec();
+        let (lists_all, mut all, mut all_hold) = (self.transitions.is_some(), Vec::new(), true);
+        watch.growth_limit = None;
+        let peak_bytes = watch.run_each(
+            &items,
+            |(config, _)| &config.name,
+            |&(config, before), threads, control| {
+                let search = |options: &Options<'_>| match growth_limit(before, limits_growth) {
+                    Some(limit) => limit.enforce(control, || check(config, options, control)),
+                    None => check(config, options, control),
+                };
+                Explored::by(search, config, &options_of_baseline(threads), before, lists_all)
+            },
+            |_, result| {
+                // Later results are those of cancelled searches.
+                if all_hold {
+                    let report = result.as_ref().ok().map(|it| &it.report);
+                    let holding = report.filter(|it| it.summary.verdict == Verdict::Holds);
+                    all_hold = holding.inspect(|it| print(&row(it))).is_some();
+                    all.push(result);
+                }
+                all_hold
+            },
+        );
+        all.iter_mut().flatten().for_each(|it| it.report.summary.peak_bytes = peak_bytes);
+        all.into_iter().collect()
+    }
+
+    /// Looks for harm behind a violated auxiliary invariant, and searches fair runs that were too large with ordered delivery.
+    fn search_further(
+        &mut self,
+        config: &BoundedConfig,
+        report: &mut Report,
+        limits_growth: bool,
+        watch: &mut Watch<'_>,
+    ) -> Result<(), Error> {
+        let options = options_of_baseline(watch.threads());
+        watch.growth_limit = growth_limit(self.accepted(config, config.network), limits_growth);
+        let exact =
+            Options { strategy: Some(Explored::strategy(config, &options)), ..options.clone() };
+        watch.check_behind_auxiliary(&config.name, config, &exact, report)?;
+        if let Some(ordered) =
+            fair_runs::with_ordered_delivery(config, report).filter(|_| limits_growth)
+        {
+            let again = self.explore(&ordered, &config.name, &options, watch)?;
+            self.unordered.push(std::mem::replace(report, again));
+        }
+        Ok(())
     }
 
     /// Says which configurations were searched with ordered delivery, and why. It is empty if none was.
@@ -298,6 +341,19 @@ impl Comparison {
         let Some(file) = &self.transitions else { return Ok(()) };
         Ok(file.write(self.lines.concat().as_bytes())?)
     }
+}
+
+fn options_of_baseline(threads: usize) -> Options<'static> {
+    Options { threads, max_fair_states: fair_runs::MAX_STATES, ..Options::default() }
+}
+
+fn growth_limit(accepted: Option<&Entry>, limits_growth: bool) -> Option<GrowthLimit> {
+    accepted.filter(|_| limits_growth).and_then(GrowthLimit::of)
+}
+
+fn row(report: &Report) -> String {
+    let idle: String = queries::idle_actions(report).map(|it| wrap(&it, "") + "\n").collect();
+    table::row(report) + &idle
 }
 
 /// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.

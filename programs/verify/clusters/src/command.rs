@@ -3,6 +3,7 @@
 //! overall verdict.
 
 use std::process::ExitCode;
+use std::time::Instant;
 
 use clap::Parser as _;
 use itertools::Itertools as _;
@@ -156,8 +157,10 @@ impl Verification<'_> {
         }
         let mut comparison = Self::comparison()?;
         let chosen = self.configurations()?;
+        let began = Instant::now();
         let mut reports =
             comparison.explore_each(&chosen, true, &mut self.watch, Some(&mut self.out))?;
+        let elapsed = began.elapsed();
         let stored = reports.iter_mut().try_for_each(|it| self.traces.store(it));
         let by_name = |name: &str| Some(name.to_owned());
         counterexample::print(&mut self.out, &reports, &self.traces, &by_name);
@@ -165,7 +168,7 @@ impl Verification<'_> {
         if clusters == Verdict::Holds {
             comparison.compare_steps(&output_hashes()?, self.watch.interrupt());
         }
-        let total = Total::new(&reports, &chosen, comparison.changes());
+        let total = Total::new(&reports, &chosen, comparison.changes()).lasting(elapsed);
         print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
         let (sources, thresholds) = read_sources()?;
         let both = paragraph(&overall(Exit::Fine, Some(clusters)));

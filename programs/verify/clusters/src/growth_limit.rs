@@ -6,10 +6,12 @@
 //! the progress of a merged search counts cells and random steps.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use raft_checker::control::Progress;
+use raft_checker::control::{Control, Progress, StopReason};
 use raft_checker::evidence::baseline::Entry;
+use raft_cli::progress::INTERVAL;
+use raft_support::watchdog::watched;
 
 /// A search may reach `FACTOR` times the baseline's counts, plus `MORE_STATES` states and `MORE_TRANSITIONS`
 /// transitions. The margin is needed because the progress counters include states that the search later discards, and
@@ -46,6 +48,17 @@ impl GrowthLimit {
             || progress.transitions.load(Relaxed) > FACTOR * self.transitions + MORE_TRANSITIONS
             || elapsed > MAX_TIME
     }
+
+    /// Runs a search that has a limit of its own beside other searches, and stops it there.
+    pub(crate) fn enforce<T>(self, control: &Control, search: impl FnOnce() -> T) -> T {
+        let started = Instant::now();
+        let look = || {
+            if self.is_passed(&control.progress, started.elapsed()) {
+                control.stop(StopReason::GrowthLimit);
+            }
+        };
+        watched(INTERVAL, look, search)
+    }
 }
 
 #[cfg(test)]
@@ -60,5 +73,16 @@ mod tests {
         assert!(!limit.is_passed(&progress, Duration::ZERO));
         progress.add(400_000, 0);
         assert!(limit.is_passed(&progress, Duration::ZERO));
+    }
+
+    #[test]
+    fn a_search_that_grows_for_ever_is_stopped() {
+        let control = Control::default();
+        GrowthLimit { states: 1, transitions: 1 }.enforce(&control, || {
+            while control.stopped().is_none() {
+                control.progress.add(1, 1);
+            }
+        });
+        assert_eq!(control.stopped(), Some(StopReason::GrowthLimit));
     }
 }

@@ -24,7 +24,7 @@
 //! | purpose | modules |
 //! | --- | --- |
 //! | updating the baseline and the generated files | `bless`, `regenerate` |
-//! | showing how behaviour has changed | `baseline_changes`, `step_changes`, `blessed_core` |
+//! | observing behaviour, and showing how it has changed | `explored`, `baseline_changes`, `step_changes`, `blessed_core` |
 //! | limiting and scheduling searches | `growth_limit`, `fair_runs`, `memory`, `side_by_side` |
 //! | saving runs | `stored_runs` |
 //! | formatting results and errors | `table`, `queries`, `liveness`, `recovery`, `error` |
@@ -46,6 +46,7 @@ pub mod command;
 pub mod counterexample;
 #[doc(hidden)]
 pub mod error;
+mod explored;
 mod fair_runs;
 mod figure_3;
 #[doc(hidden)]

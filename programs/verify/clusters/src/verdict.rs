@@ -3,6 +3,7 @@
 //! The combined verdict is HOLDS only if every configuration was started and its own verdict is HOLDS.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use itertools::Itertools as _;
 use raft_checker::check::{CellReport, LivenessReport, QueryReport, Report};
@@ -32,6 +33,8 @@ pub struct Total<'a> {
     is_brief: bool,
     /// Whether to list every property, instead of only the five properties of the paper's Figure 3.
     is_verbose: bool,
+    /// The time of all searches, if they ran side by side, so that it is less than the sum of theirs.
+    elapsed: Option<Duration>,
 }
 
 /// Returns the answer for `can-recover` with a verdict on that property alone. Returns `None` if it was not checked, or
@@ -86,6 +89,7 @@ impl<'a> Total<'a> {
             reports.iter().flat_map(|it| of(&it.summary)).copied().collect()
         };
         Total {
+            elapsed: None,
             reports,
             not_begun: configs[reports.len()..].iter().map(|c| c.name.as_str()).collect(),
             tested: all(|report| &report.properties_tested),
@@ -250,6 +254,11 @@ impl<'a> Total<'a> {
         probable.map(|(it, property)| (it.config.as_str(), property)).collect()
     }
 
+    /// Sets the time that searches have taken side by side.
+    pub(crate) fn lasting(self, elapsed: Duration) -> Total<'a> {
+        Total { elapsed: Some(elapsed), ..self }
+    }
+
     /// Returns the statistics of the searches.
     pub fn numbers(&self) -> String {
         let reports = self.summaries().collect_vec();
@@ -259,6 +268,7 @@ impl<'a> Total<'a> {
         let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
         // An empty `sum` of floats would print as -0.0.
         let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
+        let seconds = self.elapsed.map_or(seconds, |it| it.as_secs_f64());
         if self.reports.iter().any(|it| it.strategy == Strategy::Simulation) {
             return format!(
                 "\n{states} random steps in {seconds:.1} s, at most {peak} of memory.\n"

@@ -66,6 +66,9 @@ pub struct Watch<'a> {
 /// dropped.
 const MAX_SAMPLES: usize = 200;
 
+/// The part of the memory limit that a search needs to run beside others. The default configurations take up to 300 MB.
+const MEMORY_OF_ONE_SEARCH: u64 = 512 << 20;
+
 impl<'a> Watch<'a> {
     /// Creates a watcher and installs handlers for Ctrl-C and SIGTERM, which stop the running search.
     pub fn new(limits: &'a SearchArgs) -> Watch<'a> {
@@ -135,27 +138,27 @@ impl<'a> Watch<'a> {
         (result, peak.max(self.memory.in_use()))
     }
 
-    /// Runs a search for each item under the limits, with at most one concurrent search per thread. `search` receives
+    /// Runs a search for each item under the limits, as many at once as threads and memory allow. `search` receives
     /// the item and the number of threads that it may use. `take` receives the results in item order, and can return
-    /// false to cancel the remaining searches.
+    /// false to cancel the remaining searches. Returns the peak memory use of the process in bytes.
     pub fn run_each<I: Sync, T: Send>(
         &mut self,
         items: &[I],
         name: impl Fn(&I) -> &str,
         search: impl Fn(&I, usize, &Control) -> T + Sync,
         mut take: impl FnMut(&I, T) -> bool,
-    ) {
-        let threads = self.limits.threads.number();
-        let at_once = threads.min(items.len()).max(1);
+    ) -> u64 {
+        let threads = self.threads();
+        let at_once = searches_at_once(threads.min(items.len()), self.memory_limit());
         let running = Mutex::new(BTreeMap::new());
         let job = |place: usize| {
             let control = Arc::new(Control::default());
             lock(&running).insert(place, (Instant::now(), Arc::clone(&control)));
-            let result = search(&items[place], threads / at_once, &control);
+            let result = search(&items[place], threads.div_ceil(at_once), &control);
             lock(&running).remove(&place);
             result
         };
-        let (mut taken, mut wanted) = (0, true);
+        let (mut taken, mut wanted, mut peak) = (0, true, 0);
         side_by_side::run(items.len(), at_once, job, |results| {
             for result in results {
                 self.progress.clear();
@@ -163,10 +166,11 @@ impl<'a> Watch<'a> {
                 taken += 1;
             }
             let share = Share { done: taken as u64, all: items.len() as u64 };
-            self.look(&lock(&running), |place| name(&items[place]), share, wanted);
+            peak = peak.max(self.look(&lock(&running), |place| name(&items[place]), share, wanted));
             wanted && !self.interrupt.requested()
         });
         self.progress.clear();
+        peak
     }
 
     /// Checks a configuration within the limits, and records the peak memory in its report. If only auxiliary invariants are
@@ -180,6 +184,18 @@ impl<'a> Watch<'a> {
         let (report, peak_bytes) = self.run(name, |control| check(config, options, control));
         let mut report = report?;
         report.summary.peak_bytes = peak_bytes;
+        self.check_behind_auxiliary(name, config, options, &mut report)?;
+        Ok(report)
+    }
+
+    /// If a report has only violations of auxiliary invariants, adds the result of a check without them.
+    pub(crate) fn check_behind_auxiliary(
+        &mut self,
+        name: &str,
+        config: &BoundedConfig,
+        options: &Options<'_>,
+        report: &mut Report,
+    ) -> Result<(), SearchError> {
         if report.violates_only_auxiliary() && options.scale.is_plain() && !self.is_interrupted() {
             let (config, own_limit) = (config.without_auxiliary(), self.growth_limit);
             let options =
@@ -189,18 +205,18 @@ impl<'a> Watch<'a> {
             self.growth_limit = own_limit;
             report.add_second_check(second?, options.mutant.as_deref().map_or(&Paper, |it| it));
         }
-        Ok(report)
+        Ok(())
     }
 
     /// Stops every running search that has reached a limit, or all running searches if `wanted` is false. Shows the
-    /// progress of the earliest running search.
+    /// progress of the earliest running search, and returns the memory in use.
     fn look<'n>(
         &mut self,
         running: &BTreeMap<usize, (Instant, Arc<Control>)>,
         name: impl Fn(usize) -> &'n str,
         share: Share,
         wanted: bool,
-    ) {
+    ) -> u64 {
         let memory = self.memory.in_use();
         for (started, control) in running.values() {
             if !wanted {
@@ -213,6 +229,12 @@ impl<'a> Watch<'a> {
             self.progress
                 .show(Line { name, control, elapsed, memory, has_merged: false }, Some(share));
         }
+        memory
+    }
+
+    fn memory_limit(&self) -> Option<u64> {
+        let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
+        limit.into_iter().chain(self.ulimit.memory_limit()).min()
     }
 
     /// Stops a search that has reached a limit, or that the user has interrupted.
@@ -226,11 +248,16 @@ impl<'a> Watch<'a> {
         if self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed)) {
             control.stop(StopReason::GrowthLimit);
         }
-        let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
-        if limit.into_iter().chain(self.ulimit.memory_limit()).any(|limit| memory >= limit) {
+        if self.memory_limit().is_some_and(|limit| memory >= limit) {
             control.stop(StopReason::MemoryLimit);
         }
     }
+}
+
+/// The limit is on the sum of all searches, so many cores with little memory would stop searches that fit one by one.
+fn searches_at_once(wanted: usize, memory_limit: Option<u64>) -> usize {
+    let fitting = memory_limit.and_then(|it| usize::try_from(it / MEMORY_OF_ONE_SEARCH).ok());
+    wanted.min(fitting.unwrap_or(wanted)).max(1)
 }
 
 /// Collects evenly spaced progress samples of a search in bounded memory.
@@ -314,6 +341,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_as_many_searches_run_at_once_as_fit_into_the_memory_limit() {
+        let limits = [None, Some(64 << 30), Some(2 << 30), Some(100 << 20)];
+        assert_eq!(limits.map(|limit| searches_at_once(32, limit)), [32, 32, 4, 1]);
+    }
 
     #[test]
     fn the_progress_line_names_the_phase_and_shows_no_empty_queue() {
