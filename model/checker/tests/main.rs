@@ -28,6 +28,7 @@ mod node_log;
 mod pictures;
 mod progress;
 mod questions;
+mod reached;
 mod readme;
 mod renaming;
 mod scenarios;

@@ -13,7 +13,7 @@ use raft_core::{
 use raft_steps::{Fault, Scale as Sizes, Watch, enumerate, slices};
 use raft_view::protocol::{Memory, Protocol, SharedProtocol};
 
-use crate::invariants::{config, with_query};
+use crate::invariants::{config, exhaustive_searches, with_query};
 
 /// A Raft that ignores a rule, if the server and the sender of its input are certain ones.
 #[derive(Clone, Copy)]
@@ -108,15 +108,6 @@ impl Protocol for Special {
     }
 }
 
-const SEARCHES: [(Network, Strategy); 6] = [
-    (Network::Any, Strategy::Exact),
-    (Network::Any, Strategy::Merged),
-    (Network::Any, Strategy::Automatic),
-    (Network::Bounded, Strategy::Level),
-    (Network::Bounded, Strategy::Dfs),
-    (Network::Bounded, Strategy::Bfs),
-];
-
 fn check(
     config: &BoundedConfig,
     protocol: &SharedProtocol,
@@ -142,7 +133,7 @@ fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
         (Arc::new(Special::CountsRefusal), ELECTION),
     ];
     for (number, (bug, file)) in bugs.iter().enumerate() {
-        for search in SEARCHES {
+        for search in exhaustive_searches() {
             let report = check(&config(file), bug, search).summary;
             assert_eq!(report.verdict, Verdict::Violated, "bug {number}, {search:?}");
             assert!(
@@ -156,7 +147,7 @@ fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
 #[test]
 fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetry() {
     for right in [Special::NeverCampaigns, Special::HidesAnId] {
-        for search in SEARCHES {
+        for search in exhaustive_searches() {
             let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
             let checked = check(&file, &(Arc::new(right) as _), search);
             assert_eq!(
@@ -171,7 +162,7 @@ fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetr
 
 #[test]
 fn the_papers_rules_keep_their_symmetry() {
-    for search in SEARCHES {
+    for search in exhaustive_searches() {
         let checked = check(&config(ELECTION), &(Arc::new(Paper) as _), search);
         assert_eq!((checked.asymmetry, checked.summary.symmetry), (None, Some("servers")));
     }
@@ -181,7 +172,7 @@ fn the_papers_rules_keep_their_symmetry() {
 fn steps_that_only_the_fair_runs_take_are_checked_too() {
     let file = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 1 }";
     let asked = with_query(file, Kind::Liveness, "eventually anybody leads");
-    let checked = check(&asked, &(Arc::new(Special::Tires) as _), SEARCHES[0]);
+    let checked = check(&asked, &(Arc::new(Special::Tires) as _), (Network::Any, Strategy::Exact));
     assert!(checked.asymmetry.is_some());
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use raft_checker::check::{Options, Verdict, check};
-use raft_checker::config::{BoundedConfig, Network, Strategy};
+use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
@@ -13,7 +13,7 @@ use raft_view::bounds::ANY;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 
-use super::config;
+use super::{config, exhaustive_searches};
 
 const QUERIES: [(Kind, &str); 9] = [
     (Kind::Liveness, "everybody at 2 is command leads to committed 2 is command"),
@@ -27,15 +27,6 @@ const QUERIES: [(Kind, &str); 9] = [
     (Kind::Invariant, "forall server s: s is up implies s commit >= s applied"),
 ];
 
-/// The searches that must agree. Each has the network of the configuration.
-/// The strategies over any network and over a bounded one, the threads, and symmetry reduction.
-const SEARCHES: [(Strategy, Strategy, usize, bool); 4] = [
-    (Strategy::Exact, Strategy::Level, 1, true),
-    (Strategy::Exact, Strategy::Dfs, 2, false),
-    (Strategy::Merged, Strategy::Bfs, 1, true),
-    (Strategy::Automatic, Strategy::Level, 2, true),
-];
-
 struct Claim {
     asked: BoundedConfig,
     mutant: Option<SharedProtocol>,
@@ -43,8 +34,9 @@ struct Claim {
 
 impl Claim {
     fn random((kind, query): (Kind, &str), random: &mut Rng) -> Claim {
-        let (disk, apply) =
-            if random.u8(..4) > 0 { ("queued", "at-once") } else { ("atomic", "separate") };
+        // Only an invariant with an atomic disk reaches the layered search.
+        let is_queued = if kind == Kind::Invariant { random.bool() } else { random.u8(..4) > 0 };
+        let (disk, apply) = if is_queued { ("queued", "at-once") } else { ("atomic", "separate") };
         let (servers, commands) =
             if kind == Kind::Invariant && random.bool() { (3, 0) } else { (2, 1) };
         let mut asked = config(&format!(
@@ -58,11 +50,13 @@ impl Claim {
         Claim { asked, mutant: mutant.map(|it| Arc::new(it) as _) }
     }
 
+    /// Returns the verdict of a random search over this network.
     fn verdict(&self, network: Network, crashes: u8, random: &mut Rng) -> Verdict {
-        let (over_any, over_bounded, threads, symmetry) = SEARCHES[random.usize(..SEARCHES.len())];
+        let searches: Vec<_> = exhaustive_searches().filter(|it| it.0 == network).collect();
+        let strategy = random.choice(searches).map(|it| it.1);
+        let (threads, symmetry) = (random.usize(1..=2), random.u8(..4) > 0);
         let mut asked = self.asked.clone();
         (asked.network, asked.bounds.crashes) = (network, crashes);
-        let strategy = Some(if network == Network::Any { over_any } else { over_bounded });
         let (mutant, skipped) = (self.mutant.clone(), PropertySet::all());
         let options =
             Options { strategy, threads, symmetry, mutant, skipped, ..Options::default() };

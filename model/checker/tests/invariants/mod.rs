@@ -29,6 +29,27 @@ const ENGINES: [Search; 4] = [
     (Network::Bounded, Strategy::Level),
 ];
 
+/// Returns every strategy. The match is exhaustive, so that a test of all searches cannot leave one out.
+pub(crate) fn strategies() -> impl Iterator<Item = Strategy> {
+    std::iter::successors(Some(Strategy::Exact), |it| match it {
+        Strategy::Exact => Some(Strategy::Merged),
+        Strategy::Merged => Some(Strategy::Layered),
+        Strategy::Layered => Some(Strategy::Automatic),
+        Strategy::Automatic => Some(Strategy::Level),
+        Strategy::Level => Some(Strategy::Bfs),
+        Strategy::Bfs => Some(Strategy::Dfs),
+        Strategy::Dfs => Some(Strategy::Simulation),
+        Strategy::Simulation => None,
+    })
+}
+
+/// Returns every search that comes to an end, with its network.
+pub(crate) fn exhaustive_searches() -> impl Iterator<Item = Search> {
+    let network =
+        |it: Strategy| if it.suits(Network::Any) { Network::Any } else { Network::Bounded };
+    strategies().filter(|it| *it != Strategy::Simulation).map(move |it| (network(it), it))
+}
+
 /// Reads a configuration. To keep the searches small, it has no crashes unless it says so.
 pub(crate) fn config(file: &str) -> BoundedConfig {
     let mut asked = BoundedConfig::parse(Path::new("test.toml"), file).unwrap();

@@ -19,12 +19,13 @@ use raft_testing::{at_night, size};
 use raft_view::history::History;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::Protocol;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::{ONE_THREAD, cluster, search};
 use crate::invariants::config;
 use crate::merged::mutants::{SMOKE, safety_kills};
 use crate::merged::samples::{FEATURES, draw, hash};
+use crate::reached::cells::fit;
 
 fn shared(used: Used, history: &History) -> u64 {
     hash((used, History { reads: [].into(), ..history.clone() }))
@@ -34,13 +35,6 @@ fn shared(used: Used, history: &History) -> u64 {
 fn class(server: &Server, renamings: &[Renaming], known: &mut FxHashMap<u64, u64>) -> u64 {
     let lowest = || renamings.iter().map(|it| hash(it.server(server))).min().unwrap();
     *known.entry(hash(server)).or_insert_with(lowest)
-}
-
-/// Returns whether each server is in a set of its own.
-fn fit(servers: &[u64], sets: &[FxHashSet<u64>], taken: u32) -> bool {
-    let Some((first, rest)) = servers.split_first() else { return true };
-    let mut free = (0..sets.len()).filter(|at| taken >> at & 1 == 0);
-    free.any(|at| sets[at].contains(first) && fit(rest, sets, taken | 1 << at))
 }
 
 /// Returns how many states of the exact search lie in no cell, or `None` if the layered search has given up.

@@ -97,6 +97,10 @@ pub(crate) fn draw(feature: Feature, rng: &mut Rng) -> String {
         keys.extend(FEATURES[rng.usize(..FEATURES.len())].iter().copied());
     }
     keys.extend(feature.iter().copied());
+    file(&keys)
+}
+
+pub(crate) fn file(keys: &BTreeMap<&str, &str>) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).join("\n")
 }
 
