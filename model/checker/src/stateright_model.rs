@@ -27,7 +27,7 @@ use crate::config::{BoundedConfig, Network};
 use crate::fair_runs::Fairness;
 use crate::node_properties::can_recover::KnownRecoveries;
 use crate::node_properties::property_checks::{FIGURE_3, check_recovery};
-use crate::query::formula::Aspect;
+use crate::query::footprint::Aspect;
 use crate::query::goals::MAX_GOALS;
 use crate::query::run_states::RunStates;
 use crate::query::{Kind, Query};
@@ -143,7 +143,7 @@ impl StaterightModel {
         for (bit, (_, query)) in self.queries.iter().enumerate() {
             let is_met = (first..=actions.len()).any(|it| run.evidence(&query.goal, it).is_some());
             state.goals |= u64::from(is_met) << bit;
-            if query.footprint.sees(Aspect::Reads) {
+            if Query::footprint([query]).sees(Aspect::Reads) {
                 state.cluster.history = run.last_history().clone();
             }
         }

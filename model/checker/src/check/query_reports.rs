@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::config::trivial_queries::fixed_by_settings;
 use crate::config::{BoundedConfig, Strategy};
 use crate::fair_runs::Answer;
-use crate::query::formula::Aspect;
+use crate::query::footprint::Aspect;
 use crate::query::vacuity::{Horizon, failed_premise};
 use crate::query::{Kind, Query};
 
@@ -89,10 +89,10 @@ pub(super) fn reports(
             (_, Verdict::Violated) => note_on_majority(query, config).into_iter().collect(),
             (Kind::Reachable, Verdict::Holds) => Vec::new(),
             (_, Verdict::Vacuous) if is_excluded => Vec::new(),
-            _ => fixed_by_settings(&query.footprint, config, &start)
+            _ => fixed_by_settings(&Query::footprint([query]), config, &start)
                 .iter()
                 .map(|it| format!("With these settings, {}. Try {}.", it.what, it.flag))
-                .chain(query.footprint.blind_spots.iter().cloned())
+                .chain(query.blind_spots.iter().cloned())
                 .collect(),
         };
         let (config, query, values) =
@@ -105,7 +105,7 @@ pub(super) fn reports(
 /// Returns a likely reason why correct servers violate an invariant.
 fn note_on_majority(query: &Query, config: &BoundedConfig) -> Option<String> {
     let has_non_voters = config.bounds.changes > 0 || config.settings.spares > 0;
-    (query.footprint.sees(Aspect::Majority) && has_non_voters).then(|| {
+    (Query::footprint([query]).sees(Aspect::Majority) && has_non_voters).then(|| {
         "`majority` counts all servers, also those that do not vote. For the voters of s, write `quorum v of s: ...`."
             .to_owned()
     })

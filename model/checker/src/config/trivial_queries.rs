@@ -7,7 +7,7 @@ use raft_trace::{ApplyMode, DiskMode, Settings};
 use crate::cluster::Cluster;
 use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
-use crate::query::formula::{Aspect, Footprint};
+use crate::query::footprint::{Aspect, Footprint};
 
 /// A part of the state that the configuration keeps constant, and the setting that lets it vary.
 pub(crate) struct Fixed {

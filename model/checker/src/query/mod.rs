@@ -8,7 +8,7 @@
 //! | `statement` | [`Query`], the entry point: an invariant, a reachability query or a liveness property |
 //! | `tokens`, `parser`, `notation` | the lexer, the parser, and the syntax of entries and server states |
 //! | [`text_error`] | errors with a position in the text |
-//! | `formula` | the syntax tree |
+//! | `formula`, `footprint` | the syntax tree, and what a reduction must preserve for it |
 //! | `evaluation` | **where a query is evaluated**: `State::satisfies` |
 //! | `liveness`, `precision` | the evaluation of `eventually` and `leads to`, and which numbers they can observe |
 //! | `projection` | the parts of a server that a formula reads, for the merged search |
@@ -21,6 +21,7 @@
 pub(crate) mod closeness;
 pub(crate) mod evaluation;
 mod explanation;
+pub(crate) mod footprint;
 pub(crate) mod formula;
 pub(crate) mod goals;
 pub(crate) mod liveness;

@@ -1,18 +1,20 @@
 //! A recursive descent parser for predicates. `docs/query-language.md` has the grammar.
 //!
-//! It also resolves variables to slots, rejects unknown servers and variables used in the wrong domain, and collects
-//! the formula's [`Footprint`] (what it can observe of a state). The evaluator relies on the server ids and slots being
-//! in range.
+//! It also resolves variables to slots, and rejects unknown servers and variables used in the wrong domain. The evaluator
+//! relies on the server ids and slots being in range.
 
 mod quantifiers;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use raft_core::{Entry, NodeId};
 
+use self::quantifiers::with_range;
+use super::footprint::{Aspect, Footprint};
 use super::formula::{
-    Aspect, Comparison, Domain, EntryKind, Field, Footprint, Formula, INDEXES, Liveness,
-    MemberKind, Number, Operand, Place, Quantifier, Sequence, Server, Status, Variable,
+    Comparison, Domain, EntryKind, Field, Formula, INDEXES, Liveness, MemberKind, Number, Operand,
+    Place, Quantifier, Sequence, Server, Status, Variable,
 };
 use super::notation;
 use super::ranges::blind_spot;
@@ -63,8 +65,8 @@ pub(crate) fn server_number(name: &str) -> Option<u64> {
 
 pub(crate) struct Parser<'a> {
     pub(crate) tokens: Tokens<'a>,
-    /// What the formulas parsed so far can observe of a state.
-    pub(crate) footprint: Footprint,
+    /// A warning for each comparison with a value that may lie outside the range of the variable it is compared with.
+    pub(crate) blind_spots: BTreeSet<String>,
     servers: u64,
     scope: Vec<Variable>,
     depth: usize,
@@ -78,7 +80,7 @@ impl<'a> Parser<'a> {
     pub(crate) fn new(text: &'a str, servers: u64) -> Parsed<Parser<'a>> {
         Ok(Parser {
             tokens: Tokens::of(text)?,
-            footprint: Footprint::default(),
+            blind_spots: BTreeSet::new(),
             servers,
             scope: Vec::new(),
             depth: 0,
@@ -90,7 +92,7 @@ impl<'a> Parser<'a> {
     /// and after a step.
     pub(crate) fn whole_predicate(&mut self) -> Parsed {
         let formula = self.predicate()?;
-        let is_action = self.footprint.sees(Aspect::Steps);
+        let is_action = Footprint::of([&formula]).sees(Aspect::Steps);
         Ok(if is_action { Formula::Step(Box::new(formula)) } else { formula })
     }
 
@@ -110,17 +112,17 @@ impl<'a> Parser<'a> {
         }
         let start = self.tokens.span().start;
         let (response, response_text) = (self.predicate()?, self.tokens.since(start));
-        if self.footprint.sees(Aspect::Steps) {
-            let message = "a liveness property is about states, so it cannot have `old`";
-            return Err(TextError::new(self.tokens.span_since(0), message));
-        }
-        let variables = self.scope.iter().map(|it| self.with_its_range(it.clone())).collect();
         let body = match trigger.clone() {
             Some((premise, text)) => Formula::Implies(Box::new([premise, response.clone()]), text),
             None => response.clone(),
         };
-        let trigger = trigger.map(|(it, _)| it);
-        let named = self.footprint.named.clone();
+        let footprint = Footprint::of([&body]);
+        if footprint.sees(Aspect::Steps) {
+            let message = "a liveness property is about states, so it cannot have `old`";
+            return Err(TextError::new(self.tokens.span_since(0), message));
+        }
+        let variables = self.scope.iter().map(|it| with_range(it.clone(), &footprint)).collect();
+        let (trigger, named) = (trigger.map(|(it, _)| it), footprint.named);
         let liveness = Liveness { variables, trigger, response, response_text, named };
         Ok((liveness, self.close(0, Quantifier::All, body)))
     }
@@ -183,16 +185,12 @@ impl<'a> Parser<'a> {
             "forall" => self.quantified(Quantifier::All),
             "exists" => self.quantified(Quantifier::Any),
             "anybody" => self.claim_of(Quantifier::Any),
-            "majority" => {
-                self.sees(&[Aspect::Majority]);
-                self.claim_of(Quantifier::Majority)
-            }
+            "majority" => self.claim_of(Quantifier::Majority),
             "everybody" => self.claim_of(Quantifier::All),
             "quorum" => self.quorum(),
             "at" => self.counted(),
             "old" => Err(self.tokens.expected("a server or `committed`, which must follow `old`")),
             word => {
-                self.sees(&[Aspect::Reads]);
                 let is_stale = word == "stale";
                 if is_stale {
                     self.tokens.one_of(&["read"])?;
@@ -203,10 +201,6 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn sees(&mut self, aspects: &[Aspect]) {
-        self.footprint.aspects.extend(aspects);
-    }
-
     /// Consumes one of `words` after a server. After `disk`, it consumes a second word, and the returned server refers
     /// to the disk.
     fn word_about(&mut self, server: Server, words: &[&str]) -> Parsed<(Server, &'a str)> {
@@ -214,7 +208,6 @@ impl<'a> Parser<'a> {
         if word != "disk" {
             return Ok((server, word));
         }
-        self.sees(&[Aspect::Disks]);
         let on_disk: Vec<_> = ON_DISK.into_iter().filter(|it| words.contains(it)).collect();
         Ok((Server { is_disk: true, ..server }, self.tokens.one_of(&on_disk)?))
     }
@@ -245,8 +238,7 @@ impl<'a> Parser<'a> {
                 Ok(if word == "=" { same } else { same.negated() })
             }
             "at" | "committed" | "applied" if word != "applied" || !is_number => {
-                let sequence = self.sequence(server, word);
-                self.entries(sequence)
+                self.entries(sequence(server, word))
             }
             _ => self
                 .field(server, word)
@@ -261,7 +253,6 @@ impl<'a> Parser<'a> {
 
     /// Parses the rest of a state such as `L2 v1 [-1 a1] c1`.
     fn whole_state(&mut self, server: Server, role: Status, term: u64) -> Parsed {
-        self.sees(&[Aspect::Restarts]);
         let mut claims = vec![Formula::Is(server, role, Some(Number::Literal(term)))];
         let span = self.tokens.span();
         if let Some(candidate) = notation::vote(&mut self.tokens) {
@@ -272,19 +263,17 @@ impl<'a> Parser<'a> {
     }
 
     fn status(&mut self, server: Server, word: &str) -> Parsed {
-        use Aspect::{Crashes, Memberships, PreVotes, Restarts, Storing};
         let is_qualified = self.tokens.accept("in");
-        let (status, aspects): (_, &[_]) = match word {
-            "up" => (Status::Up, &[Restarts, Crashes]),
-            "down" => (Status::Down, &[Restarts, Crashes]),
-            "follower" => (Status::Follower, &[Restarts]),
-            "precandidate" | "pre-candidate" => (Status::PreCandidate, &[PreVotes]),
-            "candidate" => (Status::Candidate, &[]),
-            "leader" => (Status::Leader, &[]),
-            "joint" => (Status::Joint, &[Restarts, Memberships]),
-            "storing" => (Status::Storing, &[Storing]),
+        let status = match word {
+            "up" => Status::Up,
+            "down" => Status::Down,
+            "follower" => Status::Follower,
+            "precandidate" | "pre-candidate" => Status::PreCandidate,
+            "candidate" => Status::Candidate,
+            "leader" => Status::Leader,
+            "joint" => Status::Joint,
+            "storing" => Status::Storing,
             _ => {
-                self.sees(&[Restarts, Memberships]);
                 let kind = if word == "voter" { MemberKind::Voter } else { MemberKind::Learner };
                 let owner = if is_qualified { self.server()? } else { server };
                 if server.is_old && !owner.is_old {
@@ -293,23 +282,8 @@ impl<'a> Parser<'a> {
                 return Ok(Formula::Member(server, kind, owner));
             }
         };
-        self.sees(aspects);
         let term = is_qualified.then(|| self.number_in(Domain::Terms));
         Ok(Formula::Is(server, status, term.transpose()?))
-    }
-
-    fn sequence(&mut self, server: Server, word: &str) -> Sequence {
-        match word {
-            "at" => Sequence::Log(server),
-            "committed" => {
-                self.sees(&[Aspect::Restarts]);
-                Sequence::Committed(server)
-            }
-            _ => {
-                self.sees(&[Aspect::Applying]);
-                Sequence::Applied(server)
-            }
-        }
     }
 
     /// Consumes `committed` or `old committed`, if it comes next.
@@ -319,8 +293,8 @@ impl<'a> Parser<'a> {
         self.tokens.accept("committed").then_some(sequence)
     }
 
-    fn entries(&mut self, sequence: Sequence) -> Parsed {
-        let place = Place(sequence, self.index()?);
+    fn entries(&mut self, own: Sequence) -> Parsed {
+        let place = Place(own, self.index()?);
         if self.tokens.accept("is") {
             return self.possibly_negated(|it| Ok(Formula::OfKind(place, it.entry_kind()?)));
         }
@@ -334,33 +308,26 @@ impl<'a> Parser<'a> {
         // `n2` is ambiguous. At the end of an atom it is an entry (the command `n` in term 2), and otherwise a server.
         let is_last =
             ["", ")"].iter().chain(&CONNECTIVES).any(|it| *it == self.tokens.peek_second());
-        let sequence = if let Some(sequence) = self.decided() {
-            sequence
+        let other = if let Some(decided) = self.decided() {
+            decided
         } else if self.server_follows() && !is_last {
             let server = self.server()?;
             let (server, word) =
                 self.word_about(server, &["at", "committed", "applied", "disk"])?;
-            self.sequence(server, word)
+            sequence(server, word)
         } else {
-            let entry = self.entry()?;
-            if matches!(entry.payload, raft_core::Payload::Command(_)) {
-                self.sees(&[Aspect::Values]);
-            }
-            return Ok(Formula::Entries(place, are_equal, Operand::Literal(entry)));
+            return Ok(Formula::Entries(place, are_equal, Operand::Literal(self.entry()?)));
         };
-        Ok(Formula::Entries(place, are_equal, Operand::At(Place(sequence, self.index()?))))
+        Ok(Formula::Entries(place, are_equal, Operand::At(Place(other, self.index()?))))
     }
 
     fn entry_kind(&mut self) -> Parsed<EntryKind> {
-        let (kind, aspects): (_, &[_]) =
-            match self.tokens.one_of(&["no-op", "command", "membership", "joint"])? {
-                "no-op" => (EntryKind::Noop, &[]),
-                "command" => (EntryKind::Command, &[Aspect::Commands]),
-                "membership" => (EntryKind::Membership, &[Aspect::Memberships]),
-                _ => (EntryKind::Joint, &[Aspect::Memberships]),
-            };
-        self.sees(aspects);
-        Ok(kind)
+        Ok(match self.tokens.one_of(&["no-op", "command", "membership", "joint"])? {
+            "no-op" => EntryKind::Noop,
+            "command" => EntryKind::Command,
+            "membership" => EntryKind::Membership,
+            _ => EntryKind::Joint,
+        })
     }
 
     pub(crate) fn entry(&mut self) -> Parsed<Entry> {
@@ -395,7 +362,7 @@ impl<'a> Parser<'a> {
         }
         let warning =
             blind_spot((&left, comparison, &right), &self.scope, &self.tokens.since(start));
-        self.footprint.blind_spots.extend(warning);
+        self.blind_spots.extend(warning);
         Ok(Formula::Numbers(left, comparison, right))
     }
 
@@ -441,20 +408,19 @@ impl<'a> Parser<'a> {
     }
 
     fn field(&mut self, server: Server, word: &str) -> Parsed<Number> {
-        let (field, aspects): (_, &[_]) = match word {
+        let field = match word {
             "term" if self.tokens.accept("at") => {
                 return Ok(Number::TermAt(server, Box::new(self.index()?)));
             }
-            "term" => (Field::Term, &[]),
-            "commit" => (Field::Commit, &[Aspect::Restarts]),
-            "applied" => (Field::Applied, &[Aspect::Applying]),
-            "last" => (Field::Last, &[]),
-            "snapshot" => (Field::Snapshot, &[Aspect::Snapshots]),
-            "writes" => (Field::Writes, &[Aspect::Disks]),
-            "match" => (Field::Match(self.server_known_to(server)?), &[]),
-            _ => (Field::Next(self.server_known_to(server)?), &[]),
+            "term" => Field::Term,
+            "commit" => Field::Commit,
+            "applied" => Field::Applied,
+            "last" => Field::Last,
+            "snapshot" => Field::Snapshot,
+            "writes" => Field::Writes,
+            "match" => Field::Match(self.server_known_to(server)?),
+            _ => Field::Next(self.server_known_to(server)?),
         };
-        self.sees(aspects);
         Ok(Number::Of(server, field))
     }
 
@@ -481,8 +447,6 @@ impl<'a> Parser<'a> {
         let (span, is_old) = (self.tokens.span(), self.keyword("old"));
         if is_old {
             self.last_old = span;
-            // `old` can observe a crash and the following restart as two separate steps.
-            self.sees(&[Aspect::Steps, Aspect::Restarts]);
         }
         is_old
     }
@@ -525,12 +489,11 @@ impl<'a> Parser<'a> {
             )
     }
 
-    fn numbered_server(&mut self, number: u64, span: Range<usize>) -> Parsed<Server> {
+    fn numbered_server(&self, number: u64, span: Range<usize>) -> Parsed<Server> {
         if !(1..=self.servers).contains(&number) {
             return Err(TextError::new(span, "there is no such server")
                 .with_help(format!("the servers are n1 to n{}", self.servers)));
         }
-        self.footprint.named.insert(NodeId(number));
         Ok(Server::named(NodeId(number)))
     }
 
@@ -546,6 +509,14 @@ impl<'a> Parser<'a> {
     /// Returns the slot of the index or term variable that the next token names.
     fn number_variable(&self) -> Option<usize> {
         [INDEXES, Domain::Terms].into_iter().find_map(|it| self.variable(self.tokens.peek(), it))
+    }
+}
+
+fn sequence(server: Server, word: &str) -> Sequence {
+    match word {
+        "at" => Sequence::Log(server),
+        "committed" => Sequence::Committed(server),
+        _ => Sequence::Applied(server),
     }
 }
 

@@ -3,15 +3,16 @@
 //! A server's state is chosen when a variable or a name first refers to it, and only within that quantifier. Two parts of a
 //! formula can therefore choose different states for one server. So "no" is certain, and "yes" is only a suspicion.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
-use raft_core::NodeId;
+use itertools::Itertools as _;
+use raft_core::{Bytes, Entry, Payload};
 use raft_explore::control::Control;
 use raft_view::history::History;
 
 use super::evaluation::State;
-use super::formula::{Domain, Formula, MAX_VARIABLES, Quantifier, Variable};
+use super::footprint::Footprint;
+use super::formula::{Domain, Formula, MAX_VARIABLES, Operand, Quantifier, Variable};
 use crate::cluster::place;
 use crate::cluster::viewed_server::ViewedServer;
 
@@ -21,8 +22,8 @@ pub(crate) struct Choices<'a> {
     pub(crate) servers: &'a [Vec<&'a ViewedServer>],
     /// Servers with empty disks. They stand in for those that are not chosen yet, and widen no quantifier's range.
     pub(crate) booted: &'a [ViewedServer],
-    /// The servers that the formulas name.
-    pub(crate) named: &'a BTreeSet<NodeId>,
+    /// The commands that have been proposed. The set also has each state in which they have exchanged their names.
+    pub(crate) commands: &'a [Bytes],
     pub(crate) history: &'a History,
     /// After a stop, the answer is meaningless.
     pub(crate) control: &'a Control,
@@ -31,14 +32,22 @@ pub(crate) struct Choices<'a> {
 impl Choices<'_> {
     /// Returns whether a formula that refers to no earlier state may be true.
     pub(super) fn may_satisfy(&self, formula: &Formula) -> bool {
+        let Footprint { named, commands, .. } = Footprint::of([formula]);
+        let places = named.into_iter().map(place).collect_vec();
+        let commands = self.commands.iter().filter(|it| commands.contains(it)).collect_vec();
         let mut choosing = Choosing {
             choices: self,
             all: self.servers.concat(),
             chosen: self.booted.iter().collect(),
             is_chosen: vec![false; self.booted.len()],
             variables: [0; MAX_VARIABLES],
+            names: Vec::new(),
         };
-        choosing.with_named(&self.named.iter().map(|it| place(*it)).collect::<Vec<_>>(), formula)
+        let namings = self.commands.iter().permutations(commands.len());
+        namings.take_while(|_| self.control.stopped().is_none()).any(|names| {
+            choosing.names = commands.iter().copied().zip(names).collect();
+            choosing.with_named(&places, formula)
+        })
     }
 }
 
@@ -49,6 +58,8 @@ struct Choosing<'a> {
     chosen: Vec<&'a ViewedServer>,
     is_chosen: Vec<bool>,
     variables: [usize; MAX_VARIABLES],
+    /// For each proposed command that the formula names, the name that it has in the servers.
+    names: Vec<(&'a Bytes, &'a Bytes)>,
 }
 
 impl Choosing<'_> {
@@ -97,6 +108,14 @@ impl Choosing<'_> {
                 self.quantified(value, *quantifier, variable, body)
             }
             Formula::Step(_) => true,
+            Formula::Entries(place, are_equal, Operand::Literal(entry))
+                if let Payload::Command(command) = &entry.payload
+                    && let Some((_, name)) = self.names.iter().find(|it| it.0 == command) =>
+            {
+                let entry = Entry { payload: Payload::Command((*name).clone()), ..*entry };
+                let renamed = Formula::Entries(place.clone(), *are_equal, Operand::Literal(entry));
+                self.state().satisfies(&renamed) == value
+            }
             Formula::Is(..)
             | Formula::Member(..)
             | Formula::VotedFor(..)

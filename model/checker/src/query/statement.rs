@@ -1,13 +1,16 @@
 //! [`Query`]: a parsed invariant, reachability query or liveness property, and its translation into the goals of a
 //! search.
 
+use std::collections::BTreeSet;
+
 use itertools::Itertools as _;
 use raft_trace::{ClusterTrace, Subject};
 use raft_view::protocol::Protocol;
 use serde::Serialize;
 
 use super::explanation::Evidence;
-use super::formula::{Footprint, Formula, Liveness};
+use super::footprint::Footprint;
+use super::formula::{Formula, Liveness};
 use super::goals::{Goals, MAX_GOALS};
 use super::liveness::Future;
 use super::parser::{CONNECTIVES, Parser};
@@ -46,8 +49,9 @@ pub struct Query {
     pub(crate) goal: Formula,
     #[serde(skip)]
     pub(crate) liveness: Option<Liveness>,
+    /// Warnings about states that a quantifier's range leaves out.
     #[serde(skip)]
-    pub(crate) footprint: Footprint,
+    pub(crate) blind_spots: BTreeSet<String>,
 }
 
 impl Query {
@@ -83,7 +87,7 @@ impl Query {
             name: parser.tokens.name.map(str::to_owned),
             goal,
             liveness,
-            footprint: parser.footprint,
+            blind_spots: parser.blind_spots,
         })
     }
 
@@ -176,13 +180,8 @@ impl Query {
         queries.iter().filter_map(|it| it.liveness.clone()).collect()
     }
 
-    pub(crate) fn footprint(queries: &[Query]) -> Footprint {
-        let all = || queries.iter().map(|it| &it.footprint);
-        Footprint {
-            named: all().flat_map(|it| &it.named).copied().collect(),
-            aspects: all().flat_map(|it| &it.aspects).copied().collect(),
-            blind_spots: all().flat_map(|it| &it.blind_spots).cloned().collect(),
-        }
+    pub(crate) fn footprint<'a>(queries: impl IntoIterator<Item = &'a Query>) -> Footprint {
+        Footprint::of(queries.into_iter().map(|it| &it.goal))
     }
 
     /// Returns the formulas that some state must satisfy, or else the query is vacuous.

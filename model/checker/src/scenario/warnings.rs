@@ -6,6 +6,7 @@ use raft_view::protocol::Protocol;
 use super::file::{Scenario, ScenarioQuery};
 use super::impossible_start::impossible_start;
 use crate::config::trivial_queries::fixed_by_settings;
+use crate::query::footprint::Footprint;
 use crate::query::run_states::RunStates;
 
 pub(super) const IDLE_MUTANT: &str = "The mutant changed no step, so these answers say nothing about it. Try larger \
@@ -26,7 +27,8 @@ pub(super) fn of_unreached(
     number: usize,
     asked: &ScenarioQuery,
 ) -> Vec<String> {
-    let fixed = fixed_by_settings(&asked.footprint, &scenario.config, &scenario.start);
+    let footprint = Footprint::of(&asked.form.goals());
+    let fixed = fixed_by_settings(&footprint, &scenario.config, &scenario.start);
     let fixed =
         fixed.iter().map(|it| format!("For question {number}, {}. Try {}.", it.what, it.key));
     let script = scenario.after_script(protocol).actions;
@@ -41,5 +43,5 @@ pub(super) fn of_unreached(
         let moment = if it.step == 0 { "before".to_owned() } else { format!("after step {} of", it.step) };
         format!("The answer to question {number} holds only after the script: the state {moment} the script contradicts it.")
     });
-    fixed.chain(asked.footprint.blind_spots.iter().cloned()).chain(in_script).collect()
+    fixed.chain(asked.blind_spots.iter().cloned()).chain(in_script).collect()
 }

@@ -1,8 +1,9 @@
 //! Parses the quantifiers, and keeps the scope of their variables.
 
 use super::{BEGINNINGS, CLAIMS, CONNECTIVES, FIELDS, Parsed, Parser};
+use crate::query::footprint::{Aspect, Footprint};
 use crate::query::formula::{
-    Aspect, Domain, Formula, INDEXES, MAX_VARIABLES, Quantifier, Server, Variable,
+    Domain, Formula, INDEXES, MAX_VARIABLES, Quantifier, Server, Variable,
 };
 use crate::query::text_error::TextError;
 
@@ -41,7 +42,6 @@ impl<'a> Parser<'a> {
         let of = self.server()?;
         self.tokens.one_of(&[":"]).map_err(advise)?;
         self.declare(name, Domain::Servers)?;
-        self.sees(&[Aspect::Restarts]);
         self.nested(Self::predicate).map(|body| self.close(slot, Quantifier::Quorum(of), body))
     }
 
@@ -96,15 +96,17 @@ impl<'a> Parser<'a> {
 
     /// Ends the scope of the variables from `slot` on, and wraps `body` in one quantifier for each.
     pub(super) fn close(&mut self, slot: usize, quantifier: Quantifier, body: Formula) -> Formula {
+        let footprint = Footprint::of([&body]);
         self.scope.split_off(slot).into_iter().rfold(body, |body, variable| {
-            Formula::Quantified(quantifier, self.with_its_range(variable), Box::new(body))
+            Formula::Quantified(quantifier, with_range(variable, &footprint), Box::new(body))
         })
     }
+}
 
-    pub(super) fn with_its_range(&self, mut variable: Variable) -> Variable {
-        if variable.domain == INDEXES {
-            variable.domain = Domain::Indexes { with_disks: self.footprint.sees(Aspect::Disks) };
-        }
-        variable
+/// Gives a variable its final domain, which depends on what its scope reads.
+pub(super) fn with_range(mut variable: Variable, scope: &Footprint) -> Variable {
+    if variable.domain == INDEXES {
+        variable.domain = Domain::Indexes { with_disks: scope.sees(Aspect::Disks) };
     }
+    variable
 }

@@ -31,6 +31,9 @@ pub enum Condition {
     /// Only a commit extends the decided entries.
     #[error("an entry is applied before a leader has committed it")]
     DecidesByCommit,
+    /// No index is decided twice, or before the one below it. Otherwise the history would depend on the order of the steps.
+    #[error("two entries are decided at one index, or one is decided beyond a gap")]
+    DecidesOnce,
     /// A read is served in the term in which it began.
     #[error("a read is served in a later term than it began in")]
     ServesInTerm,

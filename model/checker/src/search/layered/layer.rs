@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
-use raft_explore::System as _;
-use raft_view::history::Fact;
+use raft_view::checks::broken_by;
+use raft_view::history::{Fact, Finding};
 use raft_view::properties::Property;
 use rustc_hash::FxHashMap;
 
@@ -181,7 +181,9 @@ impl<'a> Layer<'a> {
             let has_begun =
                 !matches!(fact, Fact::ReadServed(read, _) if !after.reads.contains_key(read));
             let decided = after.decided.len();
-            unless_broken(self.context.system.record(&mut after, fact).broken)?;
+            let finding = after.record(fact);
+            unless_broken(self.context.system.reported(broken_by(finding).bits()))?;
+            require(finding != Some(Finding::DecidedOtherwise), Condition::DecidesOnce)?;
             require(has_begun, Condition::ServesInTerm)?;
             let commits = matches!(fact, Fact::Committed { .. });
             require(commits || after.decided.len() == decided, Condition::DecidesByCommit)?;

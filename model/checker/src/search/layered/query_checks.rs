@@ -1,5 +1,5 @@
 //! Evaluates the users' formulas in a cell. A formula may compare any two servers, so it sees every member of a group, and
-//! every naming of a server's peers.
+//! every naming of a server's peers. Sorting a run can exchange its commands, so it also sees every naming of those.
 
 use itertools::Itertools as _;
 use raft_explore::Findings;
@@ -10,10 +10,10 @@ use super::blocks::id;
 use super::key::{Cell, Key};
 use super::layer::Layer;
 use super::sets::{Id, SetId, Sets};
+use crate::cluster::budget::value;
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 use crate::cluster::viewed_server::ViewedServer;
-use crate::query::Query;
 use crate::query::possibility::Choices;
 use crate::query::projection::{Parts, Projection};
 use crate::search::bounded_cluster::BoundedCluster;
@@ -28,7 +28,7 @@ pub(super) struct QueryChecks {
     sets: Sets,
     /// By a projection and a place: the projections of its renamings to that place.
     renamed: FxHashMap<(Id, usize), SetId>,
-    checked: FxHashSet<(Vec<SetId>, Id)>,
+    checked: FxHashSet<(Vec<SetId>, Id, u8)>,
     /// These two refer to the elements of the current term.
     of_elements: FxHashMap<Id, SetId>,
     of_sets: FxHashMap<(SetId, usize), SetId>,
@@ -67,7 +67,7 @@ impl QueryChecks {
         }
         let sets =
             (0..self.booted.len()).map(|at| self.of_set(layer, cell.sets[at], at)).collect_vec();
-        if !self.checked.insert((sets.clone(), key.history)) {
+        if !self.checked.insert((sets.clone(), key.history, key.used.proposals)) {
             return Ok(());
         }
         let servers =
@@ -75,7 +75,7 @@ impl QueryChecks {
         let choices = Choices {
             servers: &sets.into_iter().map(servers).collect_vec(),
             booted: &self.booted,
-            named: &Query::footprint(&context.system.config().queries).named,
+            commands: &(0..key.used.proposals).map(value).collect_vec(),
             history: &layer.values.histories[key.history],
             control: context.control,
         };
