@@ -194,7 +194,7 @@ impl Model for StaterightModel {
 
     fn actions(&self, state: &StaterightState, actions: &mut Vec<Action>) {
         let BoundedConfig { settings, bounds, .. } = &self.config;
-        actions.extend(budget::possible(&state.cluster, settings, bounds, state.used));
+        actions.extend(budget::possible(&state.cluster, settings, &Paper, bounds, state.used));
     }
 
     fn next_state(&self, state: &StaterightState, action: Action) -> Option<StaterightState> {

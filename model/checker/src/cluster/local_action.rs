@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Index, NodeId, Role, Term};
+use raft_core::{Index, NodeId, Term};
 use raft_trace::Settings;
 
 use super::server::Server;
@@ -30,26 +30,18 @@ pub(crate) enum LocalAction {
 }
 
 /// Returns the enabled local actions of a server in a fixed order, except for membership changes, which depend on the
-/// bounds. Omits timeouts that the server's role ignores, and actions that would start a term above `max_term`.
+/// bounds. Every input is enabled in every role, unless its purpose is to start a term above `max_term`.
 pub(super) fn enabled(server: &Server, settings: &Settings, max_term: Term) -> Vec<LocalAction> {
     let Some(process) = &server.process else { return vec![LocalAction::Restart] };
     let node = &process.node;
     let has_next_term = node.current_term < max_term;
-    let mut actions = Vec::new();
-    if let Role::Leader(leadership) = &node.role {
-        actions.extend([LocalAction::Heartbeat, LocalAction::Propose, LocalAction::Read]);
-        actions.extend(node.config.stability.check_quorum.then_some(LocalAction::CheckQuorum));
-        if leadership.transfer.is_some() {
-            actions.push(LocalAction::EndTransfer);
-        } else if has_next_term {
-            let voters = node.membership.voters.iter().filter(|voter| **voter != node.id());
-            actions.extend(voters.map(|to| LocalAction::TransferLeadership { to: *to }));
-        }
-    } else {
-        let in_contact = matches!(node.role, Role::Follower { in_contact: true, .. });
-        actions.extend(has_next_term.then_some(LocalAction::ElectionTimeout));
-        actions.extend(in_contact.then_some(LocalAction::LeaderSilent));
-    }
+    let mut actions = Vec::with_capacity(16);
+    actions.extend([LocalAction::Heartbeat, LocalAction::Propose, LocalAction::Read]);
+    actions.extend([LocalAction::CheckQuorum, LocalAction::EndTransfer]);
+    let targets = (1..=settings.servers).filter(|_| has_next_term).map(NodeId);
+    actions.extend(targets.map(|to| LocalAction::TransferLeadership { to }));
+    actions.extend((has_next_term || node.is_leader()).then_some(LocalAction::ElectionTimeout));
+    actions.push(LocalAction::LeaderSilent);
     let waiting = process.writes.len();
     actions.extend((1..=waiting).map(|writes| LocalAction::Sync { writes }));
     actions.extend(process.can_apply().then_some(LocalAction::Apply));

@@ -83,7 +83,8 @@ impl Script<'_> {
         protocol: &dyn Protocol,
         line: &str,
     ) -> Result<Action, Vec<String>> {
-        let mut possible = budget::possible(&start.cluster, self.settings, self.bounds, start.used);
+        let mut possible =
+            budget::possible(&start.cluster, self.settings, protocol, self.bounds, start.used);
         // A leader refuses some membership changes, which shows only when the action is tried.
         possible
             .retain(|action| start.cluster.clone().act(self.settings, protocol, action).is_ok());

@@ -61,8 +61,9 @@ pub fn search(
         }
         // A message that is never delivered is as good as lost.
         let is_needed = |it: &Action| !matches!(it, Action::Drop(_) | Action::Duplicate(_));
-        for action in
-            budget::possible(&cluster, settings, bounds, used).into_iter().filter(is_needed)
+        for action in budget::possible(&cluster, settings, protocol, bounds, used)
+            .into_iter()
+            .filter(is_needed)
         {
             let (mut next, used) = (cluster.clone(), bounds.count(used, &action));
             if seen.len() < max_states

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
-use raft_core::{Bytes, Index, Membership, NodeId, ReadId, Role, Term};
+use raft_core::{Bytes, Index, Membership, Node, NodeId, ReadId, Role, Term};
 use raft_trace::{Action, ApplyMode, Envelope, Settings};
+use raft_view::protocol::Protocol;
 
 use crate::cluster::server::{Process, Server};
 
@@ -87,6 +88,18 @@ impl Kinds {
 }
 
 impl Kind {
+    /// Returns whether a timeout or a request of this kind is meant for a node.
+    fn is_for(self, node: &Node) -> bool {
+        match self {
+            Kind::ElectionTimeout => !node.is_leader(),
+            Kind::LeaderSilent => matches!(node.role, Role::Follower { in_contact: true, .. }),
+            Kind::Propose => {
+                node.is_leader() && node.log.last_index().since(node.last_applied) < MAX_UNAPPLIED
+            }
+            _ => node.is_leader(),
+        }
+    }
+
     /// Returns whether this kind of action only completes work that another action has started.
     fn is_progress(self) -> bool {
         use Kind::{Apply, DeliverAny, DeliverNew, FinishSnapshot, Sync};
@@ -138,6 +151,7 @@ impl Weights {
 /// The part of a state that a choice selects from: servers and messages in flight.
 pub(crate) struct Scene<'a> {
     pub(crate) settings: &'a Settings,
+    pub(crate) protocol: &'a dyn Protocol,
     pub(crate) servers: Vec<&'a Server>,
     pub(crate) messages: Vec<&'a Envelope>,
     /// The number of actions so far. It makes commands and read ids unique.
@@ -165,17 +179,12 @@ impl Choice {
 
     /// Returns the action that this choice selects in a scene, if any.
     pub(crate) fn action(self, scene: &Scene<'_>, weights: &Weights) -> Option<Action> {
-        let Scene { settings, ref servers, ref messages, done } = *scene;
+        let Scene { settings, ref servers, ref messages, .. } = *scene;
         let message = |wanted: &dyn Fn(&Envelope) -> bool| {
             self.pick(messages.iter().copied().filter(|envelope| wanted(envelope))).cloned()
         };
-        let running = |wanted: &dyn Fn(&Server, &Process) -> bool| {
-            self.pick(servers.iter().copied().filter(|server| {
-                server.process.as_ref().is_some_and(|process| wanted(server, process))
-            }))
-        };
-        let server = |wanted: &dyn Fn(&Server, &Process) -> bool| Some(running(wanted)?.id);
-        let leads = |_: &Server, process: &Process| process.node.is_leader();
+        let server =
+            |wanted: &dyn Fn(&Server, &Process) -> bool| Some(self.running(scene, wanted)?.id);
         let arrives = |envelope: &Envelope| scene.process(envelope.to).is_some();
         Some(match self.kind(weights)? {
             Kind::DeliverNew => {
@@ -193,36 +202,6 @@ impl Choice {
             Kind::Apply => {
                 Action::Apply { server: server(&|_, process| !process.apply_queue.is_empty())? }
             }
-            Kind::Propose => {
-                let command = Bytes::from(format!("c{done}").as_str());
-                let has_room = |_: &Server, Process { node, .. }: &Process| {
-                    node.is_leader()
-                        && node.log.last_index().since(node.last_applied) < MAX_UNAPPLIED
-                };
-                Action::Propose { server: server(&has_room)?, command }
-            }
-            Kind::Read => Action::Read { server: server(&leads)?, id: ReadId(done as u64) },
-            Kind::Heartbeat => Action::Heartbeat { server: server(&leads)? },
-            Kind::ElectionTimeout => {
-                Action::ElectionTimeout { server: server(&|_, process| !process.node.is_leader())? }
-            }
-            Kind::LeaderSilent => {
-                let in_contact = |_: &Server, process: &Process| {
-                    matches!(process.node.role, Role::Follower { in_contact: true, .. })
-                };
-                Action::LeaderSilent { server: server(&in_contact)? }
-            }
-            Kind::CheckQuorum => Action::CheckQuorum { server: server(&leads)? },
-            Kind::TransferLeadership => {
-                Action::TransferLeadership { server: server(&leads)?, to: self.any_id(settings) }
-            }
-            Kind::EndTransfer => Action::EndTransfer { server: server(&leads)? },
-            Kind::ChangeMembers => {
-                let server = server(&leads)?;
-                let (voters, learners) =
-                    self.members(&scene.process(server)?.node.membership, settings);
-                Action::ChangeMembers { server, voters, learners }
-            }
             Kind::StartSnapshot => {
                 let server = server(&|server, process| {
                     server.state_machine.len() as u64 > process.node.log.base().index.0
@@ -232,11 +211,55 @@ impl Choice {
             Kind::FinishSnapshot => {
                 Action::FinishSnapshot { server: server(&|_, process| process.storing.is_some())? }
             }
-            Kind::Crash => self.crash(settings, running(&|_, _| true)?)?,
+            Kind::Crash => self.crash(settings, self.running(scene, &|_, _| true)?)?,
             Kind::Restart => {
                 let down = servers.iter().filter(|server| server.process.is_none());
                 Action::Restart { server: self.pick(down)?.id }
             }
+            timer_or_request => {
+                // Any server may get it. If that one only ignores or refuses it, it goes to one whose role it is for.
+                let any = self.running(scene, &|_, _| true)?;
+                let action = self.input(timer_or_request, any, scene)?;
+                if any.reacts_out_of_role(scene.protocol, &action, Term(u64::MAX)) {
+                    return Some(action);
+                }
+                let is_meant = |_: &Server, it: &Process| timer_or_request.is_for(&it.node);
+                self.input(timer_or_request, self.running(scene, &is_meant)?, scene)?
+            }
+        })
+    }
+
+    fn running<'s>(
+        self,
+        scene: &Scene<'s>,
+        wanted: &dyn Fn(&Server, &Process) -> bool,
+    ) -> Option<&'s Server> {
+        let is_wanted =
+            |it: &&Server| it.process.as_ref().is_some_and(|process| wanted(it, process));
+        self.pick(scene.servers.iter().copied().filter(is_wanted))
+    }
+
+    /// Returns a timeout or a request of this kind for a server that is up.
+    fn input(self, kind: Kind, to: &Server, scene: &Scene<'_>) -> Option<Action> {
+        let (server, Scene { settings, done, .. }) = (to.id, scene);
+        Some(match kind {
+            Kind::Propose => {
+                Action::Propose { server, command: Bytes::from(format!("c{done}").as_str()) }
+            }
+            Kind::Read => Action::Read { server, id: ReadId(*done as u64) },
+            Kind::Heartbeat => Action::Heartbeat { server },
+            Kind::ElectionTimeout => Action::ElectionTimeout { server },
+            Kind::LeaderSilent => Action::LeaderSilent { server },
+            Kind::CheckQuorum => Action::CheckQuorum { server },
+            Kind::TransferLeadership => {
+                Action::TransferLeadership { server, to: self.any_id(settings) }
+            }
+            Kind::EndTransfer => Action::EndTransfer { server },
+            Kind::ChangeMembers => {
+                let (voters, learners) = self.members(&to.node()?.membership, settings);
+                Action::ChangeMembers { server, voters, learners }
+            }
+            _ => return None,
         })
     }
 

@@ -155,10 +155,11 @@ impl LenientRun<'_> {
             let mut phase = Phase::new(*seed, &self.settings, self.actions.len(), partition, kinds);
             partition = phase.partition;
             while self.violation.is_none()
-                && let LenientRun { settings, cluster, actions, .. } = &self
+                && let LenientRun { test, settings, cluster, actions, .. } = &self
+                && let rules = (settings, test.protocol)
                 && let Cluster { servers, network, .. } = cluster
                 && let Some(action) =
-                    phase.next_action(settings, servers.iter(), network.keys(), actions.len())
+                    phase.next_action(rules, servers.iter(), network.keys(), actions.len())
             {
                 perform(&mut self, action);
             }

@@ -1,5 +1,7 @@
 //! The runs that a configuration permits, for checks that execute single runs instead of searching.
 
+use std::mem::discriminant;
+
 use itertools::Itertools as _;
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::protocol::Protocol;
@@ -30,8 +32,10 @@ impl Scope {
         let (mut cluster, mut used) = (Cluster::boot(&self.settings, protocol), Used::default());
         trace.actions.iter().enumerate().all(|(step, action)| {
             let scripted = self.script.get(step);
-            let is_permitted =
-                scripted.map_or_else(|| self.permits(&cluster, used, action), |it| it == action);
+            let is_permitted = scripted.map_or_else(
+                || self.permits((&cluster, used), protocol, action),
+                |it| it == action,
+            );
             used = self.bounds.count(used, action);
             is_permitted
                 && cluster.act(&self.settings, protocol, action).is_ok()
@@ -50,11 +54,10 @@ impl Scope {
         random: usize,
     ) -> Option<Vec<Action>> {
         if matches!(action, Action::ChangeMembers { .. }) {
-            let mut changes = self.local_actions(cluster, used, &action);
-            changes.retain(|it| matches!(it, Action::ChangeMembers { .. }));
+            let mut changes = self.alike((cluster, used), protocol, &action);
             action = changes.swap_remove(random.checked_rem(changes.len())?);
         }
-        self.permits(cluster, used, &action).then_some(())?;
+        self.permits((cluster, used), protocol, &action).then_some(())?;
         if self.bounds.in_flight == usize::MAX {
             return Some(vec![action]);
         }
@@ -72,23 +75,31 @@ impl Scope {
     }
 
     /// Returns whether the bounds permit an action, apart from the limit on messages in flight.
-    fn permits(&self, cluster: &Cluster, used: Used, action: &Action) -> bool {
+    fn permits(&self, state: (&Cluster, Used), protocol: &dyn Protocol, action: &Action) -> bool {
         let is_same = |enabled: &Action| match (enabled, action) {
             (Action::Propose { .. }, Action::Propose { .. })
             | (Action::Read { .. }, Action::Read { .. }) => true,
             _ => enabled == action,
         };
-        self.bounds.allow(used, action)
+        self.bounds.allow(state.1, action)
             && (matches!(action, Action::Deliver(_) | Action::Drop(_) | Action::Duplicate(_))
-                || self.local_actions(cluster, used, action).iter().any(is_same))
+                || self.alike(state, protocol, action).iter().any(is_same))
     }
 
-    /// Returns the enabled local actions of the server that performs `action`.
-    fn local_actions(&self, cluster: &Cluster, used: Used, action: &Action) -> Vec<Action> {
+    /// Returns the actions of the same kind that the server of `action` is offered.
+    fn alike(
+        &self,
+        (cluster, used): (&Cluster, Used),
+        protocol: &dyn Protocol,
+        action: &Action,
+    ) -> Vec<Action> {
         let Some(server) = action.server().and_then(|id| cluster.server(id)) else {
             return Vec::new();
         };
         let enabled = self.bounds.local_actions(server, &self.settings);
-        enabled.into_iter().map(|it| used.complete(server.id, it)).collect()
+        let is_offered = |it: &Action| {
+            discriminant(it) == discriminant(action) && self.bounds.offer(server, protocol, it)
+        };
+        enabled.into_iter().map(|it| used.complete(server.id, it)).filter(is_offered).collect()
     }
 }

@@ -278,7 +278,7 @@ impl Stepper {
             let is_possible = after.act(&self.settings, &Paper, action).is_ok();
             is_possible && after != *cluster && after.in_flight().count() <= self.bounds.in_flight
         };
-        let all = budget::possible(cluster, &self.settings, &self.bounds, used).into_iter();
+        let all = budget::possible(cluster, &self.settings, &Paper, &self.bounds, used).into_iter();
         all.filter(permitted).filter(changes).map(possible).collect()
     }
 }

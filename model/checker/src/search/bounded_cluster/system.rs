@@ -69,7 +69,9 @@ impl System for BoundedCluster {
     }
 
     fn actions(&self, server: &ViewedServer, used: Used) -> Vec<(NumberedAction, Used)> {
-        self.actions_of(&server.server, used)
+        let mut actions = self.allowed_actions(&server.server, used);
+        actions.retain(|(it, _)| self.offers(&server.server, &*self.protocol, *it));
+        actions
     }
 
     fn step(&self, server: &ViewedServer, input: Input<'_, Self>) -> Option<ServerStep<Self>> {

@@ -173,10 +173,11 @@ impl<'a> Work<'a> {
     /// Takes either the actions that a bound counts, or the others.
     fn actions(&mut self, ghost: &Ghost, used: Used, counted: bool) -> Result<Vec<usize>, Alarm> {
         let (Stepper { system, symmetry, .. }, mut found) = (self.stepper, Vec::new());
-        for (action, after) in system.actions_of(self.server, used) {
-            if (after != used) == counted {
+        let allowed = system.allowed_actions(self.server, used).into_iter();
+        for (action, after) in allowed.filter(|it| (it.1 != used) == counted) {
+            let mirror = symmetry.mirror(self.next_renaming(), None);
+            if system.offers(self.server, &mirror, action) {
                 self.answer.tried += 1;
-                let mirror = symmetry.mirror(self.next_renaming(), None);
                 let cause = if counted { Cause::Counted(after) } else { Cause::Free };
                 found.extend(self.take(&mirror, ghost, &action.of(self.server.id), cause)?);
             }

@@ -94,8 +94,8 @@ impl Walk {
         loop {
             let (servers, in_flight) =
                 (self.servers().map(|it| &it.server), self.network.keys().map(Rc::as_ref));
-            let action =
-                phase.next_action(&system.config().settings, servers, in_flight, self.len())?;
+            let rules = (&system.config().settings, system.protocol());
+            let action = phase.next_action(rules, servers, in_flight, self.len())?;
             if let Some(findings) = self.act(system, action) {
                 return Some(findings);
             }
@@ -169,8 +169,12 @@ impl Walk {
     /// commands, read ids and memberships, so for those actions any enabled action of the same kind matches.
     fn local(&self, system: &BoundedCluster, wanted: &Action) -> Option<(NumberedAction, Used)> {
         let id = wanted.server()?;
-        let mut possible = system.actions(&self.servers[place(id)], self.used);
-        possible.retain(|(it, _)| discriminant(&it.of(id)) == discriminant(wanted));
+        let server = &self.servers[place(id)].server;
+        let mut possible = system.allowed_actions(server, self.used);
+        possible.retain(|(it, _)| {
+            discriminant(&it.of(id)) == discriminant(wanted)
+                && system.offers(server, system.protocol(), *it)
+        });
         let same = possible.iter().position(|(it, _)| it.of(id) == *wanted);
         let is_named_by_bounds = matches!(
             wanted,
