@@ -62,7 +62,7 @@ impl Scale {
 /// Returns the slices at a scale. Those with the plainest states come first, so that a wrong step is shown in one
 /// of these.
 pub fn slices(scale: Scale) -> Vec<Slice> {
-    let all = [elections_and_logs(), disk_and_reads(), members_and_stability(), mixes()];
+    let all = [elections_and_logs(), disk_and_reads(), members_and_stability(), mixes(), pairs()];
     all.into_iter()
         .flatten()
         .map(|(name, about, size)| Slice { name, about, size: scale.apply(size) })
@@ -208,6 +208,54 @@ fn mixes() -> Vec<Row> {
         ]) }),
         ("stable-reads", "check quorum: pending reads", Size { reads: 1, ..Size::new(3, 1, 1, &[
             Leader, Commit, Stability, Transfers, LocalInputs, AckInputs,
+        ]) }),
+    ]
+}
+
+/// Small slices in which the remaining pairs of roles, features and inputs meet. `tests/pairs.rs` names a missing pair.
+#[rustfmt::skip]
+fn pairs() -> Vec<Row> {
+    vec![
+        ("stable-learners", "check quorum: a promotion", Size { changes: 1, ..Size::new(2, 1, 2, &[
+            Leader, Commit, Matches, Joint, Learners, Stability, Transfers,
+            LocalInputs, ElectionInputs, AckInputs, RefusalInputs, ChangeInputs,
+        ]) }),
+        ("learning", "learners arrive in every role", Size { changes: 1, ..Size::new(2, 1, 2, &[
+            Follower, Candidate, Leader, Snapshots, Learners, Stability, Transfers, OfferInputs,
+        ]) }),
+        ("joined", "a server that has joined later", Size { changes: 1, ..Size::new(2, 1, 1, &[
+            Follower, Joint, Learners, Founders, Contexts, Stability, Transfers,
+            LocalInputs, ElectionInputs, RefusalInputs,
+        ]) }),
+        ("new-members", "a membership replaces another", Size { changes: 1, ..Size::new(2, 1, 2, &[
+            Follower, Candidate, Leader, Snapshots, Joint, Learners, Founders, OfferInputs,
+        ]) }),
+        ("new-contexts", "a context replaces another", Size { changes: 1, ..Size::new(2, 1, 2, &[
+            Follower, Candidate, Leader, Snapshots, Founders, Contexts, OfferInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("learner-commands", "commands beside learners", Size { changes: 1, ..Size::new(2, 2, 1, &[
+            Follower, Leader, Commit, Snapshots, Learners, Founders, Contexts, Payloads,
+            LocalInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("busy-leader", "reads and probes, every input", Size { reads: 1, paces: 1, ..Size::new(2, 1, 1, &[
+            Leader, Commit, Stability, Transfers,
+            LocalInputs, ElectionInputs, OfferInputs, AckInputs, RefusalInputs, ChangeInputs,
+        ]) }),
+        ("busy-host", "writes and lag, every input", Size { writes: 1, limits: 1, ..Size::new(2, 1, 1, &[
+            Leader, Commit, Snapshots, Lag, Payloads, Stability, Transfers,
+            LocalInputs, ElectionInputs, OfferInputs, AckInputs, RefusalInputs, ChangeInputs,
+        ]) }),
+        ("busy-follower", "writes and lag in other roles", Size { writes: 1, limits: 1, ..Size::new(2, 1, 2, &[
+            Follower, Candidate, Commit, Snapshots, Lag, Payloads, Stability, LocalInputs, ChangeInputs,
+        ]) }),
+        ("busy-learners", "a promotion: reads, writes, lag", Size { writes: 1, changes: 1, reads: 1, paces: 1, limits: 1, ..Size::new(2, 1, 1, &[
+            Leader, Commit, Snapshots, Lag, Learners, ChangeInputs,
+        ]) }),
+        ("busy-changes", "joint consensus: reads, probes", Size { changes: 1, reads: 1, paces: 1, ..Size::new(2, 1, 1, &[
+            Leader, Joint, Founders, Contexts, Transfers, ChangeInputs,
+        ]) }),
+        ("busy-members", "joint consensus: writes, lag", Size { writes: 1, changes: 1, limits: 1, ..Size::new(2, 1, 1, &[
+            Follower, Leader, Commit, Lag, Joint, Founders, Contexts, LocalInputs,
         ]) }),
     ]
 }

@@ -6,9 +6,10 @@
 use std::fmt::Write as _;
 
 use itertools::Itertools;
-use raft_core::{LeaderStability, Limits};
+use raft_core::{LeaderStability, Limits, NodeId};
 use raft_trace::{ApplyMode, DiskMode};
 
+use crate::cluster::budget::Members;
 use crate::config::BoundedConfig;
 
 macro_rules! features {
@@ -52,6 +53,10 @@ features! {
     Transfers "transfers" |it| it.bounds.transfers > 0;
     /// Membership changes.
     Members "changes of members" |it| it.bounds.changes > 0;
+    /// A learner becomes a voter.
+    Promotion "a promotion" |it| changes(it).iter().any(|[from, to]| !from.learners.is_disjoint(&to.voters));
+    /// A voter becomes a learner.
+    Demotion "a demotion" |it| changes(it).iter().any(|[from, to]| !from.voters.is_disjoint(&to.learners));
     /// Writes that wait for the disk.
     QueuedDisk "a queued disk" |it| it.settings.disk == DiskMode::Queued;
     /// A state machine that lags behind.
@@ -62,6 +67,23 @@ features! {
     CheckQuorum "check quorum" |it| it.settings.stability.check_quorum;
     /// Four servers or more.
     FourServers "four or five servers" |it| it.settings.servers > 3;
+}
+
+/// Returns the changes that the bounds leave room for. A leader accepts only a learner as a new voter.
+fn changes(BoundedConfig { settings, bounds, .. }: &BoundedConfig) -> Vec<[Members; 2]> {
+    let founders = (1..=settings.servers - settings.spares).map(NodeId).collect();
+    let (mut latest, mut all) =
+        (vec![Members { voters: founders, ..Members::default() }], Vec::new());
+    for _ in 0..bounds.changes {
+        let is_accepted = |(from, to): &(&Members, &Members)| {
+            to.voters.is_subset(&(&from.voters | &from.learners))
+        };
+        let steps = latest.iter().cartesian_product(&bounds.members).filter(is_accepted);
+        all.extend(steps.map(|(from, to)| [from.clone(), to.clone()]));
+        latest = bounds.members.clone();
+        latest.retain(|members| all.iter().any(|[_, to]| to == members));
+    }
+    all
 }
 
 /// Returns the pairs of features, each with the configurations that have both.

@@ -2,12 +2,12 @@
 //! steps down at the second check.
 //!
 //! Exactly: with check quorum, from every state, a leader that checks its quorum twice with no message in between is no
-//! longer leader. Only replies to AppendEntries and InstallSnapshot from the current term count as contact, and each
-//! server counts once.
+//! longer leader. It hears from a voter only through that voter's replies of the current term, and each server counts once.
+//! A server that was no voter at the last check may count without a reply, and so may a new leader's voters.
 //!
 //! Witness: a leader stepped down at a quorum check.
 
-use raft_core::{Message, Node};
+use raft_core::{Message, Node, NodeId};
 use raft_trace::{Action, Envelope, Settings};
 use raft_view::protocol::Protocol;
 
@@ -40,17 +40,23 @@ pub fn witnessed(before: &Node, after: &Node, action: &Action) -> bool {
     matches!(action, Action::CheckQuorum { .. }) && before.is_leader() && !after.is_leader()
 }
 
-/// Returns whether a leader counts a follower as in contact because of anything other than a current-term reply to
-/// AppendEntries or InstallSnapshot.
+/// Returns whether a leader begins to count one of its voters for the next check, although it has not heard from that voter.
 pub fn broken(before: &Node, after: &Node, action: &Action) -> bool {
-    let answered = |node: &Node| leadership(node).map_or(0, |leadership| leadership.answered.len());
-    let grows = before.current_term == after.current_term && answered(after) > answered(before);
-    let is_answer = match action {
-        Action::Deliver(Envelope { message, .. }) => {
-            matches!(message, Message::AppendEntriesReply(_) | Message::InstallSnapshotReply(_))
-                && message.term() == before.current_term
+    let (Some(was), Some(is)) = (leadership(before), leadership(after)) else { return false };
+    let heard = match action {
+        Action::Deliver(Envelope { from, message, .. }) => {
+            let is_reply = matches!(
+                message,
+                Message::AppendEntriesReply(_)
+                    | Message::InstallSnapshotReply(_)
+                    | Message::RequestVoteReply(_)
+            );
+            (is_reply && message.term() == before.current_term).then_some(*from)
         }
-        _ => false,
+        _ => None,
     };
-    grows && !is_answer
+    let is_unheard = |id: &NodeId| Some(*id) != heard && *id != before.id();
+    let mut counted = is.answered.difference(&was.answered).copied();
+    before.current_term == after.current_term
+        && counted.any(|id| is_unheard(&id) && before.membership.is_voter(id))
 }
