@@ -66,7 +66,6 @@ impl<'a> Search<'a> {
             return Err(ANY_NETWORK.to_owned());
         }
         let mut bounded = checked.clone();
-        bounded.default_crashes_for(Network::Bounded);
         bounded.network = Network::Bounded;
         let config = bounded.clone();
         // Queries keep the network that `raftcheck check` gives them, so that both agree.

@@ -21,11 +21,6 @@ pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedC
     } else {
         catalog.choose(&args.names, args.tier.map(Tier::from))?
     };
-    if let Some(network) = chosen_network(args) {
-        for it in &mut all {
-            it.default_crashes_for(network);
-        }
-    }
     if !args.has_overrides() {
         return Ok(all);
     }

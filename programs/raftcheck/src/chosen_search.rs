@@ -220,10 +220,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn crashes_are_unbounded_unless_the_user_bounds_them_or_only_the_network() {
+    fn crashes_are_unbounded_unless_the_user_bounds_them() {
         let crashes = |line| with_line(line, |_, chosen| chosen[0].bounds.crashes);
         let lines = ["--terms 1", "--in-flight 3", "election-3 --network bounded --terms 1"];
-        assert_eq!(lines.map(crashes), [u8::MAX, 0, u8::MAX]);
+        assert_eq!(lines.map(crashes), [u8::MAX; 3]);
     }
 
     #[test]

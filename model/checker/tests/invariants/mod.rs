@@ -53,7 +53,9 @@ pub(crate) fn exhaustive_searches() -> impl Iterator<Item = Search> {
 /// Reads a configuration. To keep the searches small, it has no crashes unless it says so.
 pub(crate) fn config(file: &str) -> BoundedConfig {
     let mut asked = BoundedConfig::parse(Path::new("test.toml"), file).unwrap();
-    asked.default_crashes_for(Network::Bounded);
+    if !file.contains("crashes") {
+        asked.bounds.crashes = 0;
+    }
     asked
 }
 

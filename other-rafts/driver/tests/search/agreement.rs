@@ -43,7 +43,9 @@ fn config((servers, settings, bounds): (u64, &str, &str)) -> BoundedConfig {
          disk = \"atomic\"\napply = \"at-once\"\nnetwork = \"any\"\n{settings}\n[bounds]\nheartbeats = 0\nin_flight = 2\n{bounds}"
     );
     let mut config = BoundedConfig::parse(Path::new("small.toml"), &text).unwrap();
-    config.default_crashes_for(Network::Bounded);
+    if !bounds.contains("crashes") {
+        config.bounds.crashes = 0;
+    }
     config.settings.limits =
         Catalog::embedded().unwrap().find("replication-3").unwrap().settings.limits;
     config

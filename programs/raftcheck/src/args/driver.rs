@@ -61,7 +61,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = number)]
     commands: Option<u8>,
 
-    /// Maximum number of crashes with restart [default: any; 0 over a bounded network]
+    /// Maximum number of crashes with restart [default: any]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     crashes: Option<u8>,
 

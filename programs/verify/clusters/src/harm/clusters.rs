@@ -179,7 +179,6 @@ impl Needs {
             settings: Settings { servers, spares: servers - founders, ..self.settings.clone() },
             network: Network::Any,
             bounds,
-            omits_crashes: false,
             ..BoundedConfig::named(&format!("{servers} servers"))
         }
     }
