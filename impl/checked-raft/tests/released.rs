@@ -18,7 +18,8 @@ use crate::support::Site;
 use server::ledger::{InMemory, OnDisk};
 use server::{AnyLedger, reply};
 
-const RELEASES: &[&str] = &["fe3d2209", "a2401177", "22537592", "02918603", "f2ab1b5e", "b475db13"];
+const RELEASES: &[&str] =
+    &["fe3d2209", "a2401177", "22537592", "02918603", "f2ab1b5e", "b475db13", "7d1dd1ba"];
 
 /// The archives from 0.2.0 on also have clusters that use discovery, backups, and values in the extended encoding.
 const SINCE_0_2: &[&str] = RELEASES.split_at(1).1;
