@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use raft_checker::config::claim::Fault;
 use raft_checker::config::{BoundedConfig, Catalog, ConfigError, ConfigErrors, Network};
 use raft_checker::runs::scope::Scope;
 use raft_checker::search::run_translation::actions;
@@ -61,13 +62,15 @@ pub(crate) fn scope(config: &BoundedConfig, protocol: &dyn Protocol) -> Result<S
     Ok(if config.network == Network::Any { scope.over_any_network() } else { scope })
 }
 
-/// Describes the network of a configuration, to follow the word "over".
-pub(crate) fn describe_network(BoundedConfig { network, bounds, .. }: &BoundedConfig) -> String {
-    match network {
+/// Describes the network of a configuration and the faults that it excludes, to follow the word "over".
+pub(crate) fn describe_network(config: &BoundedConfig) -> String {
+    let BoundedConfig { network, bounds, .. } = config;
+    let network = match network {
         Network::Any => "any network".to_owned(),
         Network::Bounded => format!(
             "a bounded network (in_flight {}, heartbeats {}, duplicates {})",
             bounds.in_flight, bounds.heartbeats, bounds.duplicates
         ),
-    }
+    };
+    Fault::excluded_by(config).into_iter().fold(network, |text, it| text + ", " + it.absence())
 }

@@ -11,6 +11,8 @@ use raft_checker::query::Kind;
 use raft_checker::runs::lenient::Test;
 use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
+use raft_view::checklist::{Case, Checklist};
+use raft_view::exit_code::Exit;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::Incomplete;
 
@@ -33,7 +35,10 @@ pub(crate) fn check(config: &BoundedConfig, claim: &Claim) -> Result<Vec<String>
     }
     let checked = supervised(MAX_STATES, |control| check::check(config, &options, control));
     let checked = checked.map_err(|error| error.to_string())?;
+    let own = Case::checked(&config.name, checked.summary.verdict.exit(), "");
+    let checklist: Checklist = [own].into_iter().chain(checked.skipped()).collect();
     match checked.summary.verdict {
+        Verdict::Holds if checklist.exit() != Exit::Fine => Err(describe_gaps(&checklist)),
         Verdict::Holds => Ok(describe_pass(config, &checked)),
         Verdict::Violated => Err(describe_violation(&checked, claim)),
         Verdict::Vacuous => Err(describe_vacuity(&checked)),
@@ -42,6 +47,11 @@ pub(crate) fn check(config: &BoundedConfig, claim: &Claim) -> Result<Vec<String>
             Err(wrap(&format!("INCOMPLETE: {reason}. Lower the bounds."), ""))
         }
     }
+}
+
+/// Describes a test that fails only because it has skipped something.
+pub(crate) fn describe_gaps(checklist: &Checklist) -> String {
+    wrap(&format!("{}: {}", checklist.exit().verdict(), checklist.gaps().join(" ")), "")
 }
 
 /// Names the built-in properties that a configuration leaves out, if there are any.
@@ -67,11 +77,6 @@ fn describe_pass(config: &BoundedConfig, checked: &Report) -> Vec<String> {
     notes.extend(checked.queries.iter().flat_map(|it| it.notes.clone()).unique());
     if checked.is_mutant_idle {
         notes.push("The mutant changes no step within these bounds.".to_owned());
-    }
-    if checked.lines_skipped_by_mutant > 0 {
-        notes.push(
-            "The mutant makes a part of the script impossible, which was skipped.".to_owned(),
-        );
     }
     notes
 }

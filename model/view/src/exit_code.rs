@@ -1,7 +1,10 @@
 //! The exit codes of the programs.
 
-/// The end of a program. Ordered by precedence: if several apply, the first one counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+use serde::{Deserialize, Serialize};
+
+/// The end of a program. Ordered by precedence: if several apply, the first one counts. It is serialized as its code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "u8", try_from = "u8")]
 pub enum Exit {
     /// The program itself is broken.
     Internal,
@@ -51,5 +54,25 @@ impl Exit {
             Exit::Changed => 4,
             Exit::Fine => 0,
         }
+    }
+}
+
+impl From<Exit> for u8 {
+    fn from(exit: Exit) -> u8 {
+        exit.code()
+    }
+}
+
+impl TryFrom<u8> for Exit {
+    type Error = String;
+
+    fn try_from(code: u8) -> Result<Exit, String> {
+        use Exit::{
+            Changed, Diverged, Fine, Incomplete, Internal, Unproven, Usage, Vacuous, Violated,
+        };
+        let all =
+            [Internal, Usage, Violated, Diverged, Unproven, Incomplete, Vacuous, Changed, Fine];
+        let exit = all.into_iter().find(|exit| exit.code() == code);
+        exit.ok_or_else(|| format!("unknown exit code {code}"))
     }
 }

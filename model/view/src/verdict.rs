@@ -7,6 +7,7 @@ use raft_support::stop_reason::StopReason;
 use raft_trace::ClusterTrace;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::exit_code::Exit;
 use crate::properties::{Property, Witness};
 
 /// The verdict of a check. Only [`Verdict::Holds`] is a success, and only for the properties that
@@ -25,6 +26,16 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// Returns the exit code of a check with this verdict.
+    pub const fn exit(self) -> Exit {
+        match self {
+            Verdict::Violated => Exit::Violated,
+            Verdict::Incomplete => Exit::Incomplete,
+            Verdict::Vacuous => Exit::Vacuous,
+            Verdict::Holds => Exit::Fine,
+        }
+    }
+
     /// Returns the verdict's name in tables.
     pub const fn name(self) -> &'static str {
         match self {

@@ -25,6 +25,7 @@ use raft_verify_clusters::stored_runs::store_runs;
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
 use raft_verify_clusters::{memory, overview, queries, table};
+use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
@@ -35,10 +36,8 @@ use crate::chosen_search::ChosenSearch;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job;
 use crate::scale::{ReachedLimit, scale};
-use crate::suite::Case;
-use crate::{
-    check_suite, chosen_configs, embedded_baseline, mutants, settings_as_flags, stopped_search,
-};
+use crate::suite::Suite;
+use crate::{chosen_configs, embedded_baseline, mutants, settings_as_flags, stopped_search};
 
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(30);
@@ -105,9 +104,12 @@ pub(crate) fn run_watched(
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
     chosen_configs::save(&chosen, args)?;
-    out.print(&skipped);
+    if let Some(Case { name, message, .. }) = &skipped {
+        writeln!(out, "{}", wrap(&format!("SKIPPED, because {message}: {name}."), ""));
+    }
 
     let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
+    results.skipped.extend(skipped);
     let mut not_kept = None;
     for (config, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
@@ -134,18 +136,20 @@ pub(crate) fn run_watched(
         {
             results.describe(config, &checked);
         }
-        results.skipped.extend(check_suite::skipped(&checked, warning.as_deref()));
+        let name = format!("{}: script", config.name);
+        results.skipped.extend(warning.map(|why| Case::skipped(&name, Skip::NothingToCheck, &why)));
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
     results.describe_merged();
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &chosen, changes)
+        .with_cases(std::mem::take(&mut results.skipped))
         .with_overrides(args.has_overrides())
         .verbose(args.verbose);
     let coverage = results.reports.iter().filter_map(Coverage::of).collect();
     let written = json
         .write(&Json { total: total.json(), notes: &results.notes, coverage })
-        .and(junit.write(&check_suite::suite(&total, &results.skipped)));
+        .and(junit.write(&suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     results.print(&mut out, folder, args, &traces, (&chosen, &total))?;
     if args.coverage {
@@ -163,6 +167,11 @@ pub(crate) fn run_watched(
     listed?;
     out.finish()?;
     not_kept.map_or_else(|| Ok(total.exit()), Err)
+}
+
+fn suite(total: &Total<'_>) -> Suite {
+    let seconds = total.summaries().map(|report| report.seconds).sum();
+    Suite { command: "check".to_owned(), seconds, checklist: total.checklist(), ..Suite::default() }
 }
 
 /// The JSON report.
@@ -184,7 +193,7 @@ struct Results<'a> {
     shows_loop: bool,
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
-    /// A case for everything that applies, but was checked only in part or not at all.
+    /// A case for each script and each configuration that the command has skipped.
     skipped: Vec<Case>,
 }
 

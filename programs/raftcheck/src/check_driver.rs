@@ -12,6 +12,7 @@ use raft_driver::{
 use raft_support::text_width::{terminal_width, wrap};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::watch::Watch;
+use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Summary;
 use raft_view::verdict::Verdict;
@@ -21,7 +22,7 @@ use crate::args::CheckArgs;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job;
 use crate::scale::{ReachedLimit, checkpoints};
-use crate::suite::{Case, Suite};
+use crate::suite::Suite;
 
 pub(crate) fn run(
     folder: Option<&Path>,
@@ -74,9 +75,9 @@ pub(crate) fn run(
         traces.store_text("driver", trace.to_string().as_bytes(), &mut report.summary)
     });
     let noted = reached_limit.map_or(Ok(()), |limit| limit.note(&report.summary));
-    let written = json
-        .write(&Json::of(&report, &others, &args.bounds.except))
-        .and(junit.write(&suite(&report, &others, &args.bounds.except)));
+    let suite = suite(&report, &others, &args.bounds.except);
+    let results = suite.beside(Json::of(&report, &others, &args.bounds.except), None);
+    let written = json.write(&results).and(junit.write(&suite));
 
     let style = Style { width: terminal_width(), colours: out.has_colours() };
     for other in &others {
@@ -97,7 +98,7 @@ pub(crate) fn run(
     out.print(&report.conclusion(style));
     written?;
     out.finish()?;
-    kept.map_err(Failure::from).and(noted).map(|()| report.exit())
+    kept.map_err(Failure::from).and(noted).map(|()| suite.checklist.exit())
 }
 
 /// Runs the checks that `docs/driver-check.md` recommends, until one does not hold. Returns that one, or else the first, and
@@ -128,16 +129,22 @@ fn suite(report: &Report, others: &[Report], except: &[Property]) -> Suite {
     let all = || std::iter::once(report).chain(others);
     let case = |it: &Report| {
         let message = it.summary.property.map_or(it.summary.verdict.name(), Property::name);
-        Case::new(&it.claim(), it.exit(), message, it.to_string())
+        Case::checked(&it.claim(), it.exit(), message).with_details(it.to_string())
     };
     let sampled = (report.bounds.recovery == Recovery::Sample).then(|| {
-        Case::skipped(Property::CanRecover.name(), "tried only from a sample of the states")
+        Case::skipped(
+            Property::CanRecover.name(),
+            Skip::NotRequested,
+            "tried only from a sample of the states",
+        )
     });
-    let left_out = except.iter().map(|it| Case::skipped(it.name(), "left out by --except"));
+    let left_out = except
+        .iter()
+        .map(|it| Case::skipped(it.name(), Skip::NotRequested, "left out by --except"));
     Suite {
         command: "check".to_owned(),
         seconds: all().map(|it| it.summary.seconds).sum(),
-        cases: all().map(case).chain(sampled).chain(left_out).collect(),
+        checklist: all().map(case).chain(sampled).chain(left_out).collect(),
         ..Suite::default()
     }
 }

@@ -78,7 +78,6 @@ mod tests {
     use raft_steps::Scale;
     use raft_testing::repository;
     use raft_verify::proof_record::Check;
-    use raft_verify_clusters::verdict::exit;
 
     use super::*;
 
@@ -144,7 +143,8 @@ mod tests {
         let order = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous, Verdict::Holds];
         for (place, worse) in order.into_iter().enumerate() {
             for &better in &order[place..] {
-                for line in [overall(exit(worse), Some(better)), overall(exit(better), Some(worse))]
+                for line in
+                    [overall(worse.exit(), Some(better)), overall(better.exit(), Some(worse))]
                 {
                     assert!(line.starts_with(worse.name()) && line.len() <= 100, "{line}");
                 }

@@ -17,12 +17,13 @@ use raft_hunt::{Breach, Disorder, End, Feature, Finding, Harm, Options, Reach, R
 use raft_support::text_width::{terminal_width, wrap};
 use raft_support::watchdog::watched;
 use raft_verify_clusters::counterexample::Traces;
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::args::HuntArgs;
 use crate::failure::Failure;
-use crate::suite::{Case, Suite, digest};
+use crate::suite::{Suite, digest};
 use crate::{known, scripts};
 
 pub(crate) fn run(args: &HuntArgs) -> Result<Exit, Failure> {
@@ -135,21 +136,15 @@ fn suite(report: &Report, options: &Options) -> Suite {
     let finding = |it: &Finding| {
         let name = it.cause.name();
         if it.is_known {
-            return Case::new(&name, Exit::Fine, "known finding, found again", String::new());
+            return Case::checked(&name, Exit::Fine, "known finding, found again");
         }
         let details =
             format!("{}\nScript to reproduce it:\n{}", it.show(Style::default()), it.script);
-        Case { rank: it.harm() as u8, ..Case::new(&name, Exit::Violated, &it.headline(), details) }
+        let mut case = Case::checked(&name, Exit::Violated, &it.headline()).with_details(details);
+        case.rank = it.harm() as u8;
+        case
     };
-    let (exit, message) = match report.exit() {
-        // As in one hunt, the finding of any shard counts before this.
-        _ if report.error.is_some() => (Exit::Incomplete, "the driver failed"),
-        Exit::Fine | Exit::Violated => (Exit::Fine, "the hunt finished"),
-        Exit::Vacuous => (Exit::Vacuous, "no run made progress"),
-        other if report.was_stopped => (other, "the hunt was stopped early"),
-        other => (other, "the hunt was too short; increase --time"),
-    };
-    let hunt = Case::new("the hunt", exit, message, report.conclusion(Style::default()));
+    let hunt = report.own_case().with_details(report.conclusion(Style::default()));
     let complete = report.searches.iter().filter(|it| it.end == End::Complete).count() as u64;
     let counts = [
         ("requests", report.requests),
@@ -167,7 +162,13 @@ fn suite(report: &Report, options: &Options) -> Suite {
         claim: "NOTHING NEW. Random runs prove nothing; a longer hunt may find more.".to_owned(),
         counts: counts.map(|(unit, amount)| (unit.to_owned(), amount)).into(),
         seconds: report.time.as_secs_f64(),
-        cases: report.findings.iter().map(finding).chain([hunt]).collect(),
+        checklist: report
+            .findings
+            .iter()
+            .map(finding)
+            .chain([hunt])
+            .chain(report.skipped.clone())
+            .collect(),
     }
 }
 

@@ -10,10 +10,11 @@ use raft_cli::file::{Destination, FileError};
 use raft_cli::json::{JsonArgs, JsonFile};
 use raft_cli::output::Output;
 use raft_support::printable::{printable, printable_line};
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 
 use crate::failure::{Failure, refuse_without_effect};
-use crate::suite::{Case, Suite};
+use crate::suite::Suite;
 
 /// The beginning of every file.
 const HEAD: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"raftcheck ";
@@ -78,8 +79,8 @@ impl JunitFile {
 }
 
 fn test_case(case: &Case, command: &str) -> TestCase {
-    let mut status = match case.exit {
-        Exit::Fine if case.is_skipped => TestCaseStatus::skipped(),
+    let mut status = match case.exit() {
+        Exit::Fine if case.is_skipped() => TestCaseStatus::skipped(),
         Exit::Fine => TestCaseStatus::success(),
         Exit::Violated | Exit::Diverged | Exit::Unproven | Exit::Vacuous | Exit::Changed => {
             TestCaseStatus::non_success(NonSuccessKind::Failure)
@@ -93,7 +94,7 @@ fn test_case(case: &Case, command: &str) -> TestCase {
     status.set_message(&message).set_description(printable(&case.details));
     let mut test = TestCase::new(printable_line(&case.name), status);
     test.set_classname(format!("raftcheck.{command}"));
-    if case.exit == Exit::Fine {
+    if case.exit() == Exit::Fine {
         test.set_system_out(message);
     }
     test
@@ -103,7 +104,7 @@ fn xml(suite: &Suite) -> String {
     let command = printable_line(&suite.command);
     let mut tests = TestSuite::new(format!("raftcheck {command}"));
     tests.set_time(Duration::try_from_secs_f64(suite.seconds).unwrap_or_default());
-    tests.add_test_cases(suite.cases.iter().map(|case| test_case(case, &command)));
+    tests.add_test_cases(suite.checklist.cases.iter().map(|case| test_case(case, &command)));
     let xml = Report::new("raftcheck").add_test_suite(tests).to_string().expect("it is in memory");
     // XML forbids these two characters, and the library lets them pass.
     let xml = xml.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
@@ -120,9 +121,9 @@ mod tests {
 
     #[test]
     fn a_drivers_text_stays_text() {
-        let case =
-            Case::new("a\"b", Exit::Violated, "<x>", "</failure>\u{1b}\u{0}\u{ffff}&".into());
-        let xml = xml(&Suite { cases: vec![case], ..Suite::default() });
+        let case = Case::checked("a\"b", Exit::Violated, "<x>")
+            .with_details("</failure>\u{1b}\u{0}\u{ffff}&".into());
+        let xml = xml(&Suite { checklist: [case].into_iter().collect(), ..Suite::default() });
         assert!(xml.contains("name=\"a&quot;b\""), "{xml}");
         assert!(xml.contains("<failure message=\"&lt;x&gt;\">&lt;/failure&gt;"), "{xml}");
         assert!(!xml.contains(['\u{1b}', '\u{0}', '\u{ffff}']), "{xml}");
@@ -130,15 +131,16 @@ mod tests {
 
     #[test]
     fn what_was_checked_only_in_part_is_skipped() {
-        let xml = xml(&Suite { cases: vec![Case::skipped("undisturbed", "")], ..Suite::default() });
+        let case = Case::skipped("undisturbed", raft_view::checklist::Skip::NotRequested, "");
+        let xml = xml(&Suite { checklist: [case].into_iter().collect(), ..Suite::default() });
         assert!(xml.contains("tests=\"1\" skipped=\"1\""), "{xml}");
     }
 
     #[test]
     fn a_violation_is_a_failure_and_a_limit_an_error() {
         let exits = [Exit::Fine, Exit::Violated, Exit::Vacuous, Exit::Incomplete];
-        let cases = exits.map(|exit| Case::new("", exit, "", String::new())).to_vec();
-        let xml = xml(&Suite { cases, ..Suite::default() });
+        let checklist = exits.into_iter().map(|exit| Case::checked("", exit, "")).collect();
+        let xml = xml(&Suite { checklist, ..Suite::default() });
         assert!(xml.starts_with(HEAD), "{xml}");
         assert!(xml.contains("tests=\"4\" skipped=\"0\" errors=\"1\" failures=\"2\""), "{xml}");
     }

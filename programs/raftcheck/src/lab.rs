@@ -13,12 +13,13 @@ use raft_cli::progress::{Progress, Share};
 use raft_cli::text::printable_line;
 use raft_course::{Error, Go, GoTest, Options, Outcome, Solution, SolutionReport, Stage};
 use raft_verify_clusters::side_by_side;
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::skeleton::Class;
-use crate::suite::{Case, Suite, digest};
+use crate::suite::{Suite, digest};
 
 pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let files = destinations(args)?;
@@ -54,7 +55,7 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
         page.write(raft_course::page(&outcomes).as_bytes())?;
     }
     out.finish()?;
-    Ok(suite.exit())
+    Ok(suite.checklist.exit())
 }
 
 /// Returns a case for each solution that was checked. `all` are the names of those of all shards.
@@ -63,7 +64,7 @@ fn suite(args: &LabArgs, all: &[String], outcomes: &[Outcome]) -> Suite {
         let message = format!("{} {}", it.verdicts().join(" "), it.remark());
         let report = it.report.as_ref().filter(|_| it.exit() != Exit::Fine);
         let details = report.map_or_default(|report| report.show(args.table.width()));
-        Case::new(&it.name, it.exit(), message.trim_end(), details)
+        Case::checked(&it.name, it.exit(), message.trim_end()).with_details(details)
     };
     let class = digest(&all.join("\n"));
     Suite {
@@ -77,7 +78,7 @@ fn suite(args: &LabArgs, all: &[String], outcomes: &[Outcome]) -> Suite {
         claim: "Every solution holds in the stages that it implements.".to_owned(),
         counts: [("solutions".to_owned(), outcomes.len() as u64)].into(),
         seconds: 0.0,
-        cases: outcomes.iter().map(case).collect(),
+        checklist: outcomes.iter().map(case).collect(),
     }
 }
 
@@ -170,11 +171,13 @@ impl Lab<'_> {
             outcomes.push(outcome);
         });
         let counts = outcomes.iter().counts_by(|it| it.exit().code());
-        let [fine, violated, open] = [Exit::Fine, Exit::Violated, Exit::Incomplete]
-            .map(|it| counts.get(&it.code()).unwrap_or(&0));
+        let [fine, violated, open, empty] =
+            [Exit::Fine, Exit::Violated, Exit::Incomplete, Exit::Vacuous]
+                .map(|it| counts.get(&it.code()).unwrap_or(&0));
+        let empty = if *empty == 0 { String::new() } else { format!(" Not implemented: {empty}.") };
         writeln!(
             out,
-            "\n{} solutions. Holds as far as implemented: {fine}. Violated: {violated}. Incomplete: {open}.",
+            "\n{} solutions. Holds as far as implemented: {fine}. Violated: {violated}. Incomplete: {open}.{empty}",
             outcomes.len()
         );
         writeln!(
@@ -201,6 +204,7 @@ impl Lab<'_> {
                 progress: &|what| what.clone_into(&mut doing()),
             };
             let result = raft_course::check(&self.go, &self.solutions[place], &options);
+            let result = result.map(|it| it.requesting(&self.args.stage));
             match &self.class {
                 Some(class) => class.with_own_paths(&self.names[place], result),
                 None => result,

@@ -10,7 +10,6 @@ mod bench;
 mod bless;
 mod check;
 mod check_driver;
-mod check_suite;
 mod chosen_configs;
 mod chosen_search;
 mod columns;

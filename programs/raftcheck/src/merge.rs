@@ -8,12 +8,13 @@ use raft_cli::quantity::count;
 use raft_support::printable::{printable, printable_line};
 use raft_support::shard::Shard;
 use raft_support::text_width::wrap;
+use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use serde::Deserialize;
 
 use crate::args::MergeArgs;
 use crate::failure::Failure;
-use crate::suite::{Case, Part, Suite};
+use crate::suite::{Part, Suite};
 
 /// The largest file of a shard, in bytes.
 const LARGEST: u64 = 256 << 20;
@@ -22,12 +23,12 @@ pub(crate) fn run(args: &MergeArgs) -> Result<Exit, Failure> {
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let suite = merge(&args.files)?;
     let mut results = serde_json::json!(suite);
-    results["exit_code"] = suite.exit().code().into();
+    results["exit_code"] = suite.checklist.exit().code().into();
     let written = json.write(&results).and(junit.write(&suite));
     out.print(&show(&suite));
     written?;
     out.finish()?;
-    Ok(suite.exit())
+    Ok(suite.checklist.exit())
 }
 
 fn read(path: &Path) -> Result<(Shard, Suite), Failure> {
@@ -46,7 +47,7 @@ fn read(path: &Path) -> Result<(Shard, Suite), Failure> {
     let results = serde_json::from_str(&text);
     let Results { shard: Part { part, suite } } = results.map_err(|it| other(it.to_string()))?;
     // Only a class can have fewer cases than shards.
-    if suite.cases.is_empty() && suite.command != "lab" {
+    if suite.checklist.cases.is_empty() && suite.command != "lab" {
         return Err(other("the file contains no test cases".to_owned()));
     }
     Ok((part.parse().map_err(other)?, suite))
@@ -78,19 +79,19 @@ fn merge(files: &[PathBuf]) -> Result<Suite, Failure> {
     let missing = (1..=all).filter(|part| !seen.contains_key(&(part - 1))).join(", ");
     if !missing.is_empty() {
         let message = format!("of {all} shards, these are missing: {missing}");
-        suite.cases.push(Case::new("shards", Exit::Incomplete, &message, String::new()));
+        suite.checklist.cases.push(Case::skipped("shards", Skip::Unfinished, &message));
     }
     Ok(suite)
 }
 
 /// Of two cases with one name, the worse counts, and then the shorter report.
 fn join(mut all: Suite, other: Suite) -> Suite {
-    for case in other.cases {
-        let rank = |it: &Case| (it.exit, it.rank, it.details.len());
-        match all.cases.iter_mut().find(|it| it.name == case.name) {
+    for case in other.checklist.cases {
+        let rank = |it: &Case| (it.exit(), it.rank, it.details.len());
+        match all.checklist.cases.iter_mut().find(|it| it.name == case.name) {
             Some(earlier) if rank(&case) < rank(earlier) => *earlier = case,
             Some(_) => {}
-            None => all.cases.push(case),
+            None => all.checklist.cases.push(case),
         }
     }
     for (unit, amount) in other.counts {
@@ -101,18 +102,18 @@ fn join(mut all: Suite, other: Suite) -> Suite {
 }
 
 fn show(suite: &Suite) -> String {
-    let failed = || suite.cases.iter().filter(|case| case.exit != Exit::Fine);
+    let failed = || suite.checklist.cases.iter().filter(|case| case.exit() != Exit::Fine);
     let reports = failed().filter(|case| !case.details.is_empty());
     let mut lines = reports
         .map(|it| format!("{}\n\n{}\n", printable_line(&it.name), printable(it.details.trim_end())))
         .collect_vec();
     let line =
         |case: &Case| wrap(&printable_line(&format!("{}: {}", case.name, case.message)), "    ");
-    lines.extend(suite.cases.iter().filter(|case| case.exit == Exit::Fine).map(line));
+    lines.extend(suite.checklist.cases.iter().filter(|case| case.exit() == Exit::Fine).map(line));
     let counts =
         suite.counts.iter().map(|(unit, amount)| format!("{} {unit}", count(*amount))).join(", ");
     let work = format!("All shards: {counts}. The longest took {:.0} s.", suite.seconds);
-    let verdict = match suite.exit() {
+    let verdict = match suite.checklist.exit() {
         Exit::Fine => &suite.claim,
         Exit::Violated => "VIOLATED:",
         Exit::Unproven => "UNPROVEN:",
@@ -130,13 +131,15 @@ mod tests {
 
     #[test]
     fn a_run_with_damage_is_kept_before_a_shorter_one_without() {
-        let shard = |rank, details: &str| Suite {
-            cases: vec![Case { rank, ..Case::new("vote", Exit::Violated, "", details.to_owned()) }],
-            ..Suite::default()
+        let shard = |rank, details: &str| {
+            let mut case =
+                Case::checked("vote", Exit::Violated, "").with_details(details.to_owned());
+            case.rank = rank;
+            Suite { checklist: [case].into_iter().collect(), ..Suite::default() }
         };
         let shards =
             [shard(3, "short"), shard(0, "with damage, and long"), shard(0, "with damage")];
         let all = shards.into_iter().reduce(join).unwrap();
-        assert_eq!(all.cases.iter().map(|it| &it.details).collect_vec(), ["with damage"]);
+        assert_eq!(all.checklist.cases.iter().map(|it| &it.details).collect_vec(), ["with damage"]);
     }
 }

@@ -15,6 +15,7 @@ use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
 use raft_verify_clusters::counterexample::{ExplainedRun, Traces};
 use raft_verify_clusters::watch::Watch;
+use raft_view::checklist::{Case, Checklist, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::properties::Property;
 use serde::Serialize;
@@ -31,6 +32,10 @@ struct Results<'a> {
     nightly: Vec<Tried<'a>>,
     /// The number of mutants that are finished, also those that the default configurations do not decide.
     done: usize,
+    /// A case for each mutant that needs a later tier.
+    skipped: Vec<Case>,
+    /// Whether the user has named the mutants.
+    are_named: bool,
     /// Whether a limit cut one of them short.
     cut: bool,
     /// Whether the run in which a mutant breaks something is shown.
@@ -60,7 +65,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &MutantArgs) -> Result<Exit, Fail
     let earlier = args.check.as_deref().map(read).transpose()?;
     let jobs = chosen.iter().map(|mutant| Job::new(mutant, &catalog, args.tier.is_some()));
     let jobs: Vec<Job<'_>> = jobs.collect::<Result<_, Failure>>()?;
-    let mut results = Results { shows_runs: args.show, ..Results::default() };
+    let mut results =
+        Results { shows_runs: args.show, are_named: !args.ids.is_empty(), ..Results::default() };
     let mut watch = Watch::new(&args.search);
     watch.run_each(
         &jobs,
@@ -74,6 +80,10 @@ pub(crate) fn run(folder: Option<&Path>, args: &MutantArgs) -> Result<Exit, Fail
     );
     let not_tried = chosen.len() - results.done;
     let exit = results.finish(&mut out, not_tried, args, earlier.as_deref(), write.as_ref())?;
+    let tried = Case::checked("mutants", exit, exit.verdict());
+    let checklist: Checklist = [tried].into_iter().chain(results.skipped.clone()).collect();
+    let exit = checklist.exit();
+    checklist.gaps().for_each(|it| writeln!(out, "{it} Leave out --tier."));
     json.write(&results.json(exit, not_tried))?;
     out.finish()?;
     Ok(exit)
@@ -138,7 +148,10 @@ impl<'a> Results<'a> {
         self.done += 1;
         self.cut |= tried.cut;
         let Some(tier) = tier else {
-            writeln!(out, "{:28} skipped: needs the nightly tier", mutant.id);
+            let skip = if self.are_named { Skip::Unfinished } else { Skip::NotRequested };
+            let case = Case::skipped(&mutant.id, skip, "needs the nightly tier");
+            writeln!(out, "{:28} skipped: {}", case.name, case.message);
+            self.skipped.push(case);
             return;
         };
         report(out, mutant, &tried);

@@ -11,6 +11,7 @@ use raft_verify::steps::{Options, RANDOM, Row, Steps, parts};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::harm::{self, HarmSearch};
 use raft_verify_clusters::watch::{SearchArgs, Watch};
+use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 use serde_json::json;
@@ -18,7 +19,7 @@ use serde_json::json;
 use crate::args::StepsArgs;
 use crate::failure::Failure;
 use crate::scale::program;
-use crate::suite::{Case, Suite};
+use crate::suite::Suite;
 
 pub(crate) fn run(args: &StepsArgs) -> Result<Exit, Failure> {
     let all = mutants::all();
@@ -71,11 +72,12 @@ fn to_table(steps: &Steps) -> String {
 /// Returns a case for each slice.
 fn suite(steps: &Steps, args: &StepsArgs, mutant: Option<&Mutant>) -> Result<Suite, Failure> {
     let case = |row: &Row| match row.failure() {
-        Some(it) => Case::new(row.name, steps.exit(), it.fault.name(), harm::explain(it, mutant)),
+        Some(it) => Case::checked(row.name, steps.exit(), it.fault.name())
+            .with_details(harm::explain(it, mutant)),
         None if row.outcome.stopped || steps.slices().next().is_none() => {
-            Case::new(row.name, Exit::Incomplete, &steps.sentence(), String::new())
+            Case::skipped(row.name, Skip::Unfinished, &steps.sentence())
         }
-        None => Case::new(row.name, Exit::Fine, "no step violates an obligation", String::new()),
+        None => Case::checked(row.name, Exit::Fine, "no step violates an obligation"),
     };
     let StepsArgs { names, servers, entries, terms, random, seed, mutant, .. } = args;
     // Another program may have another raft-core, or number its tasks otherwise.
@@ -92,7 +94,7 @@ fn suite(steps: &Steps, args: &StepsArgs, mutant: Option<&Mutant>) -> Result<Sui
             .map(|(unit, amount)| (unit.to_owned(), amount))
             .into(),
         seconds: steps.rows.iter().map(|row| row.seconds).sum(),
-        cases: steps.rows.iter().map(case).collect(),
+        checklist: steps.rows.iter().map(case).collect(),
     })
 }
 

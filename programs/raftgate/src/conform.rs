@@ -24,6 +24,7 @@ use raft_conform::{
     show, snapshot_transfer,
 };
 use raft_support::watchdog::watched;
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 use serde_json::Value;
 
@@ -169,11 +170,8 @@ fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {
     let (counts, found) =
         replayed.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
     let stopped = watch.control.stopped();
-    let exit = match (&found, stopped) {
-        (Some(_), _) => Exit::Diverged,
-        (None, Some(_)) => Exit::Incomplete,
-        (None, None) => Exit::Fine,
-    };
+    let failure = found.as_ref().map(|_| Exit::Diverged);
+    let exit = Case::of_work("runs", failure, stopped.is_none()).exit();
     let mut text = report::trace(&trace, counts, exit, stopped, watch.began.elapsed());
     if let Some(found) = &found {
         text.push('\n');

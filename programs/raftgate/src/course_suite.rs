@@ -16,6 +16,7 @@ use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_cli::quantity::count;
 use raft_lab::{Level, Outcome, Test, UnknownTest};
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
@@ -72,13 +73,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let tallies = run_all(args, &tests, wanted, &interrupt);
     let seconds = began.elapsed();
     let runs: u64 = tallies.iter().map(|tally| tally.runs).sum();
-    let exit = if tallies.iter().any(|tally| !tally.failed.is_empty()) {
-        Exit::Violated
-    } else if runs < wanted {
-        Exit::Incomplete
-    } else {
-        Exit::Fine
-    };
+    let failure = tallies.iter().any(|tally| !tally.failed.is_empty()).then_some(Exit::Violated);
+    let exit = Case::of_work("runs", failure, runs >= wanted).exit();
     let written = json.write(&report::as_json(&tallies, &args.seeds, exit, seconds));
     out.print(&report::show(&tallies, seconds));
     if runs < wanted {

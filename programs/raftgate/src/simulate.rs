@@ -16,6 +16,7 @@ use raft_linearizability::{Answer, History, KvModel, Limit, Operation, check, co
 use raft_simulation::simulate::shrink::shrink;
 use raft_simulation::simulate::{self, Length, Outcome};
 use raft_trace::ClusterTrace;
+use raft_view::checklist::Case;
 use raft_view::exit_code::Exit;
 use serde_json::json;
 
@@ -85,11 +86,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let began = Instant::now();
     let sum = run_all(args, &interrupt, began);
     let seconds = began.elapsed().as_secs_f64();
-    let exit = match (sum.failed.is_empty(), sum.stopped) {
-        (false, _) => Exit::Violated,
-        (true, Some(_)) => Exit::Incomplete,
-        (true, None) => Exit::Fine,
-    };
+    let failure = (!sum.failed.is_empty()).then_some(Exit::Violated);
+    let exit = Case::of_work("runs", failure, sum.stopped.is_none()).exit();
     let written = json.write(&as_json(args, &sum, exit, seconds));
     print(&mut out, args, &sum, seconds);
     if let (Some(path), Some(file)) = (&args.save, &file) {

@@ -19,6 +19,7 @@ use raft_steps::{
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
 use raft_trace::Settings;
+use raft_view::checklist;
 use raft_view::exit_code::Exit;
 use raft_view::obligations::Obligation;
 use raft_view::protocol::Protocol;
@@ -183,12 +184,10 @@ impl Steps {
     pub fn exit(&self) -> Exit {
         let is_partial =
             self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none();
-        match self.failure() {
-            Some(wrong) if self.has_harm || wrong.fault.stops_server() => Exit::Violated,
-            Some(_) => Exit::Unproven,
-            None if is_partial => Exit::Incomplete,
-            None => Exit::Fine,
-        }
+        let has_harm = |wrong: &Failure| self.has_harm || wrong.fault.stops_server();
+        let failure =
+            self.failure().map(|it| if has_harm(it) { Exit::Violated } else { Exit::Unproven });
+        checklist::Case::of_work("steps", failure, !is_partial).exit()
     }
 
     pub fn sum(&self, of: fn(&Outcome) -> u64) -> u64 {

@@ -80,7 +80,7 @@ fn changes(BoundedConfig { settings, bounds, .. }: &BoundedConfig) -> Vec<[Membe
         };
         let steps = latest.iter().cartesian_product(&bounds.members).filter(is_accepted);
         all.extend(steps.map(|(from, to)| [from.clone(), to.clone()]));
-        latest = bounds.members.clone();
+        latest.clone_from(&bounds.members);
         latest.retain(|members| all.iter().any(|[_, to]| to == members));
     }
     all

@@ -92,12 +92,16 @@ impl Counterexample {
         self.subject.mutant.as_deref()
     }
 
-    /// Returns the counterexample as a test of a configuration with these settings: it skips the same properties. Returns
-    /// `None` if it was found with another variant of Raft.
-    pub fn for_settings(&self, settings: &Settings) -> Option<Counterexample> {
-        let mut test = self.clone();
-        test.trace.settings.except.extend(settings.except);
-        (self.trace.settings.variant == settings.variant).then_some(test)
+    /// Leaves out the properties that a configuration with these settings does, if that has the same variant of Raft.
+    pub fn adopt_except(&mut self, settings: &Settings) {
+        if self.trace.settings.variant == settings.variant {
+            self.trace.settings.except.extend(settings.except);
+        }
+    }
+
+    /// Returns whether none of its steps is possible any more, so that it tests nothing.
+    pub fn is_dead(&self, protocol: &dyn Protocol) -> bool {
+        !self.trace.actions.is_empty() && self.run(protocol).actions.is_empty()
     }
 
     /// Replays the counterexample leniently under a protocol, and returns the actions that were executed, up to the

@@ -162,7 +162,7 @@ fn the_notations_have_every_word_of_the_grammar() {
             for state in reached.sample(200, rng) {
                 let text = notation.write(state, rng);
                 let words = text.split([' ', '(', ')', ':', ',']).collect_vec();
-                missing.retain(|it| !words.contains(it) && !(it.len() == 1 && text.contains(it)));
+                missing.retain(|it| !(words.contains(it) || it.len() == 1 && text.contains(it)));
             }
         }
     }

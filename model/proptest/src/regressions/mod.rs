@@ -13,6 +13,9 @@ use raft_checker::runs::corpus::{self, Counterexample, EXTENSION};
 use raft_checker::runs::lenient::{LenientRun, Test, Violation};
 use raft_checker::runs::trace_file;
 use raft_core::Paper;
+use raft_view::checklist::{Case, Checklist, Skip};
+
+use crate::verdict::describe_gaps;
 use raft_support::file::write_numbered;
 use raft_support::printable::printable_line;
 use raft_support::text::{self, shell_word};
@@ -75,6 +78,12 @@ impl Regressions {
                 return Err(format!("A stored run fails.\n{}", self.report(run, admits)));
             }
             let (left, all) = (trace.actions.len(), stored.actions.len());
+            if left == 0 && all > 0 {
+                let why = "no step of this stored run is possible any more; delete its file";
+                let name = printable_line(&path.to_string_lossy());
+                let case = Case::skipped(&name, Skip::NothingToCheck, why);
+                return Err(describe_gaps(&Checklist::from_iter([case])));
+            }
             if left < all {
                 let words =
                     format!("Only {left} of the {all} steps of this stored run are still possible");

@@ -14,6 +14,7 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use raft_cli::quantity::count;
 use raft_cli::text::printable_line;
+use raft_view::checklist::{Case, Checklist, Skip};
 use raft_view::exit_code::Exit;
 use serde::Serialize;
 
@@ -29,6 +30,11 @@ const LIMITS: &str = "HOLDS: no property is violated within the bounds of the se
     random run. Only random runs heal the network and check can-recover. Crashes and snapshots are unbounded. \"No \
     late replies\": only the latest RPC of each kind to a peer gets a reply, and only in its term. In all runs, a \
     server's goroutines follow one schedule, and run until they block before its next input or crash.";
+
+const NO_STAGE: &str = "VACUOUS: no stage is implemented yet, so nothing was checked.";
+
+const NOT_THE_STAGE: &str =
+    "VACUOUS: a stage that --stage names is not implemented, so it was not checked.";
 
 const GIVEN_UP: &str = "raftcheck cannot check this stage; the cause is below.";
 
@@ -48,6 +54,9 @@ pub struct SolutionReport {
     pub(crate) parts: Vec<Part>,
     pub(crate) races: Option<Races>,
     pub(crate) notes: Vec<String>,
+    /// The stages that the user has named.
+    #[serde(skip)]
+    requested: Vec<Stage>,
     interrupted: bool,
     seconds: f64,
 }
@@ -154,6 +163,7 @@ impl SolutionReport {
             parts: Vec::new(),
             races: None,
             notes,
+            requested: Vec::new(),
             interrupted: false,
             seconds: 0.0,
         }
@@ -250,9 +260,24 @@ impl SolutionReport {
         SolutionReport { interrupted, seconds: took.as_secs_f64(), ..self }
     }
 
-    fn has(&self, verdict: Verdict) -> bool {
-        self.stages.iter().any(|it| it.verdict == verdict)
-            || self.parts.iter().any(|it| it.verdict == verdict)
+    /// Notes the stages that the user has named. Unlike the others, they fail the check if they are not implemented.
+    #[must_use]
+    pub fn requesting(self, stages: &[Stage]) -> SolutionReport {
+        SolutionReport { requested: stages.to_vec(), ..self }
+    }
+
+    /// Returns a case for each stage and part, and one for the race detector.
+    pub fn checklist(&self) -> Checklist {
+        let stages = self.stages.iter().map(|it| {
+            let reason = it.missing.as_deref().unwrap_or(it.verdict.word());
+            case(&it.stage.to_string(), it.verdict, self.requested.contains(&it.stage), reason)
+        });
+        let parts =
+            self.parts.iter().map(|it| case("another lab", it.verdict, false, it.verdict.word()));
+        let races = self.races.iter().map(|it| {
+            Case::of_work("data races", it.found.as_ref().map(|_| Exit::Violated), it.runs > 0)
+        });
+        stages.chain(parts).chain(races).collect()
     }
 
     pub(crate) fn violations(&self) -> impl Iterator<Item = &Violation> {
@@ -285,16 +310,7 @@ impl SolutionReport {
 
     /// Returns the exit code of a program with this result.
     pub fn exit(&self) -> Exit {
-        if self.has(Verdict::Violated) || self.races.as_ref().is_some_and(|it| it.found.is_some()) {
-            Exit::Violated
-        } else if self.has(Verdict::Incomplete)
-            || self.has(Verdict::Suspected)
-            || self.races.as_ref().is_some_and(|it| it.runs == 0)
-        {
-            Exit::Incomplete
-        } else {
-            Exit::Fine
-        }
+        self.checklist().exit()
     }
 
     /// Formats the report as text, wrapped to `width` columns.
@@ -322,6 +338,10 @@ impl SolutionReport {
                     && self.broken().is_none(),
                 LIMITS,
             ),
+            (
+                self.exit() == Exit::Vacuous,
+                if self.requested.is_empty() { NO_STAGE } else { NOT_THE_STAGE },
+            ),
             (self.interrupted, "The check was interrupted."),
             (
                 Stage::ALL.into_iter().any(|it| self.is_checked(it)) && !self.interrupted,
@@ -340,6 +360,18 @@ impl SolutionReport {
         out.extend(self.finding.as_ref().map(|it| it.show(width)));
         out + &self.violations().map(|it| part::show(&it.explanation, width)).join("")
     }
+}
+
+fn case(name: &str, verdict: Verdict, is_requested: bool, reason: &str) -> Case {
+    let skip = match verdict {
+        Verdict::Holds => return Case::of_work(name, None, true),
+        Verdict::Violated => return Case::of_work(name, Some(Exit::Violated), true),
+        Verdict::Suspected => Skip::Failed,
+        Verdict::Incomplete | Verdict::Stopped => Skip::Unfinished,
+        Verdict::NotYet | Verdict::Skipped if is_requested => Skip::NothingToCheck,
+        Verdict::NotYet | Verdict::Skipped => Skip::NotRequested,
+    };
+    Case::skipped(name, skip, reason)
 }
 
 fn verdict_of(finding: &Counterexample) -> Verdict {

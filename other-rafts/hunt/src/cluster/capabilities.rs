@@ -163,7 +163,9 @@ pub(crate) struct Capabilities {
     pub(crate) refused: Vec<Optional>,
     /// The runs without faults in which a server halted or stalled.
     pub(crate) failures: Vec<Script>,
-    /// Explanations of skipped sizes and features, for the report.
+    /// The sizes and inputs that make the driver fail.
+    pub(crate) skipped: Vec<raft_view::checklist::Case>,
+    /// Remarks on features that cannot be tested, for the report.
     pub(crate) notes: Vec<String>,
 }
 

@@ -1,5 +1,6 @@
-//! Finds out what a driver supports, by trying each input once in a cluster without faults. An error of the driver means
-//! that it lacks something. A server that panics or stalls has a bug, so that run is kept for the hunt.
+//! Finds out what a driver supports, by trying each input once in a cluster without faults. A driver ignores what its Raft
+//! lacks. If it fails instead, the hunt goes on without that input or size, but cannot pass. A server that panics or stalls
+//! has a bug, so that run is kept for the hunt.
 
 use raft_core::NodeId;
 use raft_driver::{DriverError, Input};
@@ -8,6 +9,8 @@ use raft_support::text_width::cut;
 use raft_view::obligations::whole_log::configurations;
 
 use crate::breach::Harm;
+use raft_view::checklist::{Case, Skip};
+
 use crate::cluster::{
     Capabilities, Cluster, Conventions, Envelope, Feature, MemberRole, Optional, Stimulus,
 };
@@ -141,8 +144,7 @@ impl Calibration<'_, '_> {
                 .and_then(|new| self.healthy(new));
         match healthy {
             Err(error) if !is_required => {
-                return self
-                    .note(&format!("Clusters of {size} make the driver fail"), &error.problem);
+                return self.skip(&format!("clusters of {size}"), &error);
             }
             Err(_) => {}
             Ok(healthy) => self.keep_if_it_fails(&healthy, 0),
@@ -158,9 +160,10 @@ impl Calibration<'_, '_> {
         }
     }
 
-    fn note(&mut self, what: &str, reason: &str) {
-        let reason = cut(&printable_line(reason.lines().last().unwrap_or_default().trim()), 120);
-        self.capabilities.notes.push(format!("{what}, and were skipped: {reason}"));
+    fn skip(&mut self, what: &str, error: &DriverError) {
+        let problem = error.problem.lines().last().unwrap_or_default().trim();
+        let reason = format!("they make the driver fail: {}", cut(&printable_line(problem), 120));
+        self.capabilities.skipped.push(Case::skipped(what, Skip::Failed, &reason));
     }
 
     fn try_features(&mut self, mut healthy: Cluster, leader: u64) -> Result<(), DriverError> {
@@ -204,9 +207,10 @@ impl Calibration<'_, '_> {
     }
 
     fn try_readers(&mut self, size: u64) {
-        // Errors are ignored here: the random runs will find and report them.
-        let roles = self.readers(size).unwrap_or_default();
-        self.capabilities.readers.extend(roles);
+        match self.readers(size) {
+            Ok(roles) => self.capabilities.readers.extend(roles),
+            Err(error) => self.skip("reads in each role", &error),
+        }
     }
 
     /// Returns the roles in which a server serves or refuses a read, in a healthy cluster of this size.
@@ -292,15 +296,15 @@ impl Calibration<'_, '_> {
     fn try_input(&mut self, cluster: &Cluster, server: u64, input: Input) -> Option<Cluster> {
         let (mut cluster, optional) = (cluster.clone(), Optional::of(&input)?);
         let known = cluster.violations.all.len();
+        let what = format!("`{}` inputs", optional.0);
         if let Err(error) = self.give(&mut cluster, server, input) {
             self.capabilities.refused.push(optional);
-            let what = format!("`{}` inputs make the driver fail immediately", optional.0);
-            self.note(&what, &error.problem);
+            self.skip(&what, &error);
             return None;
         }
         self.capabilities.taken.insert(optional);
-        // Errors are ignored here: the random runs will find and report them.
-        let settled = self.settle(&mut cluster);
+        // The feature is not detected then, so the random runs may never find this error again.
+        let settled = self.settle(&mut cluster).inspect_err(|it| self.skip(&what, it));
         self.keep_if_it_fails(&cluster, known);
         settled.ok().map(|()| cluster)
     }

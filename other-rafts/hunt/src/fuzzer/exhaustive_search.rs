@@ -54,12 +54,16 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
     let everywhere = |bounds| Bounds { recovery: Recovery::All, ..bounds };
     let all = [
         everywhere(small(2, 1, 1)),
+        // With two servers, many commands or terms cost little. Some bugs of replication need three entries in flight.
+        small(2, 1, 3),
+        small(2, 3, 0),
         small(3, 1, 1),
         everywhere(with_features(small(2, 1, 1))),
         small(3, 2, 0),
         small(4, 1, 0),
         small(3, 1, 2),
         small(3, 2, 1),
+        small(3, 1, 3),
         with_features(small(3, 1, 1)),
         small(3, 3, 0),
         with_features(small(2, 2, 1)),
@@ -95,7 +99,7 @@ pub(crate) fn run(worker: &mut Worker<'_>, searches: &mut Vec<Search>) -> Result
         });
         let end = match run {
             Some(actions) => examine(worker, &report, actions)?,
-            None => end(&report),
+            None => end(&report, shared.is_running()),
         };
         // Once `breaks_an_obligation` has stopped a search, disable it, or it would stop every later search too.
         suspicion = suspicion.filter(|_| !was_suspect);
@@ -124,13 +128,21 @@ fn stop_at_limit(control: &Control, shared: &SharedState<'_>, taken: Duration) {
     }
 }
 
-fn end(report: &Report) -> End {
+/// `is_in_time` is false after the end of the hunt, which also ends the driver.
+fn end(report: &Report, is_in_time: bool) -> End {
     let reason = match (&report.obstacle, report.summary.verdict) {
         (None, Verdict::Holds) => return End::Complete,
         (None, Verdict::Vacuous) => {
             "vacuous, because something that the bounds allow never happens"
         }
-        (Some(Obstacle::Driver(error)), _) => error.problem.lines().next().unwrap_or_default(),
+        (Some(Obstacle::Driver(error)), _) => {
+            let problem = error.problem.lines().next().unwrap_or_default();
+            // A server with real threads may differ from itself. That is no failure, and random runs allow for it.
+            if is_in_time && error.differing_fields.is_empty() {
+                return End::Failed(problem.to_owned());
+            }
+            problem
+        }
         _ => &report
             .summary
             .incomplete_because

@@ -135,6 +135,7 @@ fn nothing_yet(shared: &SharedState<'_>) -> Report {
         requests: 0,
         without_effect: Vec::new(),
         notes: Vec::new(),
+        skipped: Vec::new(),
         error: None,
         is_vacuous: false,
         is_too_short: true,
@@ -209,6 +210,12 @@ fn hunt_on<'h>(
         is_ordered: capabilities.conventions.is_ordered,
         features: capabilities.features.clone(),
         known_not_found: options.known.iter().filter(is_unused).cloned().collect(),
+        skipped: capabilities
+            .skipped
+            .iter()
+            .cloned()
+            .chain(searches.iter().filter_map(Search::failure))
+            .collect(),
         findings,
         searches,
         reach,

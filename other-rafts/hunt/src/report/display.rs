@@ -7,6 +7,7 @@ use raft_driver::{Obstacle, Property, Run, Style};
 use raft_support::printable::{printable, printable_line};
 use raft_support::quantity::{count, counted, counted_as};
 use raft_support::text_width::{abridged, wrap_to, wrapped};
+use raft_view::checklist::Checklist;
 use raft_view::exit_code::Exit;
 use raft_view::notation::describe_server;
 use raft_view::table::{rows, table_of_rows};
@@ -171,6 +172,8 @@ impl Report {
         let mut lines =
             self.error.iter().map(|it| format!("{}\n", Obstacle::Driver(it.clone()))).collect_vec();
         lines.extend(self.about_driver().iter().chain(&self.notes).map(|text| wrap(text, "")));
+        let skipped: Checklist = self.skipped.iter().cloned().collect();
+        lines.extend(skipped.gaps().map(|text| wrap(&text, "")));
         let (complete, other): (Vec<_>, Vec<_>) =
             self.searches.iter().partition(|it| it.end == End::Complete);
         for (title, searches) in [
@@ -255,6 +258,10 @@ impl Report {
                 "VACUOUS: no leader is ever elected, or the script violates a check before its end, {hunt}."
             ),
             Exit::Usage => format!("INCOMPLETE: the driver has failed, {hunt}."),
+            _ if !self.was_stopped && !self.skipped.is_empty() => format!(
+                "INCOMPLETE: the hunt went on without what made the driver fail (see above), {hunt}. \
+                 Fix that, ignore the inputs that your Raft lacks, or name its sizes with --servers."
+            ),
             _ if !self.was_stopped && self.reach.steps >= MIN_STEPS => {
                 format!(
                     "INCOMPLETE: a suspected violation was not confirmed {hunt}. Give the hunt more time."
@@ -295,7 +302,7 @@ impl Search {
         match &self.end {
             End::Complete => format!("{all}{except}"),
             End::Finding => format!("{all}: stopped at a finding"),
-            End::Incomplete(reason) => format!("{all}: {reason}"),
+            End::Incomplete(reason) | End::Failed(reason) => format!("{all}: {reason}"),
         }
     }
 }

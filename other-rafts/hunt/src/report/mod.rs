@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use raft_driver::{About, Bounds, DriverError, Property, Run};
 use raft_support::shard::Shard;
+use raft_view::checklist::{Case, Checklist, Skip};
 use raft_view::exit_code::Exit;
 
 use crate::cluster::Feature;
@@ -15,6 +16,8 @@ use crate::shrink::Finding;
 
 /// A hunt with fewer random steps is reported as incomplete: it may miss even a vote that is not persisted.
 pub(crate) const MIN_STEPS: u64 = 50_000;
+
+const FINISHED: &str = "the hunt finished";
 
 /// The result of a hunt. `raftcheck hunt` prints its [`Display`](std::fmt::Display) output.
 #[derive(Clone, Debug)]
@@ -41,6 +44,8 @@ pub struct Report {
     pub without_effect: Vec<&'static str>,
     /// Further remarks for the reader, such as skipped checks.
     pub notes: Vec<String>,
+    /// The inputs, cluster sizes and searches that made the driver fail, and without which the hunt went on.
+    pub skipped: Vec<Case>,
     /// The driver error that ended the hunt, if any.
     pub error: Option<DriverError>,
     /// Whether the hunt tested nothing: no leader was ever elected, or the prefix script already violated a check.
@@ -73,16 +78,33 @@ impl Report {
 
     /// Returns the exit code for this report. A finding takes precedence over a driver failure, which it may have caused.
     pub fn exit(&self) -> Exit {
-        if self.new_findings().next().is_some() {
-            Exit::Violated
-        } else if self.error.is_some() {
-            Exit::Usage
-        } else if self.was_stopped || self.is_too_short {
-            Exit::Incomplete
-        } else if self.is_vacuous {
-            Exit::Vacuous
-        } else {
-            Exit::Fine
+        let found = |it: &Finding| Case::checked(&it.cause.name(), Exit::Violated, "");
+        let cases = self.new_findings().map(found).chain([self.own_case()]);
+        match cases.chain(self.skipped.clone()).collect::<Checklist>().exit() {
+            Exit::Incomplete if self.error.is_some() => Exit::Usage,
+            exit => exit,
+        }
+    }
+
+    /// Returns whether the hunt itself has done its work, apart from its findings and from what it has skipped.
+    pub fn own_case(&self) -> Case {
+        let skipped = |skip, reason| Case::skipped("the hunt", skip, reason);
+        match self {
+            Report { error: Some(_), .. } => skipped(Skip::Failed, "the driver failed"),
+            // A hunt may end at its first finding.
+            _ if self.new_findings().next().is_some() => {
+                Case::checked("the hunt", Exit::Fine, FINISHED)
+            }
+            Report { was_stopped: true, .. } => {
+                skipped(Skip::Unfinished, "the hunt was stopped early")
+            }
+            Report { is_too_short: true, .. } => {
+                skipped(Skip::Unfinished, "the hunt was too short; increase --time")
+            }
+            Report { is_vacuous: true, .. } => {
+                skipped(Skip::NothingToCheck, "no run made progress")
+            }
+            _ => Case::checked("the hunt", Exit::Fine, FINISHED),
         }
     }
 }
@@ -129,4 +151,14 @@ pub enum End {
     Finding,
     /// The search was inconclusive, for the given reason.
     Incomplete(String),
+    /// The driver died, hung or gave an invalid response.
+    Failed(String),
+}
+
+impl Search {
+    pub(crate) fn failure(&self) -> Option<Case> {
+        let End::Failed(problem) = &self.end else { return None };
+        let reason = format!("the driver failed in one of them: {problem}");
+        Some(Case::skipped("the larger exhaustive searches", Skip::Failed, &reason))
+    }
 }

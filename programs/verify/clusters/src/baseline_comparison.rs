@@ -26,6 +26,7 @@ use raft_support::watchdog::watched;
 use raft_trace::Action;
 use raft_verify::claims::paragraph;
 use raft_verify::steps::OutputHashes;
+use raft_view::checklist::{Case, Skip};
 use raft_view::verdict::{Network, Verdict};
 
 use crate::blessed_core::BlessedCore;
@@ -357,23 +358,20 @@ fn row(report: &Report) -> String {
 }
 
 /// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
-/// Returns a line that lists them, or an empty string.
+/// Returns a case that lists them. A tier does not request them, because it is documented to have no baseline for them.
 pub fn skip_merged(
     chosen: &mut Vec<BoundedConfig>,
     names: &[String],
     tier: Option<Tier>,
-) -> String {
+) -> Option<Case> {
     let is_skipped = |it: &mut BoundedConfig| {
         it.strategy.is_some_and(Strategy::has_cells)
             && Some(it.tier) == tier
             && !names.contains(&it.name)
     };
     let skipped = chosen.extract_if(.., is_skipped).map(|it| it.name).join(", ");
-    if skipped.is_empty() {
-        return skipped;
-    }
-    wrap(&format!("SKIPPED, because they are too large for the exact search: {skipped}."), "")
-        + "\n"
+    let reason = "they are too large for the exact search";
+    (!skipped.is_empty()).then(|| Case::skipped(&skipped, Skip::NotRequested, reason))
 }
 
 /// Adds the answers for `can-recover` and for the liveness queries to a baseline entry. The queries are numbered, because

@@ -93,7 +93,7 @@ fn run_command(catalog: Catalog, args: &Args, limits: &SearchArgs) -> Result<Exi
             let (chosen, all) = (catalog.choose(names, None)?, names.is_empty());
             let steps = all.then_some(output_hashes()?);
             let selection = Selection { chosen, with_accepted: all, removes_unknown: all, steps };
-            if !keep::replay_all(&mut Output::stdout(), None)? {
+            if keep::replay_all(&mut Output::stdout(), &[])?.is_none() {
                 Output::stdout().print(NOT_BLESSED);
                 return Ok(Exit::Violated);
             }
@@ -151,10 +151,10 @@ struct Verification<'a> {
 
 impl Verification<'_> {
     fn after_right_steps(&mut self) -> Result<Exit, Error> {
-        if !keep::replay_all(&mut self.out, None)? {
+        let Some(dead) = keep::replay_all(&mut self.out, &[])? else {
             self.out.print(&paragraph(keep::FAILS));
             return Ok(Exit::Violated);
-        }
+        };
         let mut comparison = Self::comparison()?;
         let chosen = self.configurations()?;
         let began = Instant::now();
@@ -164,11 +164,12 @@ impl Verification<'_> {
         let stored = reports.iter_mut().try_for_each(|it| self.traces.store(it));
         let by_name = |name: &str| Some(name.to_owned());
         counterexample::print(&mut self.out, &reports, &self.traces, &by_name);
-        let clusters = Total::new(&reports, &chosen, &[]).verdict();
+        let clusters = Total::new(&reports, &chosen, &[]).with_cases(dead.clone()).verdict();
         if clusters == Verdict::Holds {
             comparison.compare_steps(&output_hashes()?, self.watch.interrupt());
         }
-        let total = Total::new(&reports, &chosen, comparison.changes()).lasting(elapsed);
+        let total =
+            Total::new(&reports, &chosen, comparison.changes()).with_cases(dead).lasting(elapsed);
         print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
         let (sources, thresholds) = read_sources()?;
         let both = paragraph(&overall(Exit::Fine, Some(clusters)));
@@ -240,7 +241,7 @@ impl Verification<'_> {
                 "HOLDS: all steps, and {} small configurations. `cargo verify` explores more.\n",
                 QUICK.len()
             );
-            (String::new(), holds)
+            (total.describe_excluded_faults(), holds)
         } else {
             let figure_3 =
                 total.summaries().find(|it| it.name == figure_3::NAME).map(under_stateright);

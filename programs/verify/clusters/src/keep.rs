@@ -19,6 +19,7 @@ use raft_support::quantity::counted;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::{ClusterTrace, Subject, TraceError};
 use raft_verify::args::KeepArgs;
+use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::table::table;
 
@@ -26,6 +27,8 @@ use crate::counterexample::ExplainedRun;
 use crate::error::Error;
 use crate::liveness::print_lasso;
 use crate::queries::violating;
+
+const DEAD: &str = "no step of this kept counterexample is possible; delete it, or keep a new one";
 
 pub(crate) const FAILS: &str = "VIOLATED: a kept counterexample fails; see above.";
 
@@ -40,6 +43,12 @@ pub fn run(KeepArgs { trace, name }: &KeepArgs) -> Result<Exit, Error> {
     if subject.lasso.is_some_and(|marks| !marks.is_violation) {
         let reason = "not a counterexample: random timers leave its loop, so the property holds with probability 1";
         return Err(Error::unusable(trace, &reason));
+    }
+    if kept.is_dead(&Paper) {
+        return Err(Error::unusable(
+            trace,
+            &"none of its steps is possible, so it would test nothing",
+        ));
     }
     let of_file =
         if trace == Path::new("-") { "counterexample".to_owned() } else { text::name(trace) };
@@ -118,16 +127,15 @@ fn paths() -> Result<Vec<PathBuf>, Error> {
     corpus::paths(&folder).map_err(|error| Error::unusable(&folder, &error))
 }
 
-/// Returns the kept counterexamples: all, or those of the variants of some configurations.
-fn kept(of: Option<&[BoundedConfig]>) -> Result<Vec<(PathBuf, Counterexample, Subject)>, Error> {
+/// Returns all kept counterexamples. Each runs its own variant, with the exceptions of the configurations of that variant.
+fn kept(configs: &[BoundedConfig]) -> Result<Vec<(PathBuf, Counterexample, Subject)>, Error> {
     let mut all = Vec::new();
     for path in paths()? {
-        let (kept, subject) = read(&path)?;
-        let kept = match of {
-            Some(configs) => configs.iter().find_map(|it| kept.for_settings(&it.settings)),
-            None => Some(kept),
-        };
-        all.extend(kept.map(|it| (path, it, subject)));
+        let (mut kept, subject) = read(&path)?;
+        for config in configs {
+            kept.adopt_except(&config.settings);
+        }
+        all.push((path, kept, subject));
     }
     Ok(all)
 }
@@ -140,19 +148,26 @@ fn first_failing(all: Vec<(PathBuf, Counterexample, Subject)>) -> Option<Regress
 
 /// Replays the regression corpus, and returns the first trace that fails.
 pub(crate) fn first_regression() -> Result<Option<Regression>, Error> {
-    kept(None).map(first_failing)
+    kept(&[]).map(first_failing)
 }
 
-/// Replays the regression corpus, or its part for some configurations, and prints the first failure. Returns whether all
-/// traces pass.
-pub(crate) fn replay_all(out: &mut Output, of: Option<&[BoundedConfig]>) -> Result<bool, Error> {
-    let all = kept(of)?;
-    let number = counted(all.len() as u64, "kept counterexample");
+/// Replays the regression corpus. Prints the first failure and returns `None`, or returns a case for each trace that could
+/// not be replayed.
+pub(crate) fn replay_all(
+    out: &mut Output,
+    configs: &[BoundedConfig],
+) -> Result<Option<Vec<Case>>, Error> {
+    let all = kept(configs)?;
+    let dead = all.iter().filter(|it| it.1.is_dead(&Paper)).map(|(path, ..)| {
+        Case::skipped(&printable(&path.to_string_lossy()), Skip::NothingToCheck, DEAD)
+    });
+    let dead: Vec<Case> = dead.collect();
+    let number = counted((all.len() - dead.len()) as u64, "kept counterexample");
     if let Some(regression) = first_failing(all) {
-        return regression.print(out).map(|()| false);
+        return regression.print(out).map(|()| None);
     }
     writeln!(out, "Regression tests: replayed {number}, and none fails.\n");
-    Ok(true)
+    Ok(Some(dead))
 }
 
 fn read(path: &Path) -> Result<(Counterexample, Subject), Error> {

@@ -40,6 +40,7 @@ pub mod baseline_comparison;
 #[doc(hidden)]
 pub mod bless;
 mod blessed_core;
+mod cases;
 #[doc(hidden)]
 pub mod command;
 #[doc(hidden)]

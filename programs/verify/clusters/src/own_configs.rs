@@ -61,7 +61,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Args, watch: &mut Watch<'_>) -> Resu
     let total = Total::new(&reports, &chosen, &[]).verbose(false);
     print_results(&mut out, &total, &notes, &traces)?;
     out.print(&of_fair_runs);
-    let exit = conclude(&mut out, &total, &chosen)?;
+    let exit = conclude(&mut out, total, &chosen)?;
     stored?;
     out.finish()?;
     if exit != Exit::Fine || !args.conform {
@@ -93,14 +93,19 @@ fn print_results(
     Ok(())
 }
 
-/// Replays the kept counterexamples of these variants unless something is violated already, and prints the verdict.
-fn conclude(out: &mut Output, total: &Total<'_>, chosen: &[BoundedConfig]) -> Result<Exit, Error> {
+/// Replays the kept counterexamples unless something is violated already, and prints the verdict.
+fn conclude(
+    out: &mut Output,
+    mut total: Total<'_>,
+    chosen: &[BoundedConfig],
+) -> Result<Exit, Error> {
     writeln!(out);
     if total.verdict() != Verdict::Violated {
-        if !keep::replay_all(out, Some(chosen))? {
+        let Some(dead) = keep::replay_all(out, chosen)? else {
             out.print(&paragraph(keep::FAILS));
             return Ok(Exit::Violated);
-        }
+        };
+        total = total.with_cases(dead);
         writeln!(out, "{}\n", wrap(NOT_PROVED, ""));
     }
     out.print(&total.conclusion());

@@ -1,7 +1,8 @@
 //! Combines the reports of several configurations into one verdict, an exit code, a text summary and a JSON report.
 //!
-//! The combined verdict is HOLDS only if every configuration was started and its own verdict is HOLDS.
+//! The verdict and the exit code follow from a [`Checklist`], which has a case for each configuration and for each skip.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -12,12 +13,13 @@ use raft_checker::evidence::baseline::Changes;
 use raft_checker::fair_runs::Answer;
 use raft_cli::quantity::{bytes, count};
 use raft_support::text_width::wrap;
+use raft_view::checklist::{Case, Checklist, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::{Incomplete, Network, Summary, Verdict};
 use serde::Serialize;
 
-use crate::{overview, queries, table};
+use crate::{cases, overview, queries, table};
 
 /// The combined result of all configurations in a run.
 pub struct Total<'a> {
@@ -28,6 +30,8 @@ pub struct Total<'a> {
     missed: PropertySet,
     /// The differences from the baseline.
     pub changes: &'a [Changes],
+    /// Further cases of the command, such as its regression tests.
+    other_cases: Vec<Case>,
     /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
     /// properties only briefly.
     is_brief: bool,
@@ -69,6 +73,9 @@ pub struct Json<'a> {
     properties_excepted: Vec<Property>,
     witnesses_missing: Vec<Witness>,
     configs_not_begun: &'a [&'a str],
+    skipped: Vec<Case>,
+    /// For each kind of fault, the configurations that exclude it.
+    excluded_faults: BTreeMap<&'static str, Vec<&'a str>>,
     baseline_changes: &'a [Changes],
     configs: Vec<&'a Summary>,
     queries: Vec<&'a QueryReport>,
@@ -90,6 +97,7 @@ impl<'a> Total<'a> {
         };
         Total {
             elapsed: None,
+            other_cases: Vec::new(),
             reports,
             not_begun: configs[reports.len()..].iter().map(|c| c.name.as_str()).collect(),
             tested: all(|report| &report.properties_tested),
@@ -120,22 +128,54 @@ impl<'a> Total<'a> {
         Total { is_verbose, ..self }
     }
 
-    /// Returns the worst verdict of any configuration: VIOLATED, then INCOMPLETE, then VACUOUS, then HOLDS.
+    pub fn with_cases(self, other_cases: Vec<Case>) -> Total<'a> {
+        Total { other_cases, ..self }
+    }
+
+    /// Returns a case for each configuration, for a difference from the baseline, and for whatever was skipped.
+    pub fn checklist(&self) -> Checklist {
+        let probable = self.only_with_probability_one();
+        let begun = self.reports.iter().map(|it| cases::of_configuration(it, &probable));
+        let not_begun =
+            self.not_begun.iter().map(|it| Case::skipped(it, Skip::Unfinished, "not started"));
+        let differs = "results differ from the baseline";
+        let baseline =
+            self.changes.first().map(|_| Case::checked("baseline", Exit::Changed, differs));
+        let skipped = self.reports.iter().flat_map(Report::skipped);
+        begun
+            .chain(not_begun)
+            .chain(baseline)
+            .chain(skipped)
+            .chain(self.other_cases.clone())
+            .collect()
+    }
+
+    /// Returns the worst verdict: VIOLATED, then INCOMPLETE, then VACUOUS, then HOLDS.
     pub fn verdict(&self) -> Verdict {
-        let any = |verdict| self.summaries().any(|report| report.verdict == verdict);
-        if any(Verdict::Violated) {
-            Verdict::Violated
-        } else if any(Verdict::Incomplete) || !self.not_begun.is_empty() {
-            Verdict::Incomplete
-        } else if any(Verdict::Vacuous) {
-            Verdict::Vacuous
-        } else {
-            Verdict::Holds
-        }
+        let exit = self.exit();
+        let failures = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous];
+        failures.into_iter().find(|it| exit <= it.exit()).unwrap_or(Verdict::Holds)
     }
 
     pub fn exit(&self) -> Exit {
-        exit(self.verdict()).min(if self.changes.is_empty() { Exit::Fine } else { Exit::Changed })
+        self.checklist().exit()
+    }
+
+    fn excluded_faults(&self) -> BTreeMap<&'static str, Vec<&'a str>> {
+        let of = |report: &'a Report| {
+            report.excluded_faults.iter().map(|it| (it.absence(), report.summary.name.as_str()))
+        };
+        self.reports.iter().flat_map(of).into_group_map().into_iter().collect()
+    }
+
+    /// Returns a line about the faults that the configurations exclude, or nothing.
+    pub(crate) fn describe_excluded_faults(&self) -> String {
+        let describe = |(absence, configs): (&str, Vec<&str>)| match self.reports.len() {
+            1 => absence.to_owned(),
+            all => format!("{absence} in {} of {all} configurations", configs.len()),
+        };
+        let all = self.excluded_faults().into_iter().map(describe).join("; ");
+        if all.is_empty() { all } else { wrap(&format!("The bounds allow {all}."), "") + "\n" }
     }
 
     fn not_tested(&self) -> PropertySet {
@@ -179,6 +219,8 @@ impl<'a> Total<'a> {
             properties_excepted: self.excepted().iter().collect(),
             witnesses_missing: self.not_tested().iter().map(Property::witness).collect(),
             configs_not_begun: &self.not_begun,
+            skipped: self.checklist().skipped().into_iter().cloned().collect(),
+            excluded_faults: self.excluded_faults(),
             baseline_changes: self.changes,
             configs: self.summaries().collect(),
             queries: self.queries().collect(),
@@ -207,6 +249,10 @@ impl<'a> Total<'a> {
         match self.verdict() {
             Verdict::Violated => out += "VIOLATED: see above.\n",
             Verdict::Incomplete => out += &self.incomplete(),
+            Verdict::Vacuous if self.summaries().all(|it| it.verdict != Verdict::Vacuous) => {
+                self.checklist().gaps().for_each(|it| out += &(wrap(&it, "") + "\n"));
+                out += "VACUOUS: nothing is violated, but not everything could be checked.\n";
+            }
             Verdict::Vacuous if self.missed.is_empty() => {
                 let has_query = self.queries().any(|it| it.verdict == Verdict::Vacuous);
                 let what = if has_query { "a query" } else { "an action" };
@@ -311,7 +357,7 @@ impl<'a> Total<'a> {
                  missed\nstate: {odds:.0e}."
             );
         }
-        out
+        out + &self.describe_excluded_faults()
     }
 
     /// Returns the total numbers of states and of cells, as text.
@@ -384,20 +430,11 @@ impl<'a> Total<'a> {
     }
 }
 
-pub fn exit(verdict: Verdict) -> Exit {
-    match verdict {
-        Verdict::Violated => Exit::Violated,
-        Verdict::Incomplete => Exit::Incomplete,
-        Verdict::Vacuous => Exit::Vacuous,
-        Verdict::Holds => Exit::Fine,
-    }
-}
-
 /// Formats the final line of `cargo verify`: the worse of the verdicts on single-server transitions (`steps`) and on
 /// whole clusters (`clusters`), followed by the outcome of each check. `clusters` is `None` if the cluster check was
 /// skipped.
 pub fn overall(steps: Exit, clusters: Option<Verdict>) -> String {
-    let clusters = clusters.map(exit);
+    let clusters = clusters.map(Verdict::exit);
     let result = |exit: Exit| match exit {
         Exit::Fine => "passed",
         Exit::Incomplete => "did not finish",
