@@ -1,4 +1,4 @@
-//! The property test in the README of 0.6.0, unchanged.
+//! The property test of steps in the manual of 0.7.0, unchanged.
 
 use raft_proptest::{Property, prop_assert};
 

@@ -1,4 +1,4 @@
-//! The smallest service in the README of checked-raft 0.6.0, with its deliberate bug corrected.
+//! The smallest service in the README of checked-raft 0.7.0, with its deliberate bug corrected.
 
 #![expect(unreachable_pub, reason = "the example is the root of a library")]
 
