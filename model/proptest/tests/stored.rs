@@ -124,10 +124,11 @@ fn a_run_outside_the_bounds_of_the_check_is_reported() {
 }
 
 #[test]
-fn a_run_whose_steps_are_no_longer_possible_is_reported() {
+fn a_run_without_a_possible_step_fails_the_test() {
     let package = Package::with_stored_run();
     let file = package.runs("tests-stored/run.jsonl");
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("election_timeout", "restart")).unwrap();
-    assert_warns(&package.test("3", false), &file, "Only 0 of the");
+    let text = package.test("3", true).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains("VACUOUS") && text.contains("no step of this stored run"), "{text}");
 }

@@ -1,5 +1,6 @@
 //! The tests of the library, as one program.
 
+mod checklist;
 mod clauses;
 mod curve_plot;
 mod log;

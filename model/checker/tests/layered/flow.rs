@@ -73,3 +73,21 @@ fn what_sorting_can_hide_goes_to_the_merged_search() {
         assert_eq!(found.strategy, Strategy::Merged, "{:?}", asked.obstacle_to_layers());
     }
 }
+
+#[test]
+fn a_whole_state_whose_commands_are_out_of_the_order_of_their_terms_raises_an_alarm() {
+    let text = "never exists server s, t: s is L1 [-1 b1] and t is L2 [-2 a2]";
+    let file = "bounds = { terms = 2, commands = 2 }";
+    let asked = crate::invariants::with_query(file, raft_checker::query::Kind::Invariant, text);
+    assert!(super::of_raft_core(&asked).alarm.is_some());
+}
+
+#[test]
+fn two_commits_at_one_index_end_the_search_although_every_property_is_skipped() {
+    use raft_checker::search::layered::{Alarm, Condition};
+    let (asked, all) =
+        (config("bounds = { terms = 2, commands = 0 }"), raft_view::properties::PropertySet::all());
+    let outcome =
+        super::search(&asked, &crate::merged::mutant("commit-quorum"), all, super::ONE_THREAD);
+    assert_eq!(outcome.alarm.map(|it| it.0), Some(Alarm::Unsortable(Condition::DecidesOnce)));
+}

@@ -83,3 +83,16 @@ fn a_read_that_is_served_at_once_for_its_known_id_is_found() {
         step_with(is_buggy, &Answer(Rule::ReadNeedsQuorum, true), node, input, effects);
     });
 }
+
+#[test]
+fn a_promotion_that_forgets_the_learners_answer_is_found() {
+    let bug = Changed(|node, input, effects| {
+        if let (Input::ChangeMembers { voters, .. }, Role::Leader(it)) = (&input, &mut node.role) {
+            it.answered
+                .retain(|id| !(voters.contains(id) && node.membership.learners.contains(id)));
+        }
+        step(&Paper, node, input, effects);
+    });
+    let outcome = enumerate(&slice("stable-learners", Scale::DEFAULT), &bug, 2, &Watch::default());
+    assert_eq!(outcome.stall.map(|it| it.fault.name()), Some("leader-stays-with-quorum"));
+}

@@ -448,6 +448,28 @@ mod tests {
         assert_eq!(of_crashes(false, 0, true), [Verdict::NotYet; 2]);
     }
 
+    /// Returns the exit code for a solution that has only elections, or not even those.
+    fn exit_code(elects: bool, requested: &[Stage]) -> u8 {
+        let mut report = SolutionReport::new(Path::new(""), &Profile::default(), &Stage::ALL, true);
+        for stage in &mut report.stages {
+            let holds = elects && stage.stage == Stage::Elections;
+            stage.verdict = if holds { Verdict::Holds } else { Verdict::NotYet };
+        }
+        report.requesting(requested).exit().code()
+    }
+
+    #[test]
+    fn a_stage_that_is_not_implemented_passes_only_if_nobody_has_named_it() {
+        assert_eq!(exit_code(true, &[]), 0);
+        assert_eq!(exit_code(true, &[Stage::Elections]), 0);
+        assert_eq!(exit_code(true, &[Stage::Elections, Stage::Crashes]), 5);
+    }
+
+    #[test]
+    fn a_solution_without_any_stage_does_not_pass() {
+        assert_eq!(exit_code(false, &[]), 5);
+    }
+
     #[test]
     fn a_first_command_above_index_1_gets_a_note() {
         let has_note = |first_index| {

@@ -212,3 +212,17 @@ fn changes_too_early(leader: &View<'_>, initial: &Membership) -> bool {
                 .is_some()
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_searches_are_large_in_each_direction() {
+        let capabilities = Capabilities { sizes: vec![1, 2, 3, 4, 5], ..Capabilities::default() };
+        let first = &plan(&capabilities)[..6];
+        assert!(first.iter().any(|it| it.commands == 3));
+        assert!(first.iter().any(|it| it.terms == 3));
+        assert!(first.iter().any(|it| it.servers == 4));
+    }
+}

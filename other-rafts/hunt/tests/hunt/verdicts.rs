@@ -185,3 +185,56 @@ fn a_check_judges_reads_only_without_a_lease() {
         check(&Changed { inner, offers: |it| *it = with_lease().offers(), host: |_| {} }, &bounds);
     assert!(report.holds() && report.claim().contains("reads are not checked"), "{report}");
 }
+
+/// A Raft whose driver answers against the protocol after some inputs, or in clusters of some size.
+struct Failing<T> {
+    inner: T,
+    fails: fn(&Input, usize) -> bool,
+    size: usize,
+    has_failed: bool,
+}
+
+impl<R: Raft> Raft for Failing<R> {
+    type Server = Failing<R::Server>;
+
+    fn start(&self, id: u64, servers: &[u64]) -> Self::Server {
+        let (inner, fails) = (self.inner.start(id, servers), self.fails);
+        Failing { inner, fails, size: servers.len(), has_failed: false }
+    }
+}
+
+impl<S: Server> Server for Failing<S> {
+    fn input(&mut self, input: &Input, out: &mut Output) {
+        self.has_failed = (self.fails)(input, self.size);
+        self.inner.input(input, out);
+    }
+
+    fn host_output(&mut self) -> HostOutput {
+        let mut host = HostOutput::default();
+        host.jobs.extend(self.has_failed.then(|| "nobody has asked for this job".to_owned()));
+        host
+    }
+
+    fn view(&self) -> View {
+        self.inner.view()
+    }
+}
+
+/// Returns the exit code of a hunt, and what it has skipped.
+fn hunt_failing(fails: fn(&Input, usize) -> bool) -> (u8, Vec<String>) {
+    let raft = Failing { inner: Host::plain(), fails, size: 0, has_failed: false };
+    let report = hunt(&raft, &steps(2_000));
+    (report.exit().code(), report.skipped.into_iter().map(|it| it.name).collect())
+}
+
+#[test]
+fn a_hunt_that_goes_on_without_an_input_that_fails_does_not_pass() {
+    assert_eq!(hunt_failing(|_, _| false), (0, Vec::new()));
+    let (code, skipped) = hunt_failing(|input, _| *input == Input::Snapshot);
+    assert_eq!((code, skipped), (6, vec!["`snapshot` inputs".to_owned()]));
+}
+
+#[test]
+fn a_hunt_that_goes_on_without_a_cluster_size_that_fails_does_not_pass() {
+    assert_eq!(hunt_failing(|_, size| size == 5), (6, vec!["clusters of 5".to_owned()]));
+}
