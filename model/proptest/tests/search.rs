@@ -118,3 +118,17 @@ fn a_failure_shows_a_shortest_run() {
         "{message}"
     );
 }
+
+#[test]
+fn a_search_has_crashes_unless_its_bounds_exclude_them() {
+    let nobody_is_down = || {
+        Property::of_states(|cluster| {
+            prop_assert!(cluster.nodes().count() == cluster.servers.len(), "a server is down");
+            Ok(())
+        })
+        .regressions(None)
+    };
+    let search = |bounds| nobody_is_down().search(&format!("servers = 2\nbounds = {{ {bounds} }}"));
+    search("terms = 1, commands = 0, crashes = 0");
+    assert!(failure(|| search("terms = 1, commands = 0")).contains("a server is down"));
+}

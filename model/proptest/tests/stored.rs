@@ -129,6 +129,10 @@ fn a_run_without_a_possible_step_fails_the_test() {
     let file = package.runs("tests-stored/run.jsonl");
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("election_timeout", "restart")).unwrap();
-    let text = package.test("3", true).split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains("VACUOUS") && text.contains("no step of this stored run"), "{text}");
+    let (passes, text) = package.try_test("3", false);
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        !passes && text.contains("VACUOUS") && text.contains("no step of this stored run"),
+        "{text}"
+    );
 }
