@@ -41,5 +41,6 @@ fn a_request_for_a_pre_vote_does_not_count_as_an_answer() {
         }
         step(&Paper, node, input, effects);
     });
-    assert_eq!(summary.property, Some(Property::NoCaptiveLeader));
+    let mut violated = summary.property.iter().chain(&summary.also_broken);
+    assert!(violated.any(|it| *it == Property::NoCaptiveLeader));
 }

@@ -147,7 +147,8 @@ fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
 #[test]
 fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetry() {
     for right in [Special::NeverCampaigns, Special::HidesAnId] {
-        for search in exhaustive_searches() {
+        // The layered search repeats each step under only one renaming, so it can miss these.
+        for search in exhaustive_searches().filter(|it| it.1 != Strategy::Layered) {
             let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
             let checked = check(&file, &(Arc::new(right) as _), search);
             assert_eq!(

@@ -108,7 +108,7 @@ impl<'a> Search<'a> {
         if !outcome.complete {
             let limit = count(MAX_STATES);
             return Err(format!(
-                "INCOMPLETE: the search has over {limit} states. Lower its bounds."
+                "INCOMPLETE: the search has over {limit} states. Lower its bounds; `crashes` is unbounded by default."
             ));
         }
         let of_verdict = verdict::check(&self.checked, self.claim)?;

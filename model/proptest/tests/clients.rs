@@ -28,7 +28,7 @@ fn a_former_leader_acknowledges_a_command_that_a_later_one_has_committed() {
         }
         Ok(())
     });
-    let config = "servers = 2\nbounds = { terms = 2, commands = 1, heartbeats = 1 }";
+    let config = "servers = 2\nbounds = { terms = 2, commands = 1, crashes = 0, heartbeats = 1 }";
     property.cover(0, "late").regressions(None).search(config);
 }
 

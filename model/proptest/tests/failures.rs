@@ -86,7 +86,7 @@ fn a_property_that_fails_only_once_is_called_so() {
 fn a_run_that_has_failed_in_one_engine_is_tried_first_in_both() {
     let directory = tempfile::tempdir().unwrap();
     let property = Property::of_states(one_leader).regressions(Some(directory.path().to_owned()));
-    let search = || property.search("bounds.commands = 0");
+    let search = || property.search("bounds = { commands = 0, crashes = 0 }");
     assert!(!failure(search).starts_with("A stored run"));
     assert!(failure(search).starts_with("A stored run fails."));
     assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 1);
@@ -97,7 +97,7 @@ fn a_run_that_has_failed_in_one_engine_is_tried_first_in_both() {
 fn a_stored_run_beyond_the_bounds_of_a_check_is_no_counterexample_to_it() {
     let directory = tempfile::tempdir().unwrap();
     let property = Property::of_states(one_leader).regressions(Some(directory.path().to_owned()));
-    failure(|| property.search("bounds = { terms = 2, commands = 0 }"));
+    failure(|| property.search("bounds = { terms = 2, commands = 0, crashes = 0 }"));
     property.search("bounds = { terms = 1, commands = 0 }");
     property.check_runs(1);
 }

@@ -106,7 +106,7 @@ fn a_stale_leader_that_lacks_a_committed_entry_is_found() {
 #[test]
 fn a_failure_shows_a_shortest_run() {
     let property = Property::of_states(one_leader).regressions(None);
-    let config = "bounds = { terms = 2, commands = 0, heartbeats = 0, in_flight = 2 }";
+    let config = "bounds = { terms = 2, commands = 0, crashes = 0, heartbeats = 0, in_flight = 2 }";
     let model = StaterightModel::new(BoundedConfig::parse("test.toml".as_ref(), config).unwrap());
     let (mut level, mut steps) = (HashSet::<_>::from_iter(model.init_states()), 0);
     while level.iter().all(|it| one_leader(&it.cluster).is_ok()) {

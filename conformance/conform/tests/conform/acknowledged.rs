@@ -19,7 +19,8 @@ fn acknowledged_commands_survive() -> Property {
     property.cover(15, "the leader changed")
 }
 
-const SMALL: &str = "servers = 3\nbounds = { terms = 2, commands = 1, heartbeats = 0 }";
+const SMALL: &str =
+    "servers = 3\nbounds = { terms = 2, commands = 1, crashes = 0, heartbeats = 0 }";
 
 #[test]
 fn no_acknowledged_command_is_lost() {

@@ -79,6 +79,7 @@ fn the_election_timer_of_a_learner_does_not_end_its_contact() {
 
 #[test]
 fn the_correct_node_conforms_with_many_pending_reads() {
-    let config = "servers = 2\nbounds = { terms = 1, commands = 0, reads = 6, in_flight = 1 }";
+    let config =
+        "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 0, reads = 6, in_flight = 1 }";
     Property::of_states(|_| Ok(())).regressions(None).search(config).replay_on(production_node);
 }

@@ -43,7 +43,7 @@ pub(super) struct Case {
     pub(super) skipped: PropertySet,
     pub(super) symmetry: bool,
     /// Whether a search is asked. The others would take too long.
-    asks: fn(Strategy) -> bool,
+    pub(super) asks: fn(Strategy) -> bool,
 }
 
 impl Case {
@@ -78,8 +78,7 @@ impl Case {
         let feature = if rng.u8(..at_night(4, 2)) == 0 { any_feature(rng) } else { &[] };
         let commands = at_night("0", ["0", "1"][rng.usize(..2)]);
         let case = Case::of(&sized(["3", "2", commands], feature));
-        let asks = if rng.u8(..at_night(8, 3)) == 0 { |_| true } else { case.asks };
-        Case { mutant: Some(mutant), asks, ..case }
+        Case { mutant: Some(mutant), ..case }
     }
 
     /// Returns clusters whose runs have every situation that a query can name.

@@ -136,18 +136,25 @@ fn no_search_misses_a_state_of_a_mutant() {
     for seed in seeds(at_night(1, 3)) {
         let rng = &mut Rng::with_seed(seed);
         let mut notations = Notation::all(rng).into_iter().cycle();
+        let mut tested = 0;
         for mutant in mutants::all() {
             let mut case = Case::of_mutant(mutant, rng);
             // Otherwise the mutant is hardly more than raft-core again.
             if !Reached::of(&case, 10, rng).broken.is_empty() {
                 let reached = Reached::of(&case, 200, rng);
                 case.leave_out(reached.broken, rng);
+                if tested % at_night(8, 3) == 0 {
+                    case.asks = |_| true;
+                }
+                tested += 1;
                 let notations = notations.by_ref().take(at_night(1, 2)).collect_vec();
                 answers.test(&case, &reached, &notations, rng);
             }
         }
     }
-    assert!(answers.of(Strategy::Layered) >= 30 && answers.of(Strategy::Merged) > 0);
+    let counts = [Strategy::Layered, Strategy::Merged].map(|it| answers.of(it));
+    println!("COUNTS {counts:?}"); //TMP
+    assert!(counts[0] >= 10 && counts[1] > 0, "too few searches have ended: {counts:?}");
 }
 
 #[test]

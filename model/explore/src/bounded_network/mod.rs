@@ -233,7 +233,7 @@ impl<S: System> Model<S> {
     }
 
     /// Returns whether an action leaves the server, the network and the history unchanged, and violates nothing. The
-    /// last condition matters because a server that refuses to start is unchanged, but violates a property.
+    /// last condition matters for a server that refuses to start, and for one that serves a stale read at once.
     fn changes_nothing(
         &self,
         state: &State,
@@ -244,7 +244,10 @@ impl<S: System> Model<S> {
         transition.server == state.servers[place]
             && transition.sent.is_empty()
             && transition.findings.broken == 0
-            && self.cache.history_step(state.history, id, &transition.facts).0 == state.history
+            && matches!(
+                self.cache.history_step(state.history, id, &transition.facts),
+                (history, Findings { broken: 0, .. }) if history == state.history
+            )
     }
 
     /// Applies a server's local transition to `next`, and checks the affected properties. Returns false if the network
