@@ -59,7 +59,8 @@ fn a_search_checks_liveness_and_random_runs_refuse_it() {
 #[test]
 fn without_a_named_network_queries_are_checked_over_any_network() {
     let config = "script = ['n1 election timeout', 'n2 <- n1', 'lost n1->n3', 'n1 <- n2']\n\
-        reachable = ['n3 term = 1 and n3 commit = 1 and n2 leads and n1 commit = 2']\nbounds.commands = 0";
+        reachable = ['n3 term = 1 and n3 commit = 1 and n2 leads and n1 commit = 2']\n\
+        bounds = { commands = 0, crashes = 0 }";
     anything().search(config);
     let message = failure(|| anything().search(&format!("network = 'bounded'\n{config}")));
     assert!(message.starts_with("VACUOUS"), "{message}");

@@ -60,6 +60,8 @@ impl Claim {
         let (mutant, skipped) = (self.mutant.clone(), PropertySet::all());
         let options =
             Options { strategy, threads, symmetry, mutant, skipped, ..Options::default() };
+        // The exact search settles a suspicion sooner than random runs in these small clusters.
+        let options = Options { max_random_steps: 10_000, ..options };
         let checked = check(&asked, &options, &Control::default());
         let query = checked.unwrap().queries.remove(0);
         assert!(query.verdict != Verdict::Violated || query.run.is_some(), "a violation has a run");

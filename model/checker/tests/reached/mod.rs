@@ -153,7 +153,6 @@ fn no_search_misses_a_state_of_a_mutant() {
         }
     }
     let counts = [Strategy::Layered, Strategy::Merged].map(|it| answers.of(it));
-    println!("COUNTS {counts:?}"); //TMP
     assert!(counts[0] >= 10 && counts[1] > 0, "too few searches have ended: {counts:?}");
 }
 
