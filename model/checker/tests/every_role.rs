@@ -23,14 +23,14 @@ const BUGS: [(&str, Step); 8] = [
         input => step(&Paper, node, input, effects),
     }),
     ("", |node, input, effects| {
-        spoil_if(matches!(input, Input::Propose { .. }), node, input, effects)
+        spoil_if(matches!(input, Input::Propose { .. }), node, input, effects);
     }),
     ("", |node, input, effects| spoil_if(matches!(input, Input::Heartbeat), node, input, effects)),
     ("", |node, input, effects| {
-        spoil_if(matches!(input, Input::CheckQuorum), node, input, effects)
+        spoil_if(matches!(input, Input::CheckQuorum), node, input, effects);
     }),
     ("", |node, input, effects| {
-        spoil_if(matches!(input, Input::EndTransfer), node, input, effects)
+        spoil_if(matches!(input, Input::EndTransfer), node, input, effects);
     }),
     ("transfers = 1", |node, input, effects| {
         spoil_if(matches!(input, Input::TransferLeadership { .. }), node, input, effects);

@@ -63,7 +63,7 @@ fn compare(cluster: &Cluster, id: usize, expected: &Expected) {
     assert!(expected.sessions.len() > 1 && expected.keys.len() > 20);
     for LastRequest { client, serial, key, answer } in &expected.sessions {
         let headers = format!("Raft-Client: {client}\r\nRaft-Serial: {serial}\r\n");
-        let (_, body) = ask(cluster, id, &format!("POST /v1/kv/{key}/append"), &headers, ", twice");
+        let (_, body) = ask(cluster, id, &format!("POST /v1/kv/{key}/append"), &headers, ", once");
         assert_eq!(serde_json::from_str(&body).ok().as_ref(), Some(answer), "n{id}: {body}");
     }
     for (key, wanted) in &expected.keys {

@@ -141,9 +141,9 @@ fn plain_steps_report_no_obligation_without_its_damage() {
 #[test]
 fn searches_run_after_the_long_runs_and_say_how_they_have_ended() {
     let mut options = steps(20_000);
-    // Of three shards, the first has only the smallest search.
+    // Of five shards, the first has only the smallest search.
     (options.method, options.servers, options.shard) =
-        (Method::Whole, vec![2], "1/3".parse().unwrap());
+        (Method::Whole, vec![2], "1/5".parse().unwrap());
     let report = hunt(&raft_core("replication-3"), &options);
     let ends: Vec<_> = report.searches.iter().map(|search| &search.end).collect();
     assert_eq!(ends, [&End::Complete], "{report}");

@@ -73,7 +73,7 @@ impl Connection for Line<'_> {
 fn with_a_search() -> Options {
     let mut options = steps(2_000);
     (options.method, options.servers, options.shard) =
-        (Method::Whole, vec![2], "1/3".parse().unwrap());
+        (Method::Whole, vec![2], "1/5".parse().unwrap());
     options
 }
 

@@ -83,7 +83,7 @@ fn what_is_not_a_usable_trace_is_not_kept() {
         ("", "a", "not a cluster trace"),
         (&good[..good.len() / 2], "a", "truncated"),
         (&good.replace("\"servers\":3", "\"servers\":60"), "a", "1 to 5 servers"),
-        (&good.replace("election_timeout", "restart"), "a", "none of its steps is possible"),
+        (&good.replace("\"server\":", "\"server\":1"), "a", "none of its steps is possible"),
         (good, "../a", "not a file name"),
     ] {
         std::fs::write(folder.path().join("trace.jsonl"), text).unwrap();

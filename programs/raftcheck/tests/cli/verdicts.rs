@@ -108,7 +108,7 @@ fn what_was_not_tested_is_named_and_never_claimed() {
         raftcheck(&["check", "small.toml", "--verbose", "--json", "r.json"], folder.path());
     assert_exit(&output, 0);
     let last = last_paragraph(&stdout(&output));
-    assert!(last.starts_with("HOLDS: 3 of 27 properties were tested"), "{last}");
+    assert!(last.starts_with("HOLDS: 4 of 27 properties were tested"), "{last}");
     let (_, not_tested) =
         last.split_once("not tested here (their witness did not occur): ").expect("named");
     assert!(not_tested.contains("reads") && not_tested.contains("can-recover"), "{last}");
@@ -122,7 +122,7 @@ fn what_was_not_tested_is_named_and_never_claimed() {
     };
     for of in [&report, &report["configs"][0]] {
         let (tested, not) = (names(of, "properties_tested"), names(of, "properties_not_tested"));
-        assert_eq!((tested.len(), not.len()), (3, 24), "{of}");
+        assert_eq!((tested.len(), not.len()), (4, 23), "{of}");
         assert!(tested.contains(&"vote-once".to_owned()) && not.contains(&"reads".to_owned()));
         assert_eq!(of["properties_missed"], serde_json::json!([]));
     }
