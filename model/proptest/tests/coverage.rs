@@ -39,8 +39,7 @@ fn a_label_is_counted_once_for_each_state_that_has_it() {
 
 #[test]
 fn each_state_of_a_script_is_counted_once() {
-    let scripted =
-        "servers = 1\nscript = ['n1 election timeout']\nbounds = { terms = 1, commands = 0 }";
+    let scripted = "servers = 1\nscript = ['n1 election timeout']\nbounds = { terms = 1, commands = 0, crashes = 0 }";
     let runs = with_leader().search(scripted);
     assert_eq!((runs.count("any"), runs.count("leader")), (2, 1));
 }

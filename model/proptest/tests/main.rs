@@ -20,7 +20,7 @@ use raft_proptest::raft_core::Index;
 use raft_proptest::random_runs::{Schedule, schedules};
 use raft_proptest::{Cluster, Property, TestCaseResult, prop_assert};
 
-const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0 }";
+const TINY: &str = "servers = 2\nbounds = { terms = 1, commands = 0, crashes = 0 }";
 
 fn anything() -> Property {
     Property::of_states(|_| Ok(())).regressions(None)

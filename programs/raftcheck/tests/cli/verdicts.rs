@@ -126,7 +126,7 @@ fn what_was_not_tested_is_named_and_never_claimed() {
         assert!(tested.contains(&"vote-once".to_owned()) && not.contains(&"reads".to_owned()));
         assert_eq!(of["properties_missed"], serde_json::json!([]));
     }
-    assert_eq!(names(&report, "witnesses_missing").len(), 24);
+    assert_eq!(names(&report, "witnesses_missing").len(), 23);
     assert_eq!(report["configs"][0]["properties_required"], serde_json::Value::Null);
 }
 
