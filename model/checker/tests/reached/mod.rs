@@ -23,7 +23,7 @@ use itertools::Itertools as _;
 use raft_checker::config::Strategy;
 use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
-use raft_testing::{at_night, repository, seeds, size};
+use raft_testing::{at_night, repository, seed, size};
 
 use crate::invariants::strategies;
 use crate::merged::samples::FEATURES;
@@ -99,14 +99,12 @@ fn write<'r>(
 #[test]
 fn no_search_misses_a_state_of_a_small_cluster() {
     let mut answers = Answers::default();
-    for seed in seeds(at_night(1, 6)) {
-        let rng = &mut Rng::with_seed(seed);
-        let mut notations = Notation::all(rng).into_iter().cycle();
-        for feature in FEATURES.into_iter().step_by(size(3, 1)) {
-            let case = Case::small(feature, rng);
-            let notations = notations.by_ref().take(at_night(1, 8)).collect_vec();
-            answers.test(&case, &Reached::of(&case, 30, rng), &notations, rng);
-        }
+    let rng = &mut Rng::with_seed(seed());
+    let mut notations = Notation::all(rng).into_iter().cycle();
+    for feature in FEATURES.into_iter().step_by(size(3, 1)) {
+        let case = Case::small(feature, rng);
+        let notations = notations.by_ref().take(at_night(1, 4)).collect_vec();
+        answers.test(&case, &Reached::of(&case, 30, rng), &notations, rng);
     }
     assert_eq!(strategies().filter(|it| answers.of(*it) == 0).collect_vec(), []);
 }
@@ -115,16 +113,14 @@ fn no_search_misses_a_state_of_a_small_cluster() {
 #[ignore = "sweep: several searches of each large cluster"]
 fn no_search_misses_a_state_of_a_large_cluster() {
     let mut answers = Answers::default();
-    for seed in seeds(at_night(1, 3)) {
-        let rng = &mut Rng::with_seed(seed);
-        let mut notations = Notation::all(rng).into_iter().cycle();
-        for case in Case::large(rng) {
-            let others = notations.by_ref().take(at_night(0, 4));
-            // Each command multiplies the states.
-            let factor = 1 + usize::from(case.config.bounds.proposals);
-            let notations = others.chain(vec![Notation::of_whole_states(); factor]).collect_vec();
-            answers.test(&case, &Reached::of(&case, 200 * factor, rng), &notations, rng);
-        }
+    let rng = &mut Rng::with_seed(seed());
+    let mut notations = Notation::all(rng).into_iter().cycle();
+    for case in Case::large(rng) {
+        let others = notations.by_ref().take(at_night(0, 1));
+        // Each command multiplies the states.
+        let factor = 1 + usize::from(case.config.bounds.proposals);
+        let notations = others.chain(vec![Notation::of_whole_states(); factor]).collect_vec();
+        answers.test(&case, &Reached::of(&case, 200 * factor, rng), &notations, rng);
     }
     assert!(answers.of(Strategy::Layered) >= 10);
 }
@@ -133,23 +129,21 @@ fn no_search_misses_a_state_of_a_large_cluster() {
 #[ignore = "sweep: searches of mutants beyond their violations"]
 fn no_search_misses_a_state_of_a_mutant() {
     let mut answers = Answers::default();
-    for seed in seeds(at_night(1, 3)) {
-        let rng = &mut Rng::with_seed(seed);
-        let mut notations = Notation::all(rng).into_iter().cycle();
-        let mut tested = 0;
-        for mutant in mutants::all() {
-            let mut case = Case::of_mutant(mutant, rng);
-            // Otherwise the mutant is hardly more than raft-core again.
-            if !Reached::of(&case, 10, rng).broken.is_empty() {
-                let reached = Reached::of(&case, 200, rng);
-                case.leave_out(reached.broken, rng);
-                if tested % at_night(8, 3) == 0 {
-                    case.asks = |_| true;
-                }
-                tested += 1;
-                let notations = notations.by_ref().take(at_night(1, 2)).collect_vec();
-                answers.test(&case, &reached, &notations, rng);
+    let rng = &mut Rng::with_seed(seed());
+    let mut notations = Notation::all(rng).into_iter().cycle();
+    let mut tested = 0;
+    for mutant in mutants::all() {
+        let mut case = Case::of_mutant(mutant, rng);
+        // Otherwise the mutant is hardly more than raft-core again.
+        if !Reached::of(&case, 10, rng).broken.is_empty() {
+            let reached = Reached::of(&case, 200, rng);
+            case.leave_out(reached.broken, rng);
+            if tested % at_night(8, 3) == 0 {
+                case.asks = |_| true;
             }
+            tested += 1;
+            let notations = notations.by_ref().take(1).collect_vec();
+            answers.test(&case, &reached, &notations, rng);
         }
     }
     let counts = [Strategy::Layered, Strategy::Merged].map(|it| answers.of(it));

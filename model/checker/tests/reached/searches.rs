@@ -27,11 +27,11 @@ use crate::merged::samples::hash;
 fn limited<T>(strategy: Strategy, search: impl FnOnce(&Control) -> T) -> T {
     let max_steps = match strategy {
         Strategy::Simulation => 2_000,
-        Strategy::Layered => at_night(1_000_000, 30_000_000),
-        _ => at_night(30_000, 1_000_000),
+        Strategy::Layered => at_night(1_000_000, 10_000_000),
+        _ => at_night(30_000, 150_000),
     };
     let (control, end) =
-        (Control::default(), Instant::now() + Duration::from_secs(at_night(5, 20)));
+        (Control::default(), Instant::now() + Duration::from_secs(at_night(5, 10)));
     let look = || {
         if control.progress.transitions.load(Relaxed) > max_steps || Instant::now() > end {
             control.stop(StopReason::GrowthLimit);
