@@ -43,6 +43,7 @@ struct Session {
     owner: Owner,
     used: u64,
     serial: u64,
+    /// The answer to its latest command, and the hash of that command.
     answer: Bytes,
 }
 
@@ -70,7 +71,8 @@ impl Reference {
     /// Returns the state in a snapshot of the production store, or `None` if it is not a snapshot.
     /// The format is that of `raft_kv_store::store`.
     pub fn read(snapshot: &[u8]) -> Option<Reference> {
-        let mut rest = snapshot.strip_prefix(b"RAFT-KV\0")?.strip_prefix(&2u32.to_le_bytes())?;
+        let [2 | 3, 0, 0, 0, rest @ ..] = snapshot.strip_prefix(b"RAFT-KV\0")? else { return None };
+        let mut rest = rest;
         let rest = &mut rest;
         let mut reference = Reference { applied: Index(number(rest)?), ..Reference::default() };
         loop {
@@ -134,12 +136,14 @@ impl Reference {
         };
         match request {
             None => self.perform(&operation).encode(),
-            Some(request) => self.perform_once(request, &operation),
+            Some(request) => {
+                self.perform_once(request, &operation, Command::hash(command.as_slice()))
+            }
         }
     }
 
     /// Performs a request of a session. A request that was performed before is only answered.
-    fn perform_once(&mut self, request: RequestId, operation: &Operation) -> Bytes {
+    fn perform_once(&mut self, request: RequestId, operation: &Operation, hash: [u8; 8]) -> Bytes {
         let (client, used) = (request.client.0, self.applied.0);
         let Some(session) = self.sessions.get_mut(&client) else {
             return Answer::UnknownSession.encode();
@@ -149,11 +153,13 @@ impl Reference {
             return Answer::StaleSerial.encode();
         }
         if request.serial == session.serial {
-            return session.answer.clone();
+            let answer = session.answer.as_slice().strip_suffix(&hash);
+            return answer.map_or_else(|| Answer::ReusedSerial.encode(), Bytes::from);
         }
         let owner = session.owner;
         let answer = self.perform(operation).encode();
-        let session = Session { owner, used, serial: request.serial, answer: answer.clone() };
+        let stored = [answer.as_slice(), &hash].concat().into();
+        let session = Session { owner, used, serial: request.serial, answer: stored };
         self.sessions.insert(client, session);
         answer
     }

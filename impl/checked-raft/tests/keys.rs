@@ -58,14 +58,9 @@ fn expired_keys_make_room() {
 }
 
 #[test]
-fn keys_keep_their_lifetime_in_a_cluster_that_restarts_without_a_member_before_its_first_key() {
+fn keys_keep_their_lifetime_beside_a_member_that_has_never_run() {
     let site = Site::initialized(3);
-    let servers = [1, 2, 3].map(|id| start(&site, id, Duration::MAX));
-    let knows_all = |it: &Service<Sum>| it.node().members_read_format_2();
-    wait_for("the reports", || servers.iter().all(knows_all).then_some(()));
-    drop(servers);
     let [one, _two] = [1, 2].map(|id| start(&site, id, Duration::MAX));
-    wait_for("the stored reports to count", || knows_all(&one).then_some(()));
     assert_eq!(fill(&one), format!("other-{MAX_KEYS}"));
 }
 

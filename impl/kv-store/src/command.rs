@@ -21,8 +21,8 @@ pub const MAX_VALUE: usize = 1 << 20;
 /// The version of the encoding.
 const FORMAT: u8 = 1;
 
-/// The same encoding of a command. From the first such command on, sessions store a hash of their last one. Release 0.6.0
-/// would not, so it stops there.
+/// The same encoding, for a command of a session. From the first such command on, sessions store a hash of their last one,
+/// which tells a retry from a reused serial. The logs of earlier releases have such commands in [`FORMAT`].
 const HASHED_FORMAT: u8 = 2;
 
 /// An upper bound on the length of an encoded [`Answer`], in bytes: the format, the variant, and
@@ -237,21 +237,8 @@ impl Command {
     ///
     /// The key, the value or the serial is outside its limits.
     pub fn encode(&self) -> Result<Vec<u8>, CommandError> {
-        self.encode_as(FORMAT)
-    }
-
-    /// Like [`encode`](Command::encode), and makes the store tell a retry from a [reused serial](Answer::ReusedSerial) from
-    /// then on. Every member has to run a later release than 0.6.0.
-    ///
-    /// # Errors
-    ///
-    /// As for `encode`.
-    pub fn encode_hashed(&self) -> Result<Vec<u8>, CommandError> {
-        self.encode_as(HASHED_FORMAT)
-    }
-
-    fn encode_as(&self, format: u8) -> Result<Vec<u8>, CommandError> {
         self.check()?;
+        let format = if self.request.is_some() { HASHED_FORMAT } else { FORMAT };
         postcard::to_vec(&(format, self)).or(Err(CommandError::Malformed))
     }
 
@@ -261,7 +248,7 @@ impl Command {
     }
 
     /// Returns the hash of an encoded command, which is the same in both formats.
-    pub(crate) fn hash(bytes: &[u8]) -> CommandHash {
+    pub fn hash(bytes: &[u8]) -> CommandHash {
         xxh3_64(bytes.get(1..).unwrap_or_default()).to_le_bytes()
     }
 

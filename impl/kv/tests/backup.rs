@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::process::Output;
 
+use raft_kv::api::Status;
 use serde_json::{Value, json};
 
 use crate::support::programs::{assert_exit, assert_failure, raftctl};
@@ -20,12 +21,20 @@ fn not_found(error: &str) -> Act {
 }
 
 fn leader_in(term: u64) -> Act {
-    let status = json!({
-        "id": 1, "cluster": "test", "role": "leader", "term": term, "leader": 1,
-        "last_index": APPLIED, "durable_index": APPLIED, "commit_index": APPLIED, "applied_index": APPLIED,
-        "snapshot_index": 0, "log_bytes": 0, "uptime_ms": 0, "program_version": "",
-        "members": [{ "id": 1, "peer_address": "", "client_address": "" }],
-    });
+    let status = Status {
+        id: 1,
+        role: "leader".to_owned(),
+        term,
+        leader: Some(1),
+        last_index: APPLIED,
+        durable_index: APPLIED,
+        commit_index: APPLIED,
+        applied_index: APPLIED,
+        ..Status::default()
+    };
+    let mut status = json!(status);
+    status["members"] =
+        json!([{ "id": 1, "peer_address": "", "client_address": "", "vote": "votes" }]);
     answer("200 OK", &status)
 }
 

@@ -134,7 +134,8 @@ fn logs_that_were_written_stay_readable() {
     let expected = Some(9);
     let command = Command { request, operation: Operation::CompareAndSet { key, expected, value } };
     let written = [1, 1, 7, 0xac, 2, 3, 1, b'k', 1, 9, 1, b'v'];
-    assert_eq!(command.encode().as_deref(), Ok(written.as_slice()));
+    assert_eq!(command.encode(), Ok([&[2], &written[1..]].concat()));
+    assert_eq!(Command::decode(&written), Ok(command));
     let opening = |operation| Command { request: None, operation };
     assert_eq!(Command::decode(&[1, 0, 4]), Ok(opening(Operation::OpenSession)));
     let owned = opening(Operation::OpenSessionFor { owner: Owner(300) });

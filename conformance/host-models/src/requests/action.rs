@@ -95,7 +95,6 @@ pub(super) enum Step {
     Fail,
     /// Half of a key's lifetime passes.
     Age,
-    LearnOfUpgrade,
 }
 
 /// How a follower catches up.
@@ -144,7 +143,6 @@ pub(super) enum Kind {
     Duplicate,
     Delay,
     Age,
-    Upgrade,
 }
 
 impl Kind {
@@ -163,7 +161,6 @@ impl Kind {
             Kind::Duplicate => "duplicated message",
             Kind::Delay => "lost or late message",
             Kind::Age => "half a lifetime of keys",
-            Kind::Upgrade => "end of a rolling upgrade",
         }
     }
 }
@@ -187,7 +184,6 @@ impl fmt::Display for Step {
             }
             Step::Fail => "fails permanently",
             Step::Age => "sees half a lifetime of keys pass",
-            Step::LearnOfUpgrade => "learns that all members read format 2",
         })
     }
 }

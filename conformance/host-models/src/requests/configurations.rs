@@ -22,7 +22,7 @@ pub fn searches(larger: bool) -> Vec<Search> {
 
 #[rustfmt::skip]
 fn configurations() -> Vec<Configuration> {
-    use Kind::{Age, Compact, Delay, Duplicate, Elect, Fail, GiveUp, Install, Lag, Overload, Restart, Tick, Timeout, Upgrade};
+    use Kind::{Age, Compact, Delay, Duplicate, Elect, Fail, GiveUp, Install, Lag, Overload, Restart, Tick, Timeout};
     use Request::{Add, Command, Join, Keyed, Named, Promote, Read, Snapshot};
     const FAULTS: &[Kind] = &[Tick, Timeout, GiveUp, Overload, Restart, Install, Elect, Duplicate, Delay];
     const NETWORK: &[Kind] = &[Tick, Duplicate, Delay];
@@ -44,7 +44,6 @@ fn configurations() -> Vec<Configuration> {
         new("evicted-key", 1, &[(2, A1), (1, B1), (1, A1)], &[(3, &[Age]), (1, &[Restart, Elect, Duplicate])], &[BEYOND_LIFETIME, SHARED_ANSWER]),
         new("full-of-keys", 1, &[(1, Named('x')), (1, Named('y')), (2, Named('z')), (1, Named('x'))], &[(3, &[Age]), (1, &[Duplicate])], &[NO_ROOM]),
         new("pair-beside-strings", 1, &[(1, A1), (1, Named('x')), (1, Named('y')), (1, A1)], &[(3, &[Age]), (0, &[Restart])], &[SHARED_ANSWER]),
-        new("upgrade", 1, &[(2, A1), (1, A1), (2, A1)], &[(1, &[Upgrade]), (1, &[Restart, Compact, Install, Duplicate])], &[SHARED_ANSWER]),
         new("evicted-server", 1, &[(2, Command), (1, Command), (2, Command)], &[(1, &[Tick, Elect, Duplicate, Delay])], &[COPY, UNKNOWN]),
         new("kept-key", 1, &[(2, A1), (1, Command), (2, A1)], &[(1, NETWORK)], &[SHARED_ANSWER]),
         new("snapshots", 1, &[(1, A1), (1, Snapshot), (2, A1)], &[(1, &[Restart, Compact, Install, Elect])], &[SHARED_ANSWER, COVERS]),

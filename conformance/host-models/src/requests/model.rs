@@ -50,8 +50,7 @@ impl Model for Configuration {
 
     fn init_states(&self) -> Vec<State> {
         let servers = self.calls.iter().map(|it| it.0).fold(VOTERS[1].0, u64::max);
-        let has_upgrade = self.bounds.iter().any(|(_, kinds)| kinds.contains(&Kind::Upgrade));
-        let (_, world) = World::new(servers, self.capacity, !has_upgrade).fair_run();
+        let (_, world) = World::new(servers, self.capacity).fair_run();
         let budget = self.bounds.iter().map(|(count, _)| *count).collect();
         vec![State { world, budget, is_disturbed: false, has_crashed: false }]
     }

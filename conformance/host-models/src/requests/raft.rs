@@ -88,12 +88,11 @@ pub(super) struct Replica {
     snapshot: Shared<Machine>,
     pub(super) wants_snapshot: bool,
     pub(super) is_overloaded: bool,
-    pub(super) members_read_format_2: bool,
     waiting: BTreeMap<u64, Waiting>,
 }
 
 impl Replica {
-    pub(super) fn new(id: NodeId, capacity: usize, members_read_format_2: bool) -> Replica {
+    pub(super) fn new(id: NodeId, capacity: usize) -> Replica {
         let machine = Shared::new(machine::empty(capacity).expect(INTACT));
         Replica {
             id,
@@ -103,7 +102,6 @@ impl Replica {
             machine,
             wants_snapshot: false,
             is_overloaded: false,
-            members_read_format_2,
             waiting: BTreeMap::new(),
         }
     }
@@ -276,10 +274,6 @@ impl Consensus for Replica {
 
     fn differs(&self) -> bool {
         false
-    }
-
-    fn members_read_format_2(&self) -> bool {
-        self.members_read_format_2
     }
 
     fn log_is_full_at(&self, _: Duration, _: NodeId) -> bool {

@@ -54,8 +54,8 @@ impl Shared<Server> {
 }
 
 impl Server {
-    pub(super) fn new(id: NodeId, capacity: usize, is_upgraded: bool) -> Server {
-        Server::start(Replica::new(id, capacity, is_upgraded), 10 * id.0)
+    pub(super) fn new(id: NodeId, capacity: usize) -> Server {
+        Server::start(Replica::new(id, capacity), 10 * id.0)
     }
 
     fn start(replica: Replica, session: u64) -> Server {
@@ -114,7 +114,6 @@ impl Server {
             Step::Tick => self.now += TICK,
             Step::Timeout => self.now += TIMEOUT,
             Step::Age => self.now += KEY_LIFETIME / 2,
-            Step::LearnOfUpgrade => self.replica.members_read_format_2 = true,
             Step::GiveUp => self.answer(Replica::give_up),
             Step::Overload => self.replica.is_overloaded = true,
             Step::Restart(kept) => {

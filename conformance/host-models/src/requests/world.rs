@@ -51,10 +51,9 @@ fn place(id: NodeId) -> usize {
 
 impl World {
     /// Returns a cluster that has no leader yet.
-    pub(super) fn new(servers: u64, capacity: usize, is_upgraded: bool) -> World {
-        let servers = (1..=servers)
-            .map(|id| Shared::new(Server::new(NodeId(id), capacity, is_upgraded)))
-            .collect_vec();
+    pub(super) fn new(servers: u64, capacity: usize) -> World {
+        let servers =
+            (1..=servers).map(|id| Shared::new(Server::new(NodeId(id), capacity))).collect_vec();
         World {
             committed: servers[0].replica.machine.clone(),
             servers,
@@ -144,7 +143,6 @@ impl World {
             Kind::Age => Vec::from_iter(
                 self.calls.iter().all(|it| it.result.is_some()).then_some(Action::Age),
             ),
-            Kind::Upgrade => at(Step::LearnOfUpgrade, |_| true),
             Kind::Duplicate => self.next_messages().map(Action::Duplicate).collect(),
             Kind::Delay => self.next_messages().map(Action::Delay).collect(),
         }

@@ -114,8 +114,7 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// The same as for those methods. Returns [`CallError::AnswerLost`] while the leader runs a release that predates
-    /// this method.
+    /// The same as for those methods.
     pub async fn submit_indexed(
         &self,
         name: Option<Name>,

@@ -4,7 +4,7 @@
 //!
 //! | part | content |
 //! | --- | --- |
-//! | header | the magic `RAFT-KV\0`, the format `u32` = 2, the last applied index `u64` |
+//! | header | the magic `RAFT-KV\0`, the format `u32` = 2 or 3, the last applied index `u64` |
 //! | key, in ascending order | `u8` = 1, length of the key `u32`, length of the value `u32`, the key, its version `u64`, the value |
 //! | session, in ascending order of ids | `u8` = 2, id `u64`, owner `u64`, index of its last use `u64`, last serial `u64` (0: none yet), length of the answer `u8` (0: none yet), the answer |
 //! | end | `u8` = 0, number of keys `u64`, number of sessions `u64` |

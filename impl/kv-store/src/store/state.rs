@@ -23,8 +23,7 @@ const SERVER: TableDefinition<(), &str> = TableDefinition::new("server");
 /// The version of the tables' layout that this crate writes.
 pub(super) const THIS_LAYOUT: u64 = 2;
 
-/// The same tables after the first [hashed](Command::encode_hashed) command. Release 0.6.0 refuses them, as it could not read
-/// their sessions.
+/// The same tables after the first [hashed](Command::is_hashed) command.
 pub(super) const HASHED_LAYOUT: u64 = 3;
 
 /// The former layout, in which sessions have no owner. [`update`] converts it.

@@ -53,13 +53,10 @@ pub struct Status {
     pub leader: Option<u64>,
     /// On a follower, whether it has heard from the leader within the shortest election timeout.
     /// `None` on others, and if neither pre-vote nor check quorum is on.
-    #[serde(default)]
     pub in_contact: Option<bool>,
     /// The id of the server to which the server is transferring leadership.
-    #[serde(default)]
     pub transfer_to: Option<u64>,
     /// Whether the server leaves the leadership to others.
-    #[serde(default)]
     pub draining: bool,
     /// The index of the last entry of its log.
     pub last_index: u64,
@@ -78,21 +75,16 @@ pub struct Status {
     /// The version of the program.
     pub program_version: String,
     /// Whether a change of the members is not complete, as far as the server knows.
-    #[serde(default)]
     pub changing_members: bool,
     /// All servers of the cluster.
     pub members: Vec<Member>,
     /// The alarms about the members.
-    #[serde(default)]
     pub findings: Vec<Alarm>,
     /// The latest consistency check; `None` also while one is about to begin.
-    #[serde(default)]
     pub comparison: Option<Comparison>,
     /// The connected members that run each version.
-    #[serde(default)]
     pub versions: BTreeMap<String, Vec<u64>>,
     /// Why the server starts no election although it has no leader, such as `lifecycle`.
-    #[serde(default)]
     pub skipped_election: Option<String>,
 }
 
@@ -106,7 +98,6 @@ pub struct Member {
     /// The address at which clients reach the member.
     pub client_address: String,
     /// Whether the member votes.
-    #[serde(default)]
     pub vote: Vote,
     /// On a leader, the last index that is known to be on the member's disk.
     pub match_index: Option<u64>,

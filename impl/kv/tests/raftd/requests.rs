@@ -47,12 +47,7 @@ fn a_serial_number_that_is_reused_for_another_write_is_refused() {
             format!("Raft-Client: {client}\r\nRaft-Serial: {serial}\r\nContent-Length: 1");
         put(port, &headers, value)
     };
-    // The leader first has to hear that no member runs 0.6.0.
-    let mut serials = 1..;
-    let serial = wait_for("a refusal", || {
-        serials.next().filter(|it| [write(*it, "a"), write(*it, "b")] == [200, 422])
-    });
-    assert_eq!(write(serial, "a"), 200);
+    assert_eq!([write(1, "a"), write(1, "b"), write(1, "a")], [200, 422, 200]);
     assert_eq!(stdout(&cluster.raftctl(&["get", "k"])), "a");
 }
 

@@ -9,7 +9,7 @@ use raft_kv::store::{KvStore, StoreError};
 use raft_node::StateMachine;
 use redb::{Builder, Database, TableDefinition};
 
-use super::{CACHE_BYTES, append, ask, directory, get, open, put, snapshot};
+use super::{CACHE_BYTES, append, ask, ask_unhashed, directory, get, open, put, snapshot};
 
 /// Copies the directory as a killed process leaves it. The store is not closed before, because
 /// closing would write to its file.
@@ -157,7 +157,7 @@ fn a_file_of_the_former_layout_is_brought_up_to_date() {
     ask(&mut expected, None, put("a", ""));
     ask(&mut expected, None, Operation::OpenSession);
     ask(&mut expected, None, Operation::OpenSession);
-    ask(&mut expected, Some((ClientId(2), 4)), put("a", "one"));
+    ask_unhashed(&mut expected, (ClientId(2), 4), put("a", "one"));
     for _ in 0..2 {
         let store = open(dir.path());
         assert_eq!(snapshot(&store), snapshot(&expected));

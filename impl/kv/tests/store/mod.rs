@@ -43,6 +43,19 @@ fn ask(store: &mut KvStore, request: Option<(ClientId, u64)>, operation: Operati
     Answer::decode(answers[0].as_slice()).expect("an answer")
 }
 
+/// Applies a request of a session as releases up to 0.6.0 have logged it, and returns its answer.
+fn ask_unhashed(
+    store: &mut KvStore,
+    (client, serial): (ClientId, u64),
+    operation: Operation,
+) -> Answer {
+    let mut command =
+        Command { request: Some(RequestId { client, serial }), operation }.encode().unwrap();
+    command[0] = 1;
+    let answers = store.apply(store.applied().next(), &[entry(&command)]).expect("applied");
+    Answer::decode(answers[0].as_slice()).expect("an answer")
+}
+
 fn put(key: &str, value: &str) -> Operation {
     Operation::Put { key: Bytes::from(key), value: Bytes::from(value) }
 }

@@ -111,6 +111,8 @@ struct Model {
     sessions: BTreeMap<u64, Session>,
     /// The number of sessions of each owner.
     owners: BTreeMap<u64, u64>,
+    /// Whether any command has named a session. Snapshots have another format from then on.
+    has_hashes: bool,
 }
 
 #[derive(Default)]
@@ -118,7 +120,7 @@ struct Session {
     owner: u64,
     last_use: u64,
     serial: u64,
-    /// The encoded answer to the last request; empty before the first request.
+    /// The encoded answer to the last request, and the hash of that; empty before the first request.
     answer: Vec<u8>,
 }
 
@@ -151,17 +153,18 @@ impl Model {
             Payload::Noop | Payload::Membership(_) => Bytes::empty(),
             Payload::Command(bytes) => match Command::decode(bytes.as_slice()) {
                 Err(_) => Answer::BadCommand.encode(),
-                Ok(command) => self.command(index, command),
+                Ok(command) => self.command(index, command, Command::hash(bytes.as_slice())),
             },
         };
         self.log.push(entry);
         self.answers.push(answer);
     }
 
-    fn command(&mut self, index: u64, command: Command) -> Bytes {
+    fn command(&mut self, index: u64, command: Command, hash: [u8; 8]) -> Bytes {
         let Some(RequestId { client, serial }) = command.request else {
             return self.perform(index, command.operation).encode();
         };
+        self.has_hashes = true;
         let Some(session) = self.sessions.get_mut(&client.0) else {
             return Answer::UnknownSession.encode();
         };
@@ -171,10 +174,11 @@ impl Model {
             return Answer::StaleSerial.encode();
         }
         if serial == session.serial {
-            return Bytes::from(session.answer.as_slice());
+            let answer = session.answer.strip_suffix(&hash);
+            return answer.map_or_else(|| Answer::ReusedSerial.encode(), Bytes::from);
         }
         let answer = self.perform(index, command.operation).encode();
-        let remembered = answer.as_slice().to_owned();
+        let remembered = [answer.as_slice(), &hash].concat();
         let session = Session { owner, last_use: index, serial, answer: remembered };
         self.sessions.insert(client.0, session);
         answer
@@ -228,7 +232,8 @@ impl Model {
 
     /// Returns the expected bytes of a snapshot.
     fn snapshot(&self) -> Vec<u8> {
-        let mut bytes = b"RAFT-KV\0\x02\0\0\0".to_vec();
+        let mut bytes = b"RAFT-KV\0".to_vec();
+        bytes.extend((2 + u32::from(self.has_hashes)).to_le_bytes());
         bytes.extend((self.log.len() as u64).to_le_bytes());
         for (key, (version, value)) in &self.keys {
             bytes.push(1);

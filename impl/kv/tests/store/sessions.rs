@@ -5,7 +5,9 @@ use raft_kv::command::{Answer, ClientId, Command, Operation, Owner, RequestId};
 use raft_kv::store::{KvStore, MAX_SESSIONS};
 use raft_node::StateMachine;
 
-use super::{append, ask, command, compare_and_set, directory, entry, get, open, put, snapshot};
+use super::{
+    append, ask, ask_unhashed, command, compare_and_set, directory, entry, get, open, put, snapshot,
+};
 
 fn open_session(store: &mut KvStore) -> ClientId {
     match ask(store, None, Operation::OpenSession) {
@@ -31,10 +33,17 @@ fn a_retry_gets_the_first_answer_and_changes_nothing() {
     let first = ask(&mut store, Some((client, 1)), append("k", "a"));
     assert_eq!(first, Answer::Written { version: 2, length: 1 });
     assert_eq!(ask(&mut store, Some((client, 1)), append("k", "a")), first);
-    // While a member runs 0.6.0, a request is recognized by its id alone.
-    assert_eq!(ask(&mut store, Some((client, 1)), put("l", "b")), first);
     assert_eq!(get(&store, "k"), Some((2, "a".into())));
-    assert_eq!(get(&store, "l"), None);
+}
+
+#[test]
+fn in_the_log_of_an_earlier_release_a_request_is_recognized_by_its_id_alone() {
+    let dir = directory();
+    let mut store = open(dir.path());
+    let request = (open_session(&mut store), 1);
+    let [first, second] =
+        [append("k", "a"), put("l", "b")].map(|it| ask_unhashed(&mut store, request, it));
+    assert_eq!((second, get(&store, "l")), (first, None));
 }
 
 #[test]
@@ -43,7 +52,7 @@ fn a_reused_serial_is_refused_and_a_retry_answered_also_after_a_restart_and_a_re
     let mut store = open(dir.path());
     let request = Some(RequestId { client: open_session(&mut store), serial: 1 });
     let send = |store: &mut KvStore, suffix| {
-        let command = Command { request, operation: append("k", suffix) }.encode_hashed().unwrap();
+        let command = Command { request, operation: append("k", suffix) }.encode().unwrap();
         let answers = store.apply(store.applied().next(), &[entry(&command)]).unwrap();
         Answer::decode(answers[0].as_slice()).unwrap()
     };

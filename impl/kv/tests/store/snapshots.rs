@@ -9,7 +9,7 @@ use raft_kv::command::{Answer, ClientId, MAX_VALUE, Operation, Owner};
 use raft_kv::store::{KvStore, SnapshotError, StoreError};
 use raft_node::StateMachine;
 
-use super::{append, ask, delete, directory, get, open, put, snapshot, written};
+use super::{append, ask, ask_unhashed, delete, directory, get, open, put, snapshot, written};
 
 /// Returns a store with a few keys and sessions.
 fn sample(dir: &Path) -> KvStore {
@@ -95,7 +95,7 @@ fn the_format_is_what_the_documentation_says() {
     let (_, data) = snapshot(&sample(dir.path()));
     let mut expected = b"RAFT-KV\0".to_vec();
     let number = |number: u64| number.to_le_bytes();
-    expected.extend([2, 0, 0, 0]);
+    expected.extend([3, 0, 0, 0]);
     expected.extend(number(4));
     for (key, version, value) in [(b"a", 4, b"one"), (b"b", 1, b"two")] {
         expected.extend([1, 1, 0, 0, 0, 3, 0, 0, 0]);
@@ -103,7 +103,8 @@ fn the_format_is_what_the_documentation_says() {
         expected.extend(number(version));
         expected.extend(value);
     }
-    let sessions = [(2, 0, 4, 4, [1, 0, 4, 3].as_slice()), (3, 7, 3, 0, &[])];
+    let answer_and_hash = [1, 0, 4, 3, 109, 196, 174, 141, 228, 202, 175, 194];
+    let sessions = [(2, 0, 4, 4, answer_and_hash.as_slice()), (3, 7, 3, 0, &[])];
     for (client, owner, last_use, serial, answer) in sessions {
         expected.push(2);
         expected.extend([client, owner, last_use, serial].map(number).concat());
@@ -122,7 +123,7 @@ fn a_snapshot_of_the_former_format_is_read() {
     ask(&mut store, None, put("b", "two"));
     ask(&mut store, None, Operation::OpenSession);
     ask(&mut store, None, Operation::OpenSession);
-    ask(&mut store, Some((ClientId(2), 4)), append("a", "one"));
+    ask_unhashed(&mut store, (ClientId(2), 4), append("a", "one"));
     let mut restored = open(other.path());
     restore(&mut restored, Index(4), FORMER_FORMAT).expect("restored");
     assert_eq!(snapshot(&restored), snapshot(&store));
@@ -172,7 +173,12 @@ fn damage_never_replaces_the_state_by_something_else() {
         assert_eq!(snapshot(&store), state, "byte {place}");
     }
     assert!(accepted > 0, "a damaged value is a value");
-    assert!(accepted < data.len() / 2, "{accepted} of {} damages were accepted", 2 * data.len());
+    // Any 8 bytes are a hash.
+    assert!(
+        accepted - 2 * 8 < (data.len() - 8) / 2,
+        "{accepted} of {} damages were accepted",
+        2 * data.len()
+    );
 }
 
 #[test]

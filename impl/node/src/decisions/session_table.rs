@@ -8,8 +8,8 @@
 //!   applied after the index `since` in its envelope, so a copy of an evicted command has `since < forgotten`, and is
 //!   rejected as [`Forgotten`](Verdict::Forgotten). A new session of the same client inherits that bound.
 //!
-//! Idempotency keys are sessions too, until the first entry of format 2. From then on they are in the [key table](super::key_table),
-//! which forgets none early. The log decides that moment, so servers of release 0.6.0 agree on everything before it.
+//! Idempotency keys are in the [key table](super::key_table), which forgets none early. In the logs of earlier releases they are
+//! sessions, up to the first entry of format 2.
 
 use std::collections::BTreeMap;
 

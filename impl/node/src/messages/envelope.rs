@@ -3,7 +3,7 @@
 //! An entry is a byte for its format, an [`Envelope`] in postcard's encoding, in format 2 a [`Retention`], and the command.
 //! Logs outlive the program that wrote them, so fields and variants keep their order.
 //!
-//! Release 0.6.0 stops at format 2. So that is written only for idempotency keys, and only once all members read it.
+//! A command with an idempotency key has format 2, unless an earlier release has written it.
 
 use raft_core::{Bytes, Entry, Index, Payload};
 use serde::{Deserialize, Serialize};
@@ -32,8 +32,8 @@ pub(crate) struct Envelope {
     pub(crate) floor: u64,
     /// An index that was committed before the command was first sent. So every copy has a later one.
     pub(crate) since: Index,
-    /// Whether the sender wants to hear of a reused key, and has its command read exactly as it is written. Releases up to
-    /// 0.6.0 do not. The flag is a needless last byte of `since`, which they read past.
+    /// Whether the command has to be read exactly as it is written. That is false in the logs of releases up to 0.6.0. The
+    /// flag is a needless last byte of `since`.
     #[serde(skip)]
     pub(crate) is_strict: bool,
     #[serde(skip)]

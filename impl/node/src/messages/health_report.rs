@@ -12,7 +12,7 @@ use super::digest::{ComparisonId, Digest};
 use super::release::{Announcement, Release};
 use super::server_health::{CommitHealth, LogHealth, PaceHealth, ServerHealth, SpeedHealth};
 use super::tag;
-use super::wire;
+use super::wire::{self, WireError};
 use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
 
 /// The time between two reports, and the time for which a report is valid.
@@ -48,9 +48,6 @@ pub struct HealthReport {
     /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
     pub(crate) schema: Option<Bytes>,
-    /// Whether it reads commands of format 2, with sessions and in raftd. Release 0.6.0 does not, and ends before this.
-    #[serde(skip)]
-    pub(crate) reads_format_2: bool,
 }
 
 /// The second part of a health report on the wire.
@@ -58,7 +55,7 @@ pub struct HealthReport {
 struct Tail {
     health: Option<ServerHealth>,
     release: Option<Release>,
-    /// Always true. Release 0.6.0 forwards no calls without it.
+    /// Always true.
     takes_calls: bool,
     /// A digest that leaves out the order. The first part has [`Digest::Missing`] in its place.
     unordered: Option<(Digest, Order)>,
@@ -68,6 +65,8 @@ struct Tail {
     speed: SpeedHealth,
     schema: Option<Bytes>,
     commits: CommitHealth,
+    /// Always true. Release 0.7.0 keeps idempotency keys for their lifetime only once all members have said so.
+    reads_format_2: bool,
 }
 
 impl HealthReport {
@@ -102,14 +101,16 @@ impl HealthReport {
             speed,
             schema: self.schema.clone(),
             commits,
+            reads_format_2: true,
         };
-        wire::encode_body(&(tag::HEALTH_REPORT, first, tail, self.reads_format_2), out);
+        wire::encode_body(&(tag::HEALTH_REPORT, first, tail), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8]) -> Option<HealthReport> {
-        let ((first, tail), rest) =
-            postcard::take_from_bytes(body.strip_prefix(&[tag::HEALTH_REPORT])?).ok()?;
+    pub(crate) fn decode(body: &[u8]) -> Result<HealthReport, WireError> {
+        let body = body.strip_prefix(&[tag::HEALTH_REPORT]).ok_or(WireError::Body)?;
+        let (first, rest) = postcard::take_from_bytes(body).or(Err(WireError::Body))?;
+        let (tail, _rest) = postcard::take_from_bytes(rest).or(Err(WireError::OldRelease))?;
         let Tail {
             health, release, unordered, log, pace, copied_from, speed, schema, commits, ..
         } = tail;
@@ -118,7 +119,6 @@ impl HealthReport {
             release: release.filter(Release::is_valid),
             copied_from,
             schema: schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA),
-            reads_format_2: postcard::from_bytes(rest).unwrap_or_default(),
             ..first
         };
         if let Some((_, digest)) = &mut report.digest
@@ -129,6 +129,6 @@ impl HealthReport {
         let mut addresses = report.reached.values().chain(&report.client_address);
         let fits = addresses
             .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));
-        (fits && report.reached.len() <= 2 * MAX_VOTERS).then_some(report)
+        (fits && report.reached.len() <= 2 * MAX_VOTERS).then_some(report).ok_or(WireError::Body)
     }
 }

@@ -69,7 +69,7 @@ pub struct EmptyServer {
     pub(crate) id: NodeId,
     pub(crate) address: String,
     pub(crate) seeds: BTreeSet<String>,
-    /// Always true. It keeps a first seed of release 0.6.0 from bootstrapping by itself.
+    /// Always true. It only keeps its place on the wire.
     pub(crate) awaits_request: bool,
     /// The servers with data that have contacted it.
     pub(crate) callers: BTreeSet<String>,
@@ -237,7 +237,7 @@ impl Profile {
     }
 }
 
-/// The first part of an answer on the wire. Only its `founders` are read, but release 0.6.0 expects all of it.
+/// The first part of an answer on the wire. Only its `founders` are read, but release 0.7.0 expects all of it.
 #[derive(Serialize, Deserialize)]
 enum Summary {
     Empty {

@@ -58,7 +58,7 @@ pub(crate) struct CommitHealth {
 /// How fast a server works.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SpeedHealth {
-    /// False for the default, which stands for a server that has not reported.
+    /// Always true. Release 0.7.0 ignores the other fields without it.
     pub(crate) is_known: bool,
     pub(crate) disk: JobHealth,
     pub(crate) machine: JobHealth,

@@ -126,10 +126,10 @@ pub enum WireError {
     /// The first byte is not [`VERSION`].
     #[error("unsupported wire format version {0}; this binary uses version {VERSION}")]
     Version(u8),
-    /// An inquiry or its answer lacks the fields that release 0.6.0 sends.
+    /// An inquiry, its answer or a health report lacks fields that release 0.7.0 sends.
     #[error(
-        "a server runs a release before 0.6.0, which cannot be in one cluster with a later one. Upgrade \
-         the whole cluster to 0.6.0 first, or stop all servers before you upgrade"
+        "a server runs a release before 0.7.0, which cannot be in one cluster with this one. Upgrade \
+         the whole cluster to 0.7.0 first, or stop all servers before you upgrade"
     )]
     OldRelease,
     /// The body is longer than [`MAX_BODY`].

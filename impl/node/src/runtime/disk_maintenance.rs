@@ -11,7 +11,7 @@ use crate::decisions::replica::HOUSEKEEPING;
 use crate::interface::handle::SharedHooks;
 use crate::metrics::set_gauge;
 use crate::net::SharedMonitor;
-use crate::storage::announcements_file::{Announced, write_announcements};
+use crate::storage::announcements_file::write_announcements;
 use crate::storage::ballast::{self, Ballast, free_bytes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
@@ -42,7 +42,7 @@ impl DiskMaintenance {
     ) -> DiskMaintenance {
         let (goes_on, ended) = sync_channel(0);
         let mut stored = monitor.lock().stored_alarms().clone();
-        let mut announced = latest_announcements(&monitor);
+        let mut announced = monitor.lock().announcements.clone();
         let watch = move || {
             loop {
                 if let Err(error) = measure(
@@ -65,7 +65,11 @@ impl DiskMaintenance {
                 if stored_alarms != stored && stored_alarms.write(&files).is_ok() {
                     stored = stored_alarms;
                 }
-                store_announcements(&files, &monitor, &mut announced);
+                let announcements = monitor.lock().announcements.clone();
+                if announcements != announced && write_announcements(&files, &announcements).is_ok()
+                {
+                    announced = announcements;
+                }
                 if is_last {
                     return;
                 }
@@ -73,18 +77,6 @@ impl DiskMaintenance {
         };
         supervisor.thread("raft-maintain", watch).expect("the system has room for a thread");
         DiskMaintenance { _goes_on: goes_on }
-    }
-}
-
-fn latest_announcements(monitor: &SharedMonitor) -> Announced {
-    let monitor = monitor.lock();
-    (monitor.announcements.clone(), monitor.format_2_readers.clone())
-}
-
-fn store_announcements(files: &SmallFiles, monitor: &SharedMonitor, stored: &mut Announced) {
-    let latest = latest_announcements(monitor);
-    if latest != *stored && write_announcements(files, &latest).is_ok() {
-        *stored = latest;
     }
 }
 

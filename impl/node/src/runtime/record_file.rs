@@ -1,4 +1,4 @@
-//! The file with the lifecycle's [`Record`]. Releases up to 0.2.0 ignore it.
+//! The file with the lifecycle's [`Record`].
 
 use super::error::NodeError;
 use crate::decisions::lifecycle::{KnownCluster, Record};
@@ -45,7 +45,7 @@ mod tests {
     use crate::storage::directory::OsDirectory;
 
     #[test]
-    fn a_rollback_loses_only_what_the_earlier_release_does_not_know() {
+    fn the_file_of_an_earlier_release_lacks_only_what_that_did_not_know() {
         let home = tempfile::tempdir().unwrap();
         let files = SmallFiles::new(OsDirectory::at(home.path()).unwrap());
         let earlier = Record { address: "here".to_owned(), ..Record::default() };

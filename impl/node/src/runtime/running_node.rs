@@ -296,7 +296,7 @@ fn first_monitor(
     let mut monitor =
         Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
     monitor.alarms.tolerate_divergence(options.tolerates_divergence);
-    (monitor.announcements, monitor.format_2_readers) = read_announcements(files);
+    monitor.announcements = read_announcements(files);
     monitor
 }
 

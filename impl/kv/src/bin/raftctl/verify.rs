@@ -23,7 +23,7 @@ pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Fa
     let mut table = output::table(&["id", "bytes-checksum", ""], &[]);
     for StateDigest { id, digest, differs } in &comparison.servers {
         let remark = match digest {
-            None => "unreachable, far behind, or on a release without consistency checks",
+            None => "unreachable, or far behind",
             Some(_) if *differs => "differs",
             Some(_) => "",
         };

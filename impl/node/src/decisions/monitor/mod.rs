@@ -13,7 +13,7 @@ mod peer_reports;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Node, NodeId};
@@ -26,7 +26,7 @@ use super::replica::health::Summary;
 pub use crate::messages::digest::ComparisonId;
 use crate::messages::digest::Digest;
 pub use crate::messages::health_report::HealthReport;
-use crate::messages::health_report::{REPORT_INTERVAL, REPORT_LIFETIME};
+use crate::messages::health_report::REPORT_INTERVAL;
 use crate::messages::release::{Announcement, Announcements};
 pub use crate::types::StoredAlarms;
 use crate::types::{Alarm, Members, NodeStatus, Order, Overview, Replication, SnapshotName, Space};
@@ -52,7 +52,6 @@ pub enum MonitorEffect {
 
 /// What a server knows of the others beyond Raft.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Monitor {
     /// This server's latest health report, with the news for the next one.
     pub(crate) own: HealthReport,
@@ -68,10 +67,6 @@ pub struct Monitor {
     pub(crate) program: Option<Announcement>,
     pub(crate) announcements: Announcements,
     all_upgraded: bool,
-    /// The servers whose latest report, before this start or since, says that they read format 2.
-    pub(crate) format_2_readers: BTreeSet<NodeId>,
-    pub(crate) members_read_format_2: bool,
-    first_report: Option<Duration>,
     /// This server, if another one has told it that it was removed.
     pub(crate) removed: Option<NodeId>,
     /// The last entry of this server's log.
@@ -89,7 +84,6 @@ impl Monitor {
     pub fn new(node: &Node, start: u64, epoch: Duration, stored: StoredAlarms) -> Monitor {
         let started_with = node.log.last_index();
         let own = HealthReport { start, started_with, ..HealthReport::default() };
-        let own = HealthReport { reads_format_2: true, ..own };
         let alarms = Alarms::new(epoch, stored);
         Monitor { own, alarms, last_entry: node.log.last(), ..Monitor::default() }
     }
@@ -107,11 +101,6 @@ impl Monitor {
             self.announcements.insert(from, announcement);
             self.is_urgent = true;
         }
-        self.is_urgent |= if report.reads_format_2 {
-            self.format_2_readers.insert(from)
-        } else {
-            self.format_2_readers.remove(&from)
-        };
         if self.peers.went_back(from, &report) {
             self.alarms.note_went_back(from);
             tracing::error!(
@@ -199,7 +188,6 @@ impl Monitor {
         self.all_upgraded = self.program.is_some()
             && !membership.voters.is_empty()
             && replica.stepper().node().peers().all(is_upgraded);
-        self.pass_format_2_readers(now, replica, &members);
         self.own.reached = links.reached().map(|(id, at)| (id, at.clone())).collect();
         self.addresses.advance(now, replica, &members, &self.own, &self.peers, links);
         self.removed = replica.fence().is_some_and(Fence::is_removal).then_some(id);
@@ -210,17 +198,6 @@ impl Monitor {
             (self.stored_alarms().copied_from, replica.restores());
         let receivers = links.dialled().filter(|id| self.peers.is_connected(*id));
         MonitorEffect::Report(receivers.collect(), Box::new(self.own.clone()))
-    }
-
-    /// A server may have been rolled back while this one was down. So what was stored counts only once those that run have
-    /// had the time to say otherwise.
-    fn pass_format_2_readers(&mut self, now: Duration, replica: &mut Replica, members: &Members) {
-        self.format_2_readers.retain(|id| !members.have_removed(*id));
-        let has_listened = now >= *self.first_report.get_or_insert(now) + REPORT_LIFETIME;
-        let is_current = |id: &NodeId| has_listened || self.peers.has_reported(*id);
-        replica.format_2_readers =
-            self.format_2_readers.iter().copied().filter(is_current).collect();
-        self.members_read_format_2 = replica.members_read_format_2();
     }
 
     /// Returns whether a server is connected and reporting, and is not known to be at another address than its usual one.

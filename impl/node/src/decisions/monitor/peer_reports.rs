@@ -98,10 +98,6 @@ impl PeerReports {
         self.connected(server).is_some_and(|peer| peer.age != Age::Stale)
     }
 
-    pub(super) fn has_reported(&self, server: NodeId) -> bool {
-        self.0.get(&server).is_some_and(|peer| peer.latest.is_some())
-    }
-
     /// Returns the latest health report of a server, if it is fresh.
     pub(crate) fn report(&self, server: NodeId) -> Option<&HealthReport> {
         self.connected(server).filter(|peer| peer.age != Age::Stale)?.latest.as_ref()

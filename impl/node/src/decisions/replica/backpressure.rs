@@ -59,7 +59,7 @@ pub(super) fn baseline(
     own: &ServerHealth,
     fastest_commit: Duration,
 ) -> Baseline {
-    let is_recent = |id: &NodeId| cx.peers.speed_of(now, *id).is_some_and(|it| it.is_known);
+    let is_recent = |id: &NodeId| cx.peers.speed_of(now, *id).is_some();
     if let Some(leader) =
         cx.node().known_leader().filter(is_recent).and_then(|id| cx.peers.of(now, id))
     {

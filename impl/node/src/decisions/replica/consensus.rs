@@ -32,8 +32,6 @@ pub trait Consensus {
     fn election_timeout(&self) -> Duration;
     fn is_stopping(&self) -> bool;
     fn differs(&self) -> bool;
-    /// Returns whether every member is known to run a later release than 0.6.0.
-    fn members_read_format_2(&self) -> bool;
     fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool;
 
     /// # Errors
@@ -126,12 +124,6 @@ impl Consensus for Replica {
 
     fn differs(&self) -> bool {
         self.restrictions.verdict() == Verdict::Differs
-    }
-
-    fn members_read_format_2(&self) -> bool {
-        let node = self.cx.node();
-        !node.membership.voters.is_empty()
-            && node.peers().all(|id| self.format_2_readers.contains(&id))
     }
 
     fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool {

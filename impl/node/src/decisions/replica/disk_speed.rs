@@ -15,7 +15,7 @@ pub(super) const HANG_FACTOR: u32 = 5;
 const OVERDUE: u32 = 3;
 
 /// Returns whether a write has taken longer than [`Bounds::disk_timeout`](crate::Bounds::disk_timeout), and the cluster
-/// does better without this disk. Servers of a release without health reports are believed to be fast.
+/// does better without this disk. A server that has never had a report judges by the timeout alone.
 pub(super) fn hangs(now: Duration, cx: &Context, disk: &JobTimes) -> bool {
     let (node, time, timeout) = (cx.node(), disk.elapsed(now), cx.bounds.disk_timeout);
     // Behind a partition there may be a fast quorum, which this disk must not block for ever.

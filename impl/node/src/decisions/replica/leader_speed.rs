@@ -67,11 +67,10 @@ impl LeaderSpeed {
         // Servers cut the log into different batches, so the time of a job alone proves nothing.
         let slow_disk = self.was_overtaken
             && cx.has_fast_quorum(now, |it| {
-                it.is_known && (is_faster(it.disk, own.disk) || avoids_timeouts(it.disk))
+                is_faster(it.disk, own.disk) || avoids_timeouts(it.disk)
             });
         let slow_machine = cx.has_fast_quorum(now, |it| {
-            it.is_known
-                && is_faster(it.machine, own.machine)
+            is_faster(it.machine, own.machine)
                 && it.machine.per_entry <= own.machine.per_entry / SPEED_UP
         });
         (slow_disk, slow_machine)
@@ -114,7 +113,7 @@ mod tests {
     fn speed(per_job: u64, per_entry: u64) -> SpeedHealth {
         let [per_job, per_entry] = [per_job, per_entry].map(Duration::from_millis);
         let job = JobHealth { per_job, per_entry, ..JobHealth::default() };
-        SpeedHealth { is_known: true, disk: job, machine: job, ..SpeedHealth::default() }
+        SpeedHealth { disk: job, machine: job, ..SpeedHealth::default() }
     }
 
     fn is_outrun(leader: &LeaderSpeed, own: &SpeedHealth) -> (bool, bool) {

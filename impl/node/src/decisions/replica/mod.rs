@@ -33,7 +33,6 @@ pub(crate) mod scrub;
 pub mod timers;
 mod worker_results;
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -108,8 +107,6 @@ pub struct Replica {
     scrub: Scrub,
     /// The server whose snapshot was installed, until the monitor has taken note.
     snapshot_sender: Option<NodeId>,
-    /// The other servers that read entries of format 2, according to the monitor.
-    pub(super) format_2_readers: BTreeSet<NodeId>,
     observer: Option<Observer>,
     pub(crate) metrics: NodeMetrics,
 }
@@ -145,7 +142,6 @@ impl Replica {
             compaction: Compaction::new(&cx),
             scrub: Scrub::default(),
             snapshot_sender: None,
-            format_2_readers: BTreeSet::new(),
             observer,
             metrics: NodeMetrics::new(cx.node()),
             cx,

@@ -51,7 +51,7 @@ impl PeerHealth {
         (now < *time + SPEED_LIFETIME).then_some(&health.speed)
     }
 
-    /// Returns whether no server has ever reported, as in a cluster of a release without health reports.
+    /// Returns whether no server has reported since the start, as in a cluster of one.
     pub(super) fn is_empty(&self) -> bool {
         self.reports.is_empty()
     }

@@ -94,8 +94,6 @@ pub struct Router<T, R = Replica> {
     /// taken for a late copy.
     knows_commits: bool,
     commit_times: CommitTimes,
-    /// Whether the key table has refused a command. Then the log has entries of format 2, whatever the members have announced.
-    has_seen_key_table: bool,
     served: Served,
     outbox: Outbox,
     replies: Vec<(T, Result<Reply, CallError>)>,
@@ -143,7 +141,6 @@ impl<T, R: Consensus> Router<T, R> {
             leader: None,
             knows_commits: false,
             commit_times: CommitTimes::default(),
-            has_seen_key_table: false,
             served: Served::default(),
             outbox: Outbox::default(),
             replies: Vec::new(),
@@ -354,7 +351,6 @@ impl<T, R: Consensus> Router<T, R> {
         match outcome {
             Outcome::Applied(answer) => {
                 let reply = call.reply(answer);
-                self.has_seen_key_table |= matches!(reply, Err(CallError::Overloaded));
                 self.in_flight.remove(now, number);
                 self.close(number, &reply);
             }
@@ -451,8 +447,7 @@ impl<T, R: Consensus> Router<T, R> {
         }
         let retention = |is_pair| {
             let (expired, capacity) = (self.commit_times.expired(), replica.bounds().max_keys);
-            let retention = Retention { is_pair, expired, capacity };
-            (self.has_seen_key_table || replica.members_read_format_2()).then_some(retention)
+            Retention { is_pair, expired, capacity }
         };
         let ask =
             call.attempt(self.session.lowest_live_serial(), replica.commit_index(), retention);

@@ -95,7 +95,7 @@ impl<T> OpenCall<T> {
         &mut self,
         lowest_live_serial: u64,
         committed: Index,
-        retention: impl FnOnce(bool) -> Option<Retention>,
+        retention: impl FnOnce(bool) -> Retention,
     ) -> Ask {
         (self.attempts, self.pending, self.objection) = (self.attempts + 1, None, None);
         let ask = match &self.work {
@@ -103,7 +103,7 @@ impl<T> OpenCall<T> {
             Work::Unsent { client, serial, is_pair, command, wants_index } => {
                 let (lowest_live_serial, retention) = match self.own_serial {
                     Some(_) => (lowest_live_serial, None),
-                    None => (*serial, retention(*is_pair)),
+                    None => (*serial, Some(retention(*is_pair))),
                 };
                 let envelope =
                     Envelope::new(client.clone(), *serial, lowest_live_serial, committed);
@@ -169,7 +169,7 @@ mod tests {
             Caller::Program(()),
         );
         for error in [CallError::Overtaken, CallError::Unknown] {
-            call.attempt(0, Index::ZERO, |_| None);
+            call.attempt(0, Index::ZERO, |_| unreachable!("it has its envelope"));
             assert_eq!(call.reply(without_answer(tag::OVERTAKEN)), Err(error));
         }
     }

@@ -27,12 +27,6 @@ impl NodeHandle {
         self.members().membership.members().into_iter().find(|id| *id != own && is_below(*id))
     }
 
-    /// Returns whether every member, up or down, last ran a later release than 0.6.0.
-    #[doc(hidden)]
-    pub fn members_read_format_2(&self) -> bool {
-        self.monitor.lock().members_read_format_2
-    }
-
     /// Does what [`announce_release`](NodeHandle::announce_release) does, with the [schema](Announcement::schema) of the commands.
     #[doc(hidden)]
     pub fn announce_program(&self, release: Release, schema: Bytes) {

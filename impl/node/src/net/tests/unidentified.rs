@@ -13,7 +13,7 @@ fn answering(id: NodeId, origin: u64) -> Transport {
     })
 }
 
-/// Returns the way to a server of a release before 0.6.0, whose answers lack the aliases.
+/// Returns the way to a server of an old release, whose answers lack the aliases.
 fn of_old_release(id: NodeId) -> Transport {
     let lifecycle = lifecycle_of(&hello(id, 1), 1).0;
     serving(move |mut incoming: Incoming| {
@@ -37,7 +37,7 @@ impl serde::Serialize for Unframed {
     }
 }
 
-/// Returns the way to a proxy without a backend, or to release 0.1.0. Both close an inquiry.
+/// Returns the way to a server that closes an inquiry, as a proxy without a backend does.
 fn closing_inquiries() -> Transport {
     serving(|mut incoming: Incoming| async move {
         match incoming.opening {
@@ -84,10 +84,10 @@ async fn a_dialler_that_begins_with_its_hello_is_welcome_only_if_its_address_sho
 }
 
 #[tokio::test]
-async fn a_dialler_of_an_old_release_is_told_to_upgrade_even_if_it_was_met_before() {
+async fn a_dialler_that_cannot_be_asked_back_is_refused_even_if_it_was_met_before() {
     for transport in [of_old_release(FOUR), closing_inquiries()] {
         let why = handshake(transport, 1, true).await.unwrap_err();
-        assert!(why.contains("to 0.6.0 first"), "{why}");
+        assert!(why.contains("has not said which cluster"), "{why}");
     }
 }
 

@@ -93,7 +93,6 @@ struct Admitted {
     verdict: Verdict,
     /// The hash of the command, if it has a key.
     hash: Option<u64>,
-    is_strict: bool,
     wants_index: bool,
 }
 
@@ -191,7 +190,7 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
                 let known = self.answers.by_index.get(first.0).cloned();
                 let answer = known.unwrap_or_else(|| without_answer(tag::LOST));
                 let first_hash = self.answers.hashes.get(first.0).copied();
-                if it.is_strict && first_hash.is_some() && first_hash != it.hash {
+                if first_hash.is_some() && first_hash != it.hash {
                     return reused(first, &answer);
                 }
                 (first, answer)
@@ -226,7 +225,7 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
             };
             let (hash, is_strict) = (hash_if_keyed(&envelope, command), envelope.is_strict);
             let verdict = self.table.admit(index, envelope, self.remembered, &mut released);
-            let admitted = Admitted { verdict, hash, is_strict, wants_index: wants_index(entry) };
+            let admitted = Admitted { verdict, hash, wants_index: wants_index(entry) };
             admissions.push(Some((admitted, released_before..released.len())));
             let command = (verdict == Verdict::New).then_some(command);
             passed.push(EntryRef { entry, command, is_strict });
