@@ -141,7 +141,12 @@ fn uploads_that_trickle_give_their_room_and_their_connections_to_others() {
 #[ignore = "sweep: writes 288 MiB; only Linux has /proc"]
 fn at_the_smallest_budget_the_process_needs_at_most_half_as_much_again() {
     let mut cluster = Cluster::single("memory_mib = 128");
-    cluster.start_as(1, server(&cluster.config(1)).env_remove("MIMALLOC_ALLOW_THP"));
+    // A configuration that can be read only once counts too.
+    let (pipe, text) = (cluster.path("pipe.toml"), cluster.config_text(1, "test"));
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    cluster
+        .start_as(1, server(&pipe).current_dir(cluster.path("")).env_remove("MIMALLOC_ALLOW_THP"));
+    std::fs::write(pipe, text).unwrap();
     let (port, status) = (cluster.client_ports[0], format!("/proc/{}/status", cluster.pid(1)));
     cluster.runtime.block_on(cluster.client().get(b"anything")).unwrap();
     let anonymous_mib = || {

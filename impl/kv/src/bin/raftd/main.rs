@@ -192,11 +192,11 @@ type Ended = Result<ExitCode, ExitCode>;
 
 fn run_one(args: RunArgs, format: LogFormat) -> Ended {
     let file = args.config.path();
-    allocator::keep_to_budget(&file);
     let failed = |error| failed(error, &file, format);
     let signals = supervision::Signals::catch().map_err(ServerError::System).map_err(failed)?;
     fatal::print_panics(format);
     let settings = Settings::read(&file).map_err(|error| bad_config(error, format))?;
+    allocator::keep_to_budget(&settings);
     // The server needs file descriptors for its files and for thousands of connections.
     if let Err(error) = rlimit::increase_nofile_limit(1 << 16) {
         tracing::warn!(
