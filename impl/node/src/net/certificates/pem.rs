@@ -34,13 +34,16 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, Error> {
     }
 }
 
-/// Removes what the parser does not expect, such as blanks around lines.
+/// Removes what the parser does not expect, such as blanks around lines. It would skip such a certificate without a word.
 fn tidied(bytes: &[u8]) -> Result<Vec<u8>, Error> {
     if bytes.starts_with(DER) {
         return Err(unusable("the file is in DER format; convert it to PEM with openssl"));
     }
-    // A byte order mark overrides the encoding.
-    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    // PEM is ASCII. The other bytes are byte order marks and the rest of UTF-16, which joined files have anywhere.
+    let text: String =
+        bytes.iter().filter(|it| (1..0x80).contains(*it)).map(|it| char::from(*it)).collect();
+    // The first of two joined files may lack its last line break.
+    let text = text.replace("-----END CERTIFICATE-----", "-----END CERTIFICATE-----\n");
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
     Ok(lines.join("\n").into_bytes())
 }
@@ -64,28 +67,39 @@ mod tests {
         read(text).map_err(|error| error.to_string())
     }
 
+    fn forms(text: &str) -> [Vec<u8>; 5] {
+        [
+            text.replace('\n', "\r\n").into_bytes(),
+            format!("\u{feff}{text}").into_bytes(),
+            format!("    {}", text.replace('\n', " \n    ")).into_bytes(),
+            text.trim_end().as_bytes().to_vec(),
+            format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ]
+    }
+
     #[test]
     fn a_certificate_and_a_key_are_the_same_however_they_were_saved() {
         let (certificate, key) = made();
         let certificates_of = |text: &[u8]| saved(text, certificates);
         let expected = certificates_of(certificate.as_bytes()).expect("it is one");
         let expected_key = saved(key.as_bytes(), private_key).expect("it is one");
-        let forms = |text: &str| {
-            let utf16 =
-                format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-            [
-                text.replace('\n', "\r\n").into_bytes(),
-                format!("\u{feff}{text}").into_bytes(),
-                format!("    {}", text.replace('\n', " \n    ")).into_bytes(),
-                text.trim_end().as_bytes().to_vec(),
-                utf16,
-            ]
-        };
         for form in forms(&certificate) {
             assert_eq!(certificates_of(&form).as_ref(), Ok(&expected));
         }
         for form in forms(&key) {
             assert_eq!(saved(&form, private_key).as_ref(), Ok(&expected_key));
+        }
+    }
+
+    #[test]
+    fn joined_files_keep_every_certificate_however_each_was_saved() {
+        let (one, other) = (made().0, made().0);
+        let expected = saved((one.clone() + &other).as_bytes(), certificates);
+        assert_eq!(expected.as_ref().map(Vec::len), Ok(2));
+        for first in forms(&one) {
+            for second in forms(&other) {
+                assert_eq!(saved(&[&first[..], &second].concat(), certificates), expected);
+            }
         }
     }
 
