@@ -39,6 +39,7 @@ pub use page_check::Scrubber;
 #[doc(hidden)]
 pub use renumber::renumber;
 use restore::SnapshotReader;
+pub use restore::check_snapshot;
 pub use sessions::MAX_SESSIONS;
 use snapshot::FrozenState;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::io::{BufReader, ErrorKind, Read};
 use std::ops::Bound;
 
 use raft_core::Index;
+use raft_node::StateMachineError;
 use redb::Database;
 
 use super::error::SnapshotError;
@@ -61,11 +62,18 @@ impl<'r> SnapshotReader<'r> {
         index: Index,
         data: &'r mut dyn Read,
     ) -> Result<SnapshotReader<'r>, SnapshotError> {
+        match SnapshotReader::at_any_index(data)? {
+            reader if reader.index == index => Ok(reader),
+            other => Err(SnapshotError::OtherIndex { found: other.index, expected: index }),
+        }
+    }
+
+    fn at_any_index(data: &'r mut dyn Read) -> Result<SnapshotReader<'r>, SnapshotError> {
         let mut reader = SnapshotReader {
             input: BufReader::with_capacity(1 << 16, data),
             offset: 0,
             format: FORMAT,
-            index,
+            index: Index::ZERO,
             last_key: Vec::new(),
             last_client: 0,
             keys: 0,
@@ -83,10 +91,7 @@ impl<'r> SnapshotReader<'r> {
                 expected: HASHED_FORMAT,
             });
         }
-        let found = Index(reader.u64()?);
-        if found != index {
-            return Err(SnapshotError::OtherIndex { found, expected: index });
-        }
+        reader.index = Index(reader.u64()?);
         Ok(reader)
     }
 
@@ -205,6 +210,17 @@ impl<'r> SnapshotReader<'r> {
         self.offset += bytes.len() as u64;
         Ok(())
     }
+}
+
+/// Checks every record of a snapshot, and returns the index of its state.
+///
+/// # Errors
+///
+/// The bytes are no snapshot, are incomplete, or break a rule of the format.
+pub fn check_snapshot(data: &mut dyn Read) -> Result<Index, StateMachineError> {
+    let mut reader = SnapshotReader::at_any_index(data)?;
+    while !reader.batch()?.is_empty() {}
+    Ok(reader.index)
 }
 
 /// Adds records after the existing records.

@@ -18,7 +18,7 @@ use raft_core::{Index, NodeId};
 use raft_node::{LifecycleError, Options, Recovery, RecoveryMode, RunningNode, Salvage};
 
 use crate::config::{Config, KeyError};
-use crate::store::{KvStore, StoreError, renumber};
+use crate::store::{KvStore, StoreError, check_snapshot, renumber};
 use disk::volume::STORE_DIRECTORY;
 pub use error::ServerError;
 pub use http::origin_check::Requester;
@@ -53,7 +53,7 @@ pub fn create_data(config: &Config, backup: Option<&Path>) -> Result<(), ServerE
     config.warn_of_addresses();
     match backup {
         None => RunningNode::create_data(&options)?,
-        Some(backup) => RunningNode::create_data_from(&options, backup, renumber)?,
+        Some(backup) => RunningNode::create_data_from(&options, backup, check_snapshot, renumber)?,
     }
     Ok(())
 }

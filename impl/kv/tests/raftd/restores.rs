@@ -48,6 +48,25 @@ fn create_from(cluster: &mut Cluster, ids: &[u64], name: &str, backup: &str) {
 }
 
 #[test]
+fn a_renamed_backup_is_restored_beside_its_original_unless_it_is_incomplete() {
+    let mut cluster = Cluster::started("");
+    put(&cluster, "key");
+    let (original, renamed) = (backup(&cluster), cluster.path("monday.bak"));
+    let bytes = std::fs::read(&original).unwrap();
+    create_from(&mut cluster, &[1, 2], "test", &original);
+    cluster.kill(3);
+    std::fs::remove_dir_all(cluster.path("node-3")).unwrap();
+    let init = |bytes: &[u8]| {
+        std::fs::write(&renamed, bytes).unwrap();
+        raftd(&["init", "--backup"]).arg(&renamed).arg(cluster.config(3)).output().unwrap()
+    };
+    assert_exit(&init(&bytes[..bytes.len() - 1]), 3);
+    assert_exit(&init(&bytes), 0);
+    (2..=3).for_each(|id| cluster.start(id));
+    assert!(version(&cluster, "key").is_some());
+}
+
+#[test]
 #[ignore = "sweep: several restores of real servers"]
 fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_earlier_restore() {
     let mut cluster = Cluster::started("");

@@ -22,6 +22,7 @@ use crate::storage::index_gap::Renumber;
 pub use crate::storage::index_gap::first_index_at;
 use crate::storage::set_aside;
 pub use force_new_cluster::{Recovery, RecoveryMode, recover as force_new_cluster};
+pub use restore::CheckSnapshot;
 use salvage::Remains;
 pub use salvage::Salvage;
 
@@ -31,13 +32,15 @@ impl RunningNode {
     /// which the other cluster has used since is used again. Call [`agree_on_gap`](RunningNode::agree_on_gap) before each
     /// start. Otherwise two clusters of one name that begin with one backup use the same indexes.
     ///
+    /// A snapshot's name has its index and its checksum. For a file that has lost that name, `check_snapshot` is called.
+    ///
     /// # Errors
     ///
-    /// As for [`create_data`](RunningNode::create_data). Or the file is not a snapshot under the name that the
-    /// other cluster gave it, or is damaged.
+    /// As for [`create_data`](RunningNode::create_data). Or the file is not a snapshot, or is damaged.
     pub fn create_data_from(
         options: &Options,
         backup: &Path,
+        check_snapshot: CheckSnapshot,
         renumber: Renumber,
     ) -> Result<(), NodeError> {
         check(options)?;
@@ -49,6 +52,7 @@ impl RunningNode {
             &directory(options)?,
             &identity(options),
             backup,
+            check_snapshot,
             Some(renumber),
             rand::random(),
         )

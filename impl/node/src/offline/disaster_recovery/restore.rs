@@ -8,7 +8,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core::{Index, LogWrite, Snapshot, VoteRecord, Write};
+use raft_core::{Index, LogPosition, LogWrite, Snapshot, Term, VoteRecord, Write};
 
 use crate::runtime::error::NodeError;
 use crate::runtime::startup;
@@ -21,8 +21,10 @@ use crate::types::{Identity, SnapshotError, SnapshotName, SnapshotView, StateMac
 /// The number of bytes that are copied at a time.
 const CHUNK: usize = 256 << 10;
 
-/// Creates the data of a new server whose log begins with the snapshot in the file `backup`. The file has the
-/// name that it had in the directory of snapshots. With `renumber`, the log begins behind a
+/// Checks a whole snapshot as far as its format allows, and returns the index of its state.
+pub type CheckSnapshot = fn(&mut dyn io::Read) -> Result<Index, StateMachineError>;
+
+/// Creates the data of a new server whose log begins with the snapshot in the file `backup`. With `renumber`, the log begins behind a
 /// [gap](index_gap). `seed` is a fresh random number.
 ///
 /// After an interruption the server does not start, and the directory can be removed.
@@ -34,29 +36,19 @@ pub(crate) fn create_from(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
     backup: &Path,
+    check: CheckSnapshot,
     renumber: Option<Renumber>,
     seed: u64,
 ) -> Result<(), NodeError> {
     let io = |error| NodeError::File { path: backup.to_owned(), error };
     let source = File::open(backup).map_err(io)?;
-    let text = backup.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
-    let bad_name = |()| NodeError::Snapshot(SnapshotError::BadName(text.clone()));
-    let name: SnapshotName = text.parse().map_err(bad_name)?;
     startup::refuse_existing(&**directory)?;
-    // Otherwise a damaged backup would leave a directory in which the next attempt is refused. A pipe can be read only once.
-    let found = source.metadata().map_err(io)?;
-    if found.is_file()
-        && (found.len() != name.length
-            || measure(backup).map_err(io)? != (name.length, name.checksum))
-    {
-        let reason =
-            "its length or checksum is not the one in its name. Use another copy".to_owned();
-        return Err(SnapshotError::Damaged { path: backup.to_owned(), reason }.into());
-    }
+    // A damaged backup must not leave a directory in which the next attempt is refused.
+    let name = identify(backup, source.metadata().map_err(io)?.is_file(), check)?;
 
     directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
     let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
-    copy(source, &*inside, &text).map_err(io)?;
+    copy(source, &*inside, &name.to_string()).map_err(io)?;
     let snapshots = SnapshotStore::new(inside, u64::MAX);
     snapshots.verify(name)?;
     let name = match renumber {
@@ -69,6 +61,40 @@ pub(crate) fn create_from(
         directory.directory(GAP_AGREEMENT).map_err(io)?;
     }
     begin_log(directory, identity, name, seed)
+}
+
+/// Returns the name of a backup in the new cluster, whatever its file is called. Checks all but a pipe, which can be read only once.
+fn identify(backup: &Path, is_file: bool, check: CheckSnapshot) -> Result<SnapshotName, NodeError> {
+    let io = |error| NodeError::File { path: backup.to_owned(), error };
+    let damaged = |reason| SnapshotError::Damaged { path: backup.to_owned(), reason };
+    let named: Option<SnapshotName> = backup.file_prefix().and_then(|it| it.to_str()?.parse().ok());
+    let (length, checksum) = match named {
+        _ if is_file => measure(backup).map_err(io)?,
+        Some(named) => (named.length, named.checksum),
+        None => {
+            return Err(io(io::Error::other("it is not a regular file. Name the backup's file")));
+        }
+    };
+    let index = match named {
+        Some(named) if (named.length, named.checksum) == (length, checksum) => {
+            named.last_included.index
+        }
+        Some(_) => {
+            let reason = "its length or checksum is not the one in its name. Use another copy";
+            return Err(damaged(reason.to_owned()).into());
+        }
+        None => {
+            let index = check(&mut File::open(backup).map_err(io)?)
+                .map_err(|it| damaged(it.to_string()))?;
+            tracing::warn!(
+                "the backup is complete, but its checksum was in its name. If you know that name, \
+                 it has to end in -{length}-{checksum:08x}"
+            );
+            index
+        }
+    };
+    // Only the name has the former term, and the initial members may have the file under different names.
+    Ok(SnapshotName { last_included: LogPosition { term: Term(1), index }, length, checksum })
 }
 
 /// Creates a log that begins with a stored snapshot, which finishes the data.
@@ -175,7 +201,14 @@ mod tests {
                 Some(contents) => std::fs::write(&backup, contents).unwrap(),
                 None => std::fs::create_dir(&backup).unwrap(),
             }
-            let created = create_from(&data, &identity, &backup, None, 1);
+            let created = create_from(
+                &data,
+                &identity,
+                &backup,
+                |_| unreachable!("it has its name"),
+                None,
+                1,
+            );
             assert_eq!(created.is_ok(), *contents == Some("ok"), "{created:?}");
         }
         startup::open_log(&data, &identity, 1, Sizes::default()).map(drop)

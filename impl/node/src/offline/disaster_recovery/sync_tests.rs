@@ -34,7 +34,15 @@ fn a_restore_is_marked_as_unfinished_until_all_of_it_is_durable() {
     let ((audit, data), home) = (Audit::new(), tempfile::tempdir().unwrap());
     let file = home.path().join(format!("snapshot-9-3-2-{:08x}", crc32fast::hash(b"ok")));
     std::fs::write(&file, "ok").unwrap();
-    restore::create_from(&data, &startup().identity, &file, None, 1).unwrap();
+    restore::create_from(
+        &data,
+        &startup().identity,
+        &file,
+        |_| unreachable!("it has its name"),
+        None,
+        1,
+    )
+    .unwrap();
     audit.assert_durable_at_once("create /unfinished");
     audit.assert_durable_before("remove /unfinished");
     audit.assert_durable();
