@@ -4,7 +4,7 @@ use std::io::Read;
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::internal::{Locked as _, announce_entry};
+use raft_node::internal::{Locked as _, RestoreChanges, announce_entry};
 use raft_node::{EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError};
 
 use crate::encoding::{EncodingError, ORDERED, Turn, Workspace};
@@ -34,6 +34,7 @@ impl<S: Value> Rules<S> {
             rules: self,
             workspace: Arc::default(),
             prepared: Arc::default(),
+            changes: None,
         };
         (Box::new(machine), state)
     }
@@ -45,6 +46,7 @@ struct Machine<S> {
     rules: Rules<S>,
     workspace: Arc<Workspace>,
     prepared: Arc<Mutex<Prepared>>,
+    changes: Option<Arc<RestoreChanges>>,
 }
 
 /// What the next snapshot needs, so that commands wait only for the encoding.
@@ -58,7 +60,8 @@ impl<S: Value> Machine<S> {
     fn view(&self, content: Content<S>, turn: Option<Turn>) -> Box<dyn SnapshotView> {
         Box::new(
             View::new(self.applied, self.rules.version, content)
-                .sharing(self.workspace.clone(), turn),
+                .sharing(self.workspace.clone(), turn)
+                .reporting_to(self.changes.clone()),
         )
     }
 
@@ -100,6 +103,10 @@ impl<S: Value> StateMachine for Machine<S> {
         Ok(answers)
     }
 
+    fn report_changes_to(&mut self, changes: Arc<RestoreChanges>) {
+        self.changes = Some(changes);
+    }
+
     fn prepare_snapshot(&self) -> Option<Preparation> {
         if self.workspace.expected_length() <= ORDERED
             || (self.rules.frozen_view)(&*self.state.read().ok()?).is_some()
@@ -137,7 +144,11 @@ impl<S: Value> StateMachine for Machine<S> {
     }
 
     fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
-        self.replace(index, restore_stored(open, self.rules.version)?)
+        let (state, change) = restore_stored(open, self.rules.version)?;
+        if let Some((changes, change)) = self.changes.as_ref().zip(change) {
+            changes.note_loaded(index, change.into_reason());
+        }
+        self.replace(index, state)
     }
 
     /// Does nothing: a start restores the state from the snapshot and the log.

@@ -5,6 +5,7 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 
 use raft_core::Index;
+use raft_node::internal::RestoreChanges;
 use raft_node::{Order, Reopen, SnapshotView, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -43,8 +44,8 @@ impl<S: Value> Content<S> {
     }
 
     pub(crate) fn encoded_in(buffer: Vec<u8>, state: &S, workspace: &Workspace) -> Content<S> {
-        let encoded =
-            EncodedState::in_buffer(state, buffer).inspect(|it| workspace.note_length(it.length()));
+        let encoded = EncodedState::in_buffer(state, buffer)
+            .inspect(|it| workspace.note_length(it.bytes().len()));
         encoded.map_or_else(Content::Failed, Content::Encoded)
     }
 
@@ -80,6 +81,8 @@ pub(crate) struct View<S> {
     workspace: Arc<Workspace>,
     /// The turn that a snapshot has taken before it encoded the state.
     turn: Cell<Option<Turn>>,
+    /// Where it reports a value that a restore would change. Without that, such a state is refused.
+    changes: Option<Arc<RestoreChanges>>,
 }
 
 impl<S> View<S> {
@@ -90,11 +93,24 @@ impl<S> View<S> {
             content: content.into(),
             workspace: Arc::default(),
             turn: None.into(),
+            changes: None,
         }
     }
 
     pub(crate) fn sharing(self, workspace: Arc<Workspace>, turn: Option<Turn>) -> View<S> {
         View { workspace, turn: turn.into(), ..self }
+    }
+
+    pub(crate) fn reporting_to(self, changes: Option<Arc<RestoreChanges>>) -> View<S> {
+        View { changes, ..self }
+    }
+
+    fn report(&self, change: Option<EncodingError>) -> Result<(), StateMachineError> {
+        let Some(changes) = &self.changes else {
+            return change.map_or(Ok(()), |it| Err(it.into()));
+        };
+        changes.note_stored(change.map(EncodingError::into_reason));
+        Ok(())
     }
 
     /// Waits for the turn to decode a copy, unless the state is small.
@@ -115,10 +131,9 @@ impl<S: Value> SnapshotView for View<S> {
             Content::Encoded(encoded) => encoded,
             other => return Err(other.failure()),
         };
-        // The log is removed for this snapshot, so it has to restore this very state.
-        let bytes = encoded.verified()?;
+        self.report(encoded.verify()?)?;
         out.write_all(&self.version.to_le_bytes())?;
-        Ok(out.write_all(bytes)?)
+        Ok(out.write_all(encoded.bytes())?)
     }
 
     fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
@@ -137,7 +152,7 @@ impl<S: Value> SnapshotView for View<S> {
         match &*self.content.borrow() {
             Content::Summarised(summary) => {
                 let _turn = self.turn_for(summary.length);
-                summary.verify(&|| after_version(open()?))
+                self.report(summary.verify(&|| after_version(open()?))?)
             }
             other => Err(other.failure()),
         }
@@ -169,22 +184,24 @@ pub(crate) fn restore<S: Value>(data: &mut dyn Read, version: u32) -> Result<S, 
     Ok(decode_state(&bytes)?)
 }
 
-/// Does the same without holding the bytes.
+/// Does the same without holding the bytes, and also returns where the state differs from the stored one.
 pub(crate) fn restore_stored<S: Value>(
     open: Reopen<'_>,
     version: u32,
-) -> Result<S, StateMachineError> {
-    check_version(&mut open()?, version)?;
-    decode_stored(&|| after_version(open()?))
+) -> Result<(S, Option<EncodingError>), StateMachineError> {
+    let stored_version = check_version(&mut open()?, version)?;
+    let (state, change) = decode_stored(&|| after_version(open()?))?;
+    // A later version is meant to read another state, and is not compared with the servers that wait for their upgrade.
+    Ok((state, change.filter(|_| stored_version == version)))
 }
 
 /// Reads the version of a snapshot, and refuses one that is later than the program's `own`.
-fn check_version(data: &mut dyn Read, own: u32) -> io::Result<()> {
+fn check_version(data: &mut dyn Read, own: u32) -> io::Result<u32> {
     match read_version(data)? {
         version if version > own => Err(io::Error::other(format!(
             "the snapshot has version {version}, but this binary has version {own}; upgrade this server"
         ))),
-        _ => Ok(()),
+        version => Ok(version),
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::internal::announce_entry;
+use raft_node::internal::{RestoreChanges, announce_entry};
 use raft_node::{
     CallError, EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
 };
@@ -23,24 +23,32 @@ pub(crate) struct SharedReader<S: Replicated> {
     reader: RwLock<Option<S::Reader>>,
     pub(crate) gate: ReadGate,
     pub(crate) feed: Feed,
+    changes: Arc<RestoreChanges>,
 }
 
 impl<S: Replicated> SharedReader<S> {
     /// Ties a reader to its state machine. Returns the state machine for the node.
     pub(crate) fn tie(
-        inner: Box<dyn StateMachine>,
+        mut inner: Box<dyn StateMachine>,
         reader: S::Reader,
         feed_bytes: usize,
+        changes: Arc<RestoreChanges>,
     ) -> (Box<dyn StateMachine>, Arc<SharedReader<S>>) {
         let gate = ReadGate::new(if S::READ_EXCLUDES_APPLY { Duration::MAX } else { HEAD_START });
-        let feed = Feed::new(feed_bytes, inner.applied());
-        let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate, feed });
+        let feed = Feed::new(feed_bytes, inner.applied(), changes.clone());
+        inner.report_changes_to(changes.clone());
+        let shared =
+            Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate, feed, changes });
         (Box::new(Tied { inner, shared: shared.clone() }), shared)
     }
 
     pub(crate) fn read(&self, query: S::Query) -> Result<S::Reply, CallError> {
         let reader = self.reader.try_read().map_err(|_| CallError::Stopped)?;
         let reply = S::read(reader.as_ref().ok_or(CallError::Stopped)?, query);
+        // A restore may have come between an earlier check and the read.
+        if self.changes.is_unconfirmed() {
+            return Err(CallError::Unconfirmed);
+        }
         reply.map_err(|error| CallError::State(error.to_string()))
     }
 

@@ -1,8 +1,9 @@
 //! How long idempotency keys are remembered, and what happens to a key that is reused.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use checked_raft::{CallError, Service, block_on, decode};
+use checked_raft::{Alarm, CallError, Service, block_on, decode};
 use raft_testing::wait_for;
 
 use crate::support::{Site, Sum};
@@ -55,6 +56,74 @@ fn expired_keys_make_room() {
         let answer = wait_for("room", || block_on(server.submit_as(sum.to_string(), 1)).ok());
         assert_eq!(answer, sum);
     }
+}
+
+/// A lifetime that the tests wait for, and that is much longer than a start.
+const SHORT: Duration = Duration::from_secs(6);
+
+/// Fills the table, and waits until its keys have expired. Then their ages are all that a restart could lose.
+fn fill_and_age(server: &Service<Sum>) {
+    fill(server);
+    std::thread::sleep(SHORT + SHORT / 4);
+}
+
+#[test]
+fn keys_keep_their_age_across_a_restart_of_all_servers() {
+    let site = Site::initialized(1);
+    fill_and_age(&start(&site, 1, SHORT));
+    let server = start(&site, 1, SHORT);
+    assert_eq!(block_on(server.submit_as("new", 1)), Ok(1));
+}
+
+#[test]
+fn a_server_that_has_never_run_learns_the_ages_of_keys_from_the_others() {
+    let site = Site::initialized(3);
+    let [one, _two] = [1, 2].map(|id| start(&site, id, SHORT));
+    fill_and_age(&one);
+    let three = start(&site, 3, SHORT);
+    block_on(three.watch().until(|it| it.all_upgraded)).unwrap();
+    for _ in 0..2 {
+        block_on(three.node().next_tick()).unwrap();
+    }
+    assert_eq!(block_on(three.submit_as("new", 1)), Ok(1));
+}
+
+#[test]
+fn a_refused_key_raises_an_alarm() {
+    let site = Site::initialized(1);
+    let server = start(&site, 1, Duration::MAX);
+    let has_alarm = || block_on(server.alarms()).iter().any(|it| it.1 == Alarm::KeysFull);
+    assert!(!has_alarm());
+    fill(&server);
+    wait_for("the alarm", || has_alarm().then_some(()));
+}
+
+#[test]
+fn a_known_client_is_served_while_new_ones_are_refused_at_every_server() {
+    let site = Site::initialized(3);
+    let servers = [1, 2, 3].map(|id| start(&site, id, Duration::MAX));
+    for client in 0..MAX_KEYS {
+        block_on(servers[0].submit_as((client.to_string(), 0), 0)).unwrap();
+    }
+    let is_over = AtomicBool::new(false);
+    let answers: Vec<_> = std::thread::scope(|scope| {
+        for server in &servers {
+            scope.spawn(|| {
+                while !is_over.load(Ordering::Relaxed) {
+                    assert_eq!(
+                        block_on(server.submit_as(("new", 0), 1000)),
+                        Err(CallError::Overloaded)
+                    );
+                }
+            });
+        }
+        let submit =
+            |(serial, server): (u64, &Service<Sum>)| block_on(server.submit_as(("0", serial), 1));
+        let answers = (1..=60).zip(servers.iter().cycle()).map(submit).collect();
+        is_over.store(true, Ordering::Relaxed);
+        answers
+    });
+    assert_eq!(answers, Vec::from_iter((1..=60).map(Ok)));
 }
 
 #[test]

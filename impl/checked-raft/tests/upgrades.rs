@@ -382,16 +382,56 @@ fn a_restored_server_does_not_differ_by_an_uncompared_field() {
     assert_eq!(compare(&one, 1, &[two.node(), three.node()], 3), []);
 }
 
+/// Returns the change in a server's alarm about a normalised value.
+fn normalised(server: &Service<Debts>) -> Option<String> {
+    let change = |(_, it)| if let Alarm::Normalised(change) = it { Some(change) } else { None };
+    block_on(server.alarms()).into_iter().find_map(change)
+}
+
 #[test]
-fn a_state_that_a_restore_would_change_raises_an_alarm_and_keeps_its_log() {
+fn a_state_that_a_restore_would_change_is_stored_with_an_alarm_that_names_the_field() {
     let site = Site::of(1);
     let server = site.start::<Debts>(1);
     assert_eq!(block_on(server.submit(0)), Ok(Amount("0".into())));
-    let refusal = block_on(server.snapshot()).unwrap_err().to_string();
-    assert!(refusal.contains("in `amounts`") && refusal.contains("Normalise"), "{refusal}");
-    wait_for("the alarm", || {
-        block_on(server.alarms()).into_iter().find(|it| matches!(it.1, Alarm::SnapshotFailed(_)))
-    });
+    block_on(server.backup(Vec::new())).unwrap();
+    let change = wait_for("the alarm", || normalised(&server));
+    assert!(change.contains("in `amounts`"), "{change}");
+}
+
+#[test]
+fn a_server_whose_restore_has_changed_its_state_never_answers_beside_those_that_run_on() {
+    let site = Site::of(3);
+    let [one, _two, three] = [1, 2, 3].map(|id| site.start::<Debts>(id));
+    block_on(one.submit(0)).unwrap();
+    block_on(three.query(())).unwrap();
+    compact(&three);
+    drop(three);
+    let three = site.start::<Debts>(3);
+    let early = three.query_stale(());
+    assert!(matches!(early, Err(CallError::Unconfirmed | CallError::Differs)), "{early:?}");
+    let mut feed = three.subscribe_after(checked_raft::Index::ZERO);
+    block_on(three.join(raft_testing::WAIT_TIMEOUT)).unwrap();
+    assert_eq!(block_on(three.query(())), Err(CallError::Differs));
+    assert_eq!(block_on(feed.next()), None);
+    assert_eq!(block_on(one.submit(1)), Ok(Amount("-1".into())));
+}
+
+#[test]
+fn servers_whose_restores_have_all_changed_their_states_alike_answer_again() {
+    for founders in [1, 3] {
+        let site = Site::of(founders);
+        let servers = site.start_all::<Debts>();
+        block_on(servers[&1].submit(0)).unwrap();
+        for server in servers.values() {
+            block_on(server.query(())).unwrap();
+            compact(server);
+        }
+        drop(servers);
+        for server in site.start_all::<Debts>().values() {
+            assert_eq!(block_on(server.query(())), Ok(1));
+            wait_for("the end of the alarm", || normalised(server).is_none().then_some(()));
+        }
+    }
 }
 
 #[test]

@@ -19,6 +19,8 @@ pub enum Action {
     Crash(usize),
     StopAll,
     Isolate(usize),
+    /// Every TLS handshake between this pod and another fails. Unlike a partition, that shows that something runs.
+    MissRotation(usize),
     /// The IP address behind the name of the first pod has passed to the second.
     Misdirect(usize, usize),
     Heal,
@@ -73,6 +75,7 @@ pub enum Kind {
     Crash,
     StopAll,
     NetworkFault,
+    MissRotation,
     Misdirect,
     LoseDisk,
     LoseSeeds,
@@ -105,6 +108,7 @@ impl Kind {
             Kind::Crash => "crash",
             Kind::StopAll => "stop of all",
             Kind::NetworkFault => "network fault",
+            Kind::MissRotation => "missed rotation of the authority",
             Kind::Misdirect => "reused IP address",
             Kind::LoseDisk => "lost disk",
             Kind::LoseSeeds => "loss of all seeds",
@@ -145,7 +149,7 @@ impl Action {
             A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
             A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
             A::OwnSeed, A::Respell, A::Damage, A::Salvage, A::Import, A::RecoverWithout, A::LoseLog, A::SalvageOnly,
-            A::ReuseId, A::AddServer, A::Bootstrap, A::BootstrapAgain, A::Unmount,
+            A::ReuseId, A::AddServer, A::Bootstrap, A::BootstrapAgain, A::Unmount, A::MissRotation,
         ];
         let at_two = |(one, other)| {
             let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
@@ -164,6 +168,7 @@ impl Action {
             Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
                 Kind::NetworkFault
             }
+            Action::MissRotation(_) => Kind::MissRotation,
             Action::Misdirect(..) => Kind::Misdirect,
             Action::LoseDisk(_) => Kind::LoseDisk,
             Action::LoseSeeds => Kind::LoseSeeds,
@@ -215,6 +220,7 @@ impl fmt::Display for Action {
             Action::Crash(pod) => write!(f, "Kill pod {pod}."),
             Action::StopAll => write!(f, "Stop all pods."),
             Action::Isolate(pod) => write!(f, "Cut pod {pod} off the network."),
+            Action::MissRotation(pod) => write!(f, "Replace the certificate authority, except at pod {pod}."),
             Action::Misdirect(pod, to) => write!(f, "Let the address of pod {pod} lead to pod {to}."),
             Action::Heal => write!(f, "Repair the network."),
             Action::LoseDisk(pod) => write!(f, "Stop pod {pod}, and wipe its disk."),

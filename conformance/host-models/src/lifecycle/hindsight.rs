@@ -37,7 +37,12 @@ impl World {
             Earshot::Asked(_) => known.contains(&it),
         };
         let runs = |it: usize| self.pods[it].runs();
-        let is_heard = |it| runs(it) && self.reaches(place, it) && is_in_earshot(it);
+        // A new cluster can wait while a handshake fails. One that has run must not.
+        let is_warned = self.knows(Fact::MissedRotation)
+            && own.log.gaps > 0
+            && !self.knows(Fact::Established(own.log.cluster));
+        let notices = |it| self.reaches(place, it) || is_warned && known.contains(&it);
+        let is_heard = |it| runs(it) && notices(it) && is_in_earshot(it);
         // A bootstrap needs only a majority, so a cluster that never had this initial member must not stop it.
         let knows_id =
             |it: &Data| own.log.cluster != 0 || it.identity.founders.contains_key(&own.identity.id);

@@ -189,7 +189,9 @@ impl World {
     fn answer(&self, from: usize, to: usize) -> Shared<Answer> {
         let (pod, has_leader) = (&self.pods[to], self.believes_in_leader(to));
         if !self.reaches(from, to) {
-            return silence();
+            let listens = matches!(pod.process, Process::Newcomer(_) | Process::Member(_));
+            let rejects = listens && self.knows(Fact::MissedRotation);
+            return if rejects { Shared::new(Answer::Unknown(String::new())) } else { silence() };
         }
         let asker = self.pods[from].member().and(self.pods[from].id());
         cached(("answer", pod, has_leader, asker), || Shared::new(pod.answer(has_leader, asker)))

@@ -209,7 +209,9 @@ fn applies(world: &World, action: Action) -> bool {
     match action {
         Action::Write(pod) => world.own_leaders().any(|it| it.place == pod),
         Action::FaultyRound(_, _, to) => world.pods[to].runs(),
-        Action::Isolate(pod) => is_deployed(pod) && world.isolated.is_none(),
+        Action::Isolate(pod) | Action::MissRotation(pod) => {
+            is_deployed(pod) && world.isolated.is_none()
+        }
         // The twin's address of a server that it has removed is still a seed there.
         Action::Misdirect(pod, to) => {
             let exists =

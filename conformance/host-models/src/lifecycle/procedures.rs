@@ -33,6 +33,7 @@ pub enum Operation {
     Assign(usize, NodeId, Addresses),
     Delete(usize),
     Isolate(usize),
+    MissRotation(usize),
     Misdirect(usize, usize),
     RepairNetwork,
     // Calls of the library, which can be refused.
@@ -83,6 +84,7 @@ impl World {
             Action::Crash(pod) => vec![Stop(pod)],
             Action::StopAll => stop_all.collect(),
             Action::Isolate(pod) => vec![Operation::Isolate(pod)],
+            Action::MissRotation(pod) => vec![Operation::MissRotation(pod)],
             Action::Misdirect(pod, to) => vec![Operation::Misdirect(pod, to)],
             Action::Heal => vec![Operation::RepairNetwork],
             Action::LoseDisk(pod) => [Stop(pod)].into_iter().chain(replace(pod)).collect(),
@@ -218,12 +220,19 @@ impl World {
             }
             Operation::Delete(pod) => self.edit(pod, |it| it.is_deployed = false),
             Operation::Isolate(pod) => self.isolated = Some(pod),
+            Operation::MissRotation(pod) => {
+                self.isolated = Some(pod);
+                self.note(Fact::MissedRotation);
+            }
             Operation::Misdirect(pod, to) => {
                 self.detours.retain(|it| it.0 != pod);
                 self.detours.push((pod, to));
                 self.detours.sort_unstable();
             }
-            Operation::RepairNetwork => (self.isolated, self.detours) = (None, Vec::new()),
+            Operation::RepairNetwork => {
+                (self.isolated, self.detours) = (None, Vec::new());
+                self.history.facts.remove(&Fact::MissedRotation);
+            }
             Operation::Write(pod) => {
                 let own = self.leaders.iter().copied().find(|it| it.place == pod);
                 self.write(own.or(self.leader_of(pod)).filter(|it| self.has_begun(*it))?);
@@ -310,7 +319,8 @@ impl World {
         let founders = data.identity.founders.values().filter(|_| self.has_fixed_ids()).cloned();
         let seeds = self.settings(place).seeds.iter().cloned().chain(founders);
         let mut known = seeds.chain(data.addresses().into_values()).map(|it| place_of(&it));
-        known.any(|it| self.reaches(place, it) && self.leader_of(it).is_some())
+        let notices = |it| self.reaches(place, it) || self.knows(Fact::MissedRotation);
+        known.any(|it| notices(it) && self.leader_of(it).is_some())
     }
 
     fn recover_without_poison(&mut self, place: usize) -> Option<()> {
@@ -341,6 +351,7 @@ impl World {
             Action::FaultyRound(..)
             | Action::LateRequest(_)
             | Action::Isolate(_)
+            | Action::MissRotation(_)
             | Action::Misdirect(..) => {
                 vec![Fact::NetworkFault]
             }

@@ -73,6 +73,8 @@ pub(super) enum Fact {
     /// That has happened although a quorum answered at an address that the server had known.
     RecoveredBesideQuorum,
     NetworkFault,
+    /// The isolated pod is cut off by failed handshakes.
+    MissedRotation,
     /// An empty server has joined one of two clusters that both answered at its seeds.
     TookSides,
     /// A server has moved its damaged data aside while its cluster could not commit.

@@ -43,6 +43,7 @@ fn configurations() -> Vec<Configuration> {
         new("sequence-duplicated", 1, &[(2, A1), (2, A2)], &[(2, NETWORK)], &[OVERTAKEN_COPY]),
         new("evicted-key", 1, &[(2, A1), (1, B1), (1, A1)], &[(3, &[Age]), (1, &[Restart, Elect, Duplicate])], &[BEYOND_LIFETIME, SHARED_ANSWER]),
         new("full-of-keys", 1, &[(1, Named('x')), (1, Named('y')), (2, Named('z')), (1, Named('x'))], &[(3, &[Age]), (1, &[Duplicate])], &[NO_ROOM]),
+        new("known-client", 1, &[(1, A1), (1, B1), (1, Keyed('c', 1)), (2, A2)], &[(3, &[Age]), (1, &[Duplicate])], &[NO_ROOM, RENEWED]),
         new("pair-beside-strings", 1, &[(1, A1), (1, Named('x')), (1, Named('y')), (1, A1)], &[(3, &[Age]), (0, &[Restart])], &[SHARED_ANSWER]),
         new("evicted-server", 1, &[(2, Command), (1, Command), (2, Command)], &[(1, &[Tick, Elect, Duplicate, Delay])], &[COPY, UNKNOWN]),
         new("kept-key", 1, &[(2, A1), (1, Command), (2, A1)], &[(1, NETWORK)], &[SHARED_ANSWER]),
@@ -88,6 +89,11 @@ const NOT_MEMBER: Witness = ("a promotion is refused", |_, it| {
 
 const NO_ROOM: Witness =
     ("a new key finds no room", |_, it| has_error(it, CallError::Overloaded, false));
+
+const RENEWED: Witness =
+    ("a command that was late for a refusal is applied", |_, State { world, .. }| {
+        world.records().any(|(call, _)| world.took_effect(call) && world.envelopes(call) > 1)
+    });
 
 const BEYOND_LIFETIME: Witness = ("an expired key is applied again", |_, State { world, .. }| {
     world.records().any(|(call, _)| world.applications(call).count() > 1)

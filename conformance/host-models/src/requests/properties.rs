@@ -1,7 +1,7 @@
 //! What has to hold. `specs/host-models.md` states each property in words.
 
 use itertools::Itertools as _;
-use raft_core::Payload;
+use raft_core::{Bytes, Payload};
 use raft_node::internal::Reply;
 use raft_node::{CallError, MemberChangeError};
 
@@ -117,10 +117,7 @@ impl World {
     /// the client's next one and its copy after it, the call may report `Overtaken`.
     pub(super) fn has_overtaken_duplicate(&self, call: u8) -> bool {
         let record = &self.calls[usize::from(call)];
-        let committed = self.committed_entries().iter().filter_map(|it| match &it.payload {
-            Payload::Command(entry) => call_of(entry),
-            _ => None,
-        });
+        let committed = self.committed_commands().filter_map(call_of);
         record.was_duplicated
             && record.result == Some(Err(CallError::Overtaken))
             && committed
@@ -141,13 +138,33 @@ impl World {
         self.journal().iter().any(|(_, by)| overtakes(self.request(*by), request))
     }
 
+    /// Returns whether an earlier command of the same client was applied, and is too young to be forgotten.
+    fn has_place(&self, request: Request) -> bool {
+        let is_kept = |&(at, by): &(u8, u8)| !self.may_be_forgotten(by, at, u8::MAX);
+        self.journal().iter().any(|it| overtakes(request, self.request(it.1)) && is_kept(it))
+    }
+
+    /// Returns the number of different entries in which a call's command is committed.
+    pub(super) fn envelopes(&self, call: u8) -> usize {
+        self.committed_commands().filter(|it| call_of(it) == Some(call)).unique().count()
+    }
+
+    fn committed_commands(&self) -> impl Iterator<Item = &Bytes> {
+        self.committed_entries().iter().filter_map(|it| match &it.payload {
+            Payload::Command(entry) => Some(entry),
+            _ => None,
+        })
+    }
+
     /// Without this, a router that always reports an unknown outcome would satisfy the other properties.
     pub(super) fn errors_have_a_cause(&self, has_crashed: bool) -> bool {
         let may_evict = self.journal().len() > self.leader().capacity;
         self.records().filter(|(_, it)| !it.was_cut_short).all(|(call, it)| match it.result {
             None | Some(Ok(_) | Err(CallError::KeyReused { answer: Some(_), .. })) => true,
             Some(Err(CallError::AnswerLost | CallError::KeyReused { .. })) => has_crashed,
-            Some(Err(CallError::Overloaded)) => self.other_keys(call, 0, u8::MAX) >= MAX_KEYS,
+            Some(Err(CallError::Overloaded)) => {
+                self.other_keys(call, 0, u8::MAX) >= MAX_KEYS && !self.has_place(it.request)
+            }
             Some(Err(CallError::Overtaken)) => self.is_overtaken(it.request),
             Some(Err(CallError::Unknown)) if it.request.is_command() => {
                 may_evict || self.is_overtaken(it.request)
@@ -170,8 +187,7 @@ impl World {
 
     /// Returns whether two copies of one command are committed.
     pub(super) fn has_committed_a_copy(&self) -> bool {
-        let payloads = self.committed_entries().iter().map(|it| &it.payload);
-        !payloads.filter(|it| matches!(it, Payload::Command(_))).all_unique()
+        !self.committed_commands().all_unique()
     }
 
     /// Returns the next step of a run without faults, in which a timer fires only if nothing else can happen.

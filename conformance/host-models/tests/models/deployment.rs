@@ -44,6 +44,9 @@ type Server = Service<Writes>;
 #[derive(Default)]
 struct Weather {
     isolated: Option<usize>,
+    /// Whether that is because its handshakes fail, with the pods that run.
+    has_missed_rotation: bool,
+    running: BTreeSet<usize>,
     /// The pods whose addresses lead to other pods.
     detours: BTreeMap<usize, usize>,
     /// A server that is being stopped says no goodbye.
@@ -62,6 +65,10 @@ impl Weather {
 
     fn resolve(&self, dialled: usize) -> usize {
         self.detours.get(&dialled).copied().unwrap_or(dialled)
+    }
+
+    fn rejects(&self, from: usize, to: usize) -> bool {
+        self.has_missed_rotation && self.running.contains(&to) && self.cuts(from, to)
     }
 
     fn cuts(&self, from: usize, to: usize) -> bool {
@@ -138,6 +145,9 @@ impl Deployment {
                 }
                 let ((near, far), dialled) = (duplex(64 << 10), place_of(&address));
                 let to = weather.borrow().resolve(dialled);
+                if weather.borrow().rejects(from, to) {
+                    return Err(ErrorKind::PermissionDenied.into());
+                }
                 let target =
                     others.upgrade().ok_or(ErrorKind::NotFound)?.lock().unwrap()[to].clone();
                 tokio::spawn(carry((from, to), dialled, far, target, weather.clone()));
@@ -255,24 +265,22 @@ impl Deployment {
                 self.server(pod)?.query(()).await.ok()?;
                 self.server(pod)?.snapshot().await.ok()?;
             }
-            Operation::Damage(pod, Loss::Log) => {
-                std::fs::remove_file(self.disk(pod).join("raft/log-a")).ok()?;
-            }
-            Operation::Damage(pod, Loss::Commands) => {
-                // The first record has no entry, so a salvage keeps all.
-                let log = self.disk(pod).join("raft/log-a");
-                let mut bytes = std::fs::read(&log).ok().filter(|it| it[0] != 0)?;
-                bytes[0] = 0;
-                std::fs::write(log, bytes).unwrap();
-            }
+            Operation::Damage(pod, loss) => self.damage(pod, loss)?,
             Operation::Salvage(pod) => Server::salvage(self.config(pod)).await.map(drop).ok()?,
             Operation::Delete(_) => {}
             Operation::Isolate(pod) => self.weather.send_modify(|it| it.isolated = Some(pod)),
+            Operation::MissRotation(pod) => {
+                self.weather
+                    .send_modify(|it| (it.isolated, it.has_missed_rotation) = (Some(pod), true));
+            }
             Operation::Misdirect(pod, to) => {
                 self.weather.send_modify(|it| _ = it.detours.insert(pod, to));
             }
             Operation::RepairNetwork => {
-                self.weather.send_modify(|it| (it.isolated, it.detours) = (None, BTreeMap::new()));
+                self.weather.send_modify(|it| {
+                    (it.isolated, it.has_missed_rotation) = (None, false);
+                    it.detours.clear();
+                });
             }
             Operation::Write(pod) => {
                 self.server(pod)?.submit(self.writes).await.ok()?;
@@ -320,6 +328,18 @@ impl Deployment {
         Some(())
     }
 
+    fn damage(&self, pod: usize, loss: Loss) -> Option<()> {
+        let log = self.disk(pod).join("raft/log-a");
+        if loss == Loss::Log {
+            return std::fs::remove_file(log).ok();
+        }
+        // The first record has no entry, so a salvage keeps all.
+        let mut bytes = std::fs::read(&log).ok().filter(|it| it[0] != 0)?;
+        bytes[0] = 0;
+        std::fs::write(log, bytes).unwrap();
+        Some(())
+    }
+
     /// Makes a pod lead first, because a follower may never learn that the command is committed.
     async fn poison(&self, pod: usize) -> Option<Index> {
         let server = self.server(pod)?;
@@ -334,6 +354,7 @@ impl Deployment {
 
     fn start(&mut self, pod: usize) {
         let (config, server) = (self.config(pod), Arc::new(OnceLock::new()));
+        self.weather.send_modify(|it| _ = it.running.insert(pod));
         let opened = server.clone();
         let run = async move {
             let server = Server::open(config).await.unwrap();
@@ -347,7 +368,7 @@ impl Deployment {
 
     async fn stop(&mut self, pod: usize) {
         let Some(Process { task, server }) = self.processes[pod].take() else { return };
-        self.weather.send_modify(|it| it.dying = Some(pod));
+        self.weather.send_modify(|it| it.dying = it.running.take(&pod));
         task.abort();
         assert!(!task.await.is_err_and(|it| it.is_panic()), "pod {pod} did not start");
         if let Some(server) = server.get() {

@@ -22,6 +22,11 @@ fn a_key_is_applied_again_only_after_its_lifetime() {
 }
 
 #[test]
+fn a_client_that_has_its_place_is_not_refused_beside_a_new_one() {
+    assert_holds("known-client");
+}
+
+#[test]
 fn strings_do_not_push_out_a_pair() {
     assert_holds("pair-beside-strings");
 }

@@ -34,6 +34,13 @@ pub enum EncodingError {
     },
 }
 
+impl EncodingError {
+    pub(crate) fn into_reason(self) -> String {
+        let (EncodingError::Write { reason, .. } | EncodingError::Read { reason, .. }) = self;
+        reason
+    }
+}
+
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Problem {
     #[error("{0}")]

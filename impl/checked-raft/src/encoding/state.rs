@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::{EncodingError, Error, Problem, Result, message};
-use super::fingerprint::{Hasher, Hashing, fingerprint};
+use super::fingerprint::{Hasher, Hashing, fingerprint, locate};
 use super::input::Stream;
 use super::loss::check_schema;
 use super::order::order;
@@ -42,18 +42,30 @@ pub(crate) fn decode_state<T: Serialize + DeserializeOwned + Send>(
     Ok(read.value)
 }
 
+/// Also returns where the state differs from the stored one, if it does.
 pub(crate) fn decode_stored<T: Serialize + DeserializeOwned + Send + Sync>(
     open: Reopen<'_>,
-) -> Result<T, StateMachineError> {
+) -> Result<(T, Option<EncodingError>), StateMachineError> {
     let mut source = Hashing::new(open()?);
-    let Ok(read) = read_from(Stream::new(&mut source), Budget::of_thread()) else {
-        return Ok(decode_state(&read_all(open)?)?);
+    let (state, bytes) = if let Ok(read) = read_from(Stream::new(&mut source), Budget::of_thread())
+    {
+        let stored = source.hasher.finish().map_err(Error::reading::<T>)?;
+        if Summary::of(&read.value, ANY).is_ok_and(|it| it.fingerprint == stored) {
+            return Ok((read.value, None));
+        }
+        let bytes = read_all(open)?;
+        check_state(&bytes, &read.value, read.doubt)?;
+        (read.value, bytes)
+    } else {
+        let bytes = read_all(open)?;
+        (decode_state(&bytes)?, bytes)
     };
-    let stored = source.hasher.finish().map_err(Error::reading::<T>)?;
-    if !Summary::of(&read.value, ANY).is_ok_and(|it| it.fingerprint == stored) {
-        check_state(&read_all(open)?, &read.value, read.doubt)?;
-    }
-    Ok(read.value)
+    let change = with_enough_stack(|| {
+        let again = write(&state, ANY, Budget::of_thread())?.bytes;
+        let is_equal = fingerprint(&bytes)? == fingerprint(&again)?;
+        Ok((!is_equal).then(|| locate(Problem::Normalised.into(), &bytes, &again)))
+    });
+    Ok((state, change.unwrap_or_else(Some).map(Error::writing::<T>)))
 }
 
 /// A conversion can drop a part without a sign to the reader, so there is always some doubt.
@@ -113,17 +125,17 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
         .map_err(Error::writing::<T>)
     }
 
-    pub(crate) fn length(&self) -> usize {
-        self.written.bytes.len()
-    }
-
     fn new(state: &T, written: Written) -> Result<EncodedState<T>> {
         let compared = compared_fingerprint(state, &written)?;
         Ok(EncodedState { written, compared, variant: mem::discriminant(state) })
     }
 
-    /// Returns the bytes, if they restore the very state. Only an uncompared field may come back normalised.
-    pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.written.bytes
+    }
+
+    /// Checks that the bytes restore the state or its normal form. In that case, it returns where a compared field changes.
+    pub(crate) fn verify(&self) -> Result<Option<EncodingError>, EncodingError> {
         let bytes = &self.written.bytes;
         let compared_of_copy = || {
             let copy = read::<T>(bytes, Budget::of_thread())?.value;
@@ -134,9 +146,9 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
                 if self.compared.is_none()
                     || with_enough_stack(compared_of_copy)? != self.compared =>
             {
-                Err(change)
+                Ok(Some(change.writing::<T>()))
             }
-            _ => Ok(&bytes[..]),
+            _ => Ok(None),
         };
         verify().map_err(Error::writing::<T>)
     }
@@ -250,15 +262,18 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
         Ok(Summary { compared, ..summary })
     }
 
-    /// Checks that stored bytes restore the state.
-    pub(crate) fn verify(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
+    /// Does what [`EncodedState::verify`] does, for stored bytes.
+    pub(crate) fn verify(
+        &self,
+        open: Reopen<'_>,
+    ) -> Result<Option<EncodingError>, StateMachineError> {
         let is_restored = self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false);
         merge_freed_blocks();
         if is_restored {
-            return Ok(());
+            return Ok(None);
         }
         let why = "the stored snapshot does not match the state. Does `frozen_view` share a part that changes?";
-        Ok(self.load(open)?.ok_or(why)?.verified().map(drop)?)
+        Ok(self.load(open)?.ok_or(why)?.verify()?)
     }
 
     /// Reads stored bytes into memory. Returns none if they are not those of this state.

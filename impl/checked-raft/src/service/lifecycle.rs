@@ -9,7 +9,7 @@ use raft_node::internal::applier::ApplyError;
 use raft_node::internal::discovery::operations;
 use raft_node::internal::storage::ballast::Ballast;
 use raft_node::internal::storage::directory::Directory;
-use raft_node::internal::{InitialStateCheck, Locked as _};
+use raft_node::internal::{InitialStateCheck, Locked as _, RestoreChanges};
 use raft_node::metrics::ServiceScope;
 use raft_node::{CallError, NodeError, RunningNode};
 
@@ -134,12 +134,15 @@ impl<S: Replicated> Service<S> {
         with_disk.ballast = Some(ballast.clone());
         with_disk.initial_state = (!options.tolerates_divergence)
             .then_some(InitialStateCheck { version: S::VERSION, has_context });
+        let changes = Arc::new(RestoreChanges::new(options.tolerates_divergence));
+        with_disk.restore_changes = Some(changes.clone());
         // This can take a while, during which a running node would not have announced its `VERSION`.
         let inspection = Inspection::of::<S>();
         let mut reader = None;
         let node = RunningNode::open(with_disk, || {
             let (machine, own) = opened.map_or_else(open_state, Ok)?;
-            let (machine, shared) = SharedReader::tie(machine, own, options.bounds.queue_bytes());
+            let (machine, shared) =
+                SharedReader::tie(machine, own, options.bounds.queue_bytes(), changes);
             reader = Some(shared);
             Ok(machine)
         })?;

@@ -204,7 +204,8 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// Fails if the server has stopped, or its state has diverged from the majority.
+    /// Fails if the server has stopped, or its state has diverged from the majority or is
+    /// [unconfirmed](CallError::Unconfirmed).
     pub fn query_stale(&self, query: S::Query) -> Result<S::Reply, CallError> {
         if self.0.watch.has_ended() {
             return Err(CallError::Stopped);

@@ -157,10 +157,10 @@ impl VersionGate {
 async fn listen(node: &NodeHandle) -> Result<(), CallError> {
     if !node.knows_all_programs() {
         // This waits for a leader, and fails as the command would.
-        node.follower_read_barrier()
-            .await
-            .map(drop)
-            .or_else(|error| if error == CallError::Differs { Ok(()) } else { Err(error) })?;
+        match node.follower_read_barrier().await {
+            Ok(_) | Err(CallError::Differs | CallError::Unconfirmed) => {}
+            Err(error) => return Err(error),
+        }
     }
     for _ in (0..2).take_while(|_| !node.knows_all_programs()) {
         node.next_tick().await?;

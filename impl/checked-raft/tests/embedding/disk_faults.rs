@@ -357,6 +357,22 @@ impl State for Notes {
 }
 
 #[tokio::test]
+async fn a_server_without_a_leader_judges_by_its_own_disk() {
+    let site = Site::of(2);
+    let [server, other] = [1, 2].map(|id| site.start::<Notes>(id));
+    server.submit(None).await.unwrap();
+    server.node().adjust_space(|space| Space { free: space.reserve, ..space });
+    soon(async { while server.submit(Some("note".to_owned())).await.is_ok() {} }).await;
+    other.shutdown().await.unwrap();
+    soon(server.watch().until(|it| it.leader.is_none())).await;
+    for _ in 0..2 {
+        server.node().next_tick().await.unwrap();
+    }
+    let refusal = server.submit(Some("note".to_owned())).await;
+    assert!(matches!(refusal, Err(CallError::NoSpace(_))), "{refusal:?}");
+}
+
+#[tokio::test]
 async fn with_full_disks_a_follower_takes_only_queries_and_deletes_until_there_is_space() {
     let (site, free) = (Site::of(3), Arc::new(AtomicU64::new(0)));
     let servers = site.start_all::<Notes>();

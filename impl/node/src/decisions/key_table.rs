@@ -115,12 +115,15 @@ impl KeyTable {
                 (self.stored.expired.max(expired), capacity);
         }
         let (name, kind) = (hash(name), kind_of(serial, retention));
-        let earlier = self.find(name);
+        let (earlier, refused) = (self.find(name), self.stored.kinds[kind].refused);
         match earlier {
             Some((first, _, known)) if known == serial => return Verdict::Repeated(first),
             Some((_, _, known)) if known > serial => return Verdict::Overtaken,
             _ if since < self.stored.forgotten => return Verdict::Forgotten,
-            _ if since < self.stored.kinds[kind].refused => return Verdict::Full,
+            _ if since < refused && (earlier.is_some() || self.has_room(kind)) => {
+                return Verdict::Late(refused);
+            }
+            _ if since < refused => return Verdict::Full,
             Some((earlier, its_kind, _)) => {
                 self.stored.kinds[its_kind].keys.remove(earlier.0);
                 released.push(earlier);
@@ -145,6 +148,13 @@ impl KeyTable {
     fn insert(&mut self, index: Index, kind: usize, key: Key) {
         self.stored.kinds[kind].keys.insert(index.0, key);
         self.indexes.insert(key.name, index);
+    }
+
+    /// Returns what [`make_room`](Self::make_room) would.
+    fn has_room(&self, kind: usize) -> bool {
+        let StoredKeys { kinds, expired, capacity, .. } = &self.stored;
+        let keys = &kinds[kind].keys;
+        keys.len() < *capacity || keys.first().is_some_and(|(oldest, _)| oldest <= expired.0)
     }
 
     /// Forgets expired keys beyond the latest `kept`. Returns whether another key fits.
@@ -225,8 +235,18 @@ mod tests {
         let mut log = Log::full_of_strings();
         assert_eq!(log.admit_since("c", None, Index(2)), Verdict::Full);
         log.expired = Index(2);
-        assert_eq!(log.admit_since("c", None, Index(2)), Verdict::Full);
+        assert_eq!(log.admit_since("c", None, Index(2)), Verdict::Late(Index(3)));
         assert_eq!(log.admit("c", None), Verdict::New);
+    }
+
+    #[test]
+    fn a_known_client_is_at_most_late_while_new_ones_are_refused() {
+        let mut log = Log::default();
+        let verdicts = ["a", "b", "c"].map(|it| log.admit(it, Some(1)));
+        assert_eq!(verdicts, [Verdict::New, Verdict::New, Verdict::Full]);
+        assert_eq!(log.admit_since("a", Some(2), Index(2)), Verdict::Late(Index(3)));
+        assert_eq!(log.admit_since("d", Some(1), Index(2)), Verdict::Full);
+        assert_eq!(log.admit_since("a", Some(2), Index(3)), Verdict::New);
     }
 
     #[test]

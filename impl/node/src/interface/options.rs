@@ -13,7 +13,7 @@ use crate::decisions::replica::timers::Timing;
 use crate::net::{Connector, Naming, Security, Transport};
 use crate::storage::ballast::Ballast;
 use crate::storage::directory::Directory;
-use crate::types::{Bounds, MAX_CLUSTER_NAME, MAX_VOTERS};
+use crate::types::{Bounds, MAX_CLUSTER_NAME, MAX_VOTERS, RestoreChanges};
 
 /// A limit on election timeouts, so that their multiples can be added to a clock.
 const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
@@ -69,6 +69,9 @@ pub struct Options {
     /// The ballast that the node uses and refills, unless the program does that itself.
     #[doc(hidden)]
     pub ballast: Option<Arc<Ballast>>,
+    /// What the state machine was given in [`report_changes_to`](crate::StateMachine::report_changes_to).
+    #[doc(hidden)]
+    pub restore_changes: Option<Arc<RestoreChanges>>,
     /// The addresses at which it looks for its cluster, if it uses discovery.
     #[doc(hidden)]
     pub seeds: Option<BTreeSet<String>>,
@@ -120,6 +123,7 @@ impl Options {
             tolerates_divergence: false,
             directory: None,
             ballast: None,
+            restore_changes: None,
             seeds: None,
             member_identity: None,
             initial_state: None,

@@ -64,6 +64,9 @@ pub(crate) enum Verdict {
     Forgotten,
     /// There is no capacity for its key. No copy of it was applied, or will be.
     Full,
+    /// It would fit, but it may be a copy of the command that was refused at this index. No copy of it was applied, or
+    /// will be, so its sender may put it into a new envelope.
+    Late(Index),
 }
 
 impl Envelope {
@@ -155,6 +158,18 @@ pub(crate) fn split_index(wrapped: &Bytes) -> Option<(Index, Bytes)> {
 /// Returns the answer to a command whose key another command has used, at this index and with this answer.
 pub(crate) fn reused(first: Index, wrapped: &Bytes) -> Bytes {
     [&[ESCAPE, tag::REUSED], with_index(first, wrapped).as_slice()].concat().into()
+}
+
+/// Returns the answer to a command that is [late](Verdict::Late) for an index, or else was refused for lack of capacity.
+/// Release 0.7.0 takes both for a refusal, and sends the tag alone.
+pub(crate) fn not_admitted(late_for: Option<Index>) -> Bytes {
+    with_index(late_for.unwrap_or(Index::ZERO), &without_answer(tag::FULL))
+}
+
+/// Returns the verdict in an answer of [`not_admitted`].
+pub(crate) fn why_not_admitted(wrapped: &Bytes) -> Option<Verdict> {
+    let (index, _) = split_index(wrapped).filter(|it| it.1.as_slice() == [ESCAPE, tag::FULL])?;
+    Some(if index == Index::ZERO { Verdict::Full } else { Verdict::Late(index) })
 }
 
 pub(crate) fn without_answer(tag: u8) -> Bytes {

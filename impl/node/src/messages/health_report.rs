@@ -19,6 +19,12 @@ use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(3);
 
+/// Indexes, each with a time that has passed since it was committed, at least.
+pub(crate) type CommitAges = Vec<(Duration, Index)>;
+
+/// The number of [`CommitAges`] that a server passes on.
+pub(crate) const MAX_AGES: u32 = 10;
+
 /// What a server tells the others of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthReport {
@@ -34,7 +40,7 @@ pub struct HealthReport {
     pub(crate) client_address: Option<String>,
     /// The members that it reaches at another address than the one in the log.
     pub(crate) reached: BTreeMap<NodeId, String>,
-    // The other fields travel in the `Tail`.
+    // These fields travel in the `Tail`.
     #[serde(skip)]
     pub(crate) health: Option<ServerHealth>,
     #[serde(skip)]
@@ -48,6 +54,13 @@ pub struct HealthReport {
     /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
     pub(crate) schema: Option<Bytes>,
+    // The other fields travel behind the `Tail`. Release 0.7.0 does not send them.
+    /// They date the idempotency keys at a server that has restarted.
+    #[serde(skip)]
+    pub(crate) commit_ages: CommitAges,
+    /// Whether it answers nothing until a consistency check has confirmed its state.
+    #[serde(skip)]
+    pub(crate) awaits_check: bool,
 }
 
 /// The second part of a health report on the wire.
@@ -103,14 +116,18 @@ impl HealthReport {
             commits,
             reads_format_2: true,
         };
-        wire::encode_body(&(tag::HEALTH_REPORT, first, tail), out);
+        let end = (&self.commit_ages, self.awaits_check);
+        wire::encode_body(&(tag::HEALTH_REPORT, first, tail, end), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Result<HealthReport, WireError> {
         let body = body.strip_prefix(&[tag::HEALTH_REPORT]).ok_or(WireError::Body)?;
         let (first, rest) = postcard::take_from_bytes(body).or(Err(WireError::Body))?;
-        let (tail, _rest) = postcard::take_from_bytes(rest).or(Err(WireError::OldRelease))?;
+        let (tail, rest) = postcard::take_from_bytes(rest).or(Err(WireError::OldRelease))?;
+        let (mut commit_ages, awaits_check): (CommitAges, _) =
+            postcard::from_bytes(rest).unwrap_or_default();
+        commit_ages.truncate(MAX_AGES as usize);
         let Tail {
             health, release, unordered, log, pace, copied_from, speed, schema, commits, ..
         } = tail;
@@ -119,6 +136,8 @@ impl HealthReport {
             release: release.filter(Release::is_valid),
             copied_from,
             schema: schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA),
+            commit_ages,
+            awaits_check,
             ..first
         };
         if let Some((_, digest)) = &mut report.digest

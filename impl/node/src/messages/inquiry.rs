@@ -55,12 +55,14 @@ pub(crate) enum Sender {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[expect(clippy::large_enum_variant, reason = "most answers are reports, and few are kept")]
 pub enum Answer {
-    /// There was no answer, for this reason.
+    /// No server of this cluster runs there, or none can be reached, for this reason.
     Silent(String),
     /// The server has no log.
     Empty(EmptyServer),
     /// The server has a log.
     Member(Report),
+    /// Something runs there, but the inquiry has failed for this reason. It may be any server.
+    Unknown(String),
 }
 
 /// The answer of a server that looks for its cluster too.
@@ -305,7 +307,7 @@ impl Answer {
     /// Appends the answer to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let summary = match self.clone() {
-            Answer::Silent(_) => return,
+            Answer::Silent(_) | Answer::Unknown(_) => return,
             Answer::Empty(EmptyServer { id, address, seeds, .. }) => {
                 Summary::Empty { id, address, seeds }
             }

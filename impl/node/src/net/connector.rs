@@ -1,6 +1,7 @@
 //! Where connections come from: the node's own TCP port, or the program's transport.
 
-use std::io;
+use std::error::Error;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use super::progress::Arrivals;
 use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name};
 use super::transport::Transport;
-use super::{Connection, HANDSHAKE_TIMEOUT, NetError, Security, within};
+use super::{Connection, HANDSHAKE_TIMEOUT, NetError, Security, printable, within};
 use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
 use crate::messages::wire::{Frame, WireError};
 
@@ -45,17 +46,30 @@ impl Connector {
         &self,
         address: &str,
         to: Option<NodeId>,
+    ) -> Result<Box<dyn Stream>, NetError> {
+        self.secure(self.dial(address, OnLookupError::UseKnown).await?, address, to).await
+    }
+
+    async fn dial(
+        &self,
+        address: &str,
         on_error: OnLookupError,
     ) -> Result<Box<dyn Stream>, NetError> {
-        let (security, naming) = match self {
-            Connector::Program(transport) => {
-                return within(HANDSHAKE_TIMEOUT, transport.dial(address)).await;
-            }
-            Connector::Tcp(security, naming) => (security, naming),
-        };
+        if let Connector::Program(transport) = self {
+            return within(HANDSHAKE_TIMEOUT, transport.dial(address)).await;
+        }
         let stream = within(HANDSHAKE_TIMEOUT, resolver::connect(address, on_error)).await?;
         stream.set_nodelay(true)?;
-        let Some(security) = security else { return Ok(Box::new(stream)) };
+        Ok(Box::new(stream))
+    }
+
+    async fn secure(
+        &self,
+        stream: Box<dyn Stream>,
+        address: &str,
+        to: Option<NodeId>,
+    ) -> Result<Box<dyn Stream>, NetError> {
+        let Connector::Tcp(Some(security), naming) = self else { return Ok(stream) };
         let name = match (naming, to) {
             (Naming::Id, Some(id)) => certificate_name(id),
             _ => host(address).to_owned(),
@@ -69,32 +83,53 @@ impl Connector {
         address: &str,
         expected: Option<NodeId>,
         inquiry: &Inquiry,
-    ) -> Result<Answer, NetError> {
+    ) -> Result<Answer, InquiryError> {
         // Any server answers an inquiry, so a name that is gone must stay silent.
-        Ok(self.inquire_with(address, expected, inquiry, OnLookupError::Fail).await?.1)
+        let stream = self
+            .dial(address, OnLookupError::Fail)
+            .await
+            .map_err(|error| InquiryError { has_reached: self.is_rejection(&error), error })?;
+        let arrivals = Arrivals::default();
+        let asking = async {
+            let stream = self.secure(Box::new(arrivals.watch(stream)), address, expected).await?;
+            ask(stream, address, inquiry).await
+        };
+        asking.await.map(|(_, answer)| answer).map_err(|error| {
+            let has_reached = match error {
+                // It has said that it is no server of this cluster.
+                NetError::Refused(_) => false,
+                // A proxy without a backend closes the connection without a byte.
+                NetError::Io(_) => arrivals.take(),
+                _ => true,
+            };
+            InquiryError { has_reached, error }
+        })
     }
 
-    /// Also returns the connection, on which a handshake may follow.
+    /// Returns whether a dial may have failed although a server runs there. A program's dial can include its own handshake,
+    /// so only an error of the network shows the opposite.
+    fn is_rejection(&self, error: &NetError) -> bool {
+        let (Connector::Program(_), NetError::Io(error)) = (self, error) else { return false };
+        let inner = error.get_ref().map(|it| it as &dyn Error);
+        let causes = std::iter::successors(inner, |it| (*it).source());
+        let cause = causes.filter_map(|it| it.downcast_ref::<io::Error>()).last().unwrap_or(error);
+        matches!(
+            cause.kind(),
+            ErrorKind::Other
+                | ErrorKind::PermissionDenied
+                | ErrorKind::InvalidData
+                | ErrorKind::Unsupported
+        )
+    }
+
+    /// Sends an inquiry, and also returns the connection, on which a handshake may follow.
     pub(super) async fn inquire_with(
         &self,
         address: &str,
         expected: Option<NodeId>,
         inquiry: &Inquiry,
-        on_error: OnLookupError,
     ) -> Result<(Connection, Answer), NetError> {
-        let mut connection = Connection::new(self.connect(address, expected, on_error).await?);
-        let asking = async {
-            connection.writer.send_other(|out| inquiry.encode(address, out)).await?;
-            match connection.receive(MAX_ANSWER).await {
-                Err(NetError::Wire(WireError::Body)) => {
-                    let answer = Answer::decode(&connection.reader.body)?;
-                    Ok((connection, answer))
-                }
-                Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
-                other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
-            }
-        };
-        within(HANDSHAKE_TIMEOUT, asking).await
+        ask(self.connect(address, expected).await?, address, inquiry).await
     }
 
     /// Begins to listen. Also returns the address, with the port that the system has chosen.
@@ -118,6 +153,41 @@ impl Connector {
                 ))
             }
         }
+    }
+}
+
+async fn ask(
+    stream: Box<dyn Stream>,
+    address: &str,
+    inquiry: &Inquiry,
+) -> Result<(Connection, Answer), NetError> {
+    let mut connection = Connection::new(stream);
+    let asking = async {
+        connection.writer.send_other(|out| inquiry.encode(address, out)).await?;
+        match connection.receive(MAX_ANSWER).await {
+            Err(NetError::Wire(WireError::Body)) => {
+                let answer = Answer::decode(&connection.reader.body)?;
+                Ok((connection, answer))
+            }
+            Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
+            other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
+        }
+    };
+    within(HANDSHAKE_TIMEOUT, asking).await
+}
+
+/// Why an inquiry has no answer.
+#[derive(Debug)]
+pub(crate) struct InquiryError {
+    /// Whether something runs at the address that may be a server of this cluster.
+    pub(super) has_reached: bool,
+    pub(super) error: NetError,
+}
+
+impl From<InquiryError> for Answer {
+    fn from(InquiryError { has_reached, error }: InquiryError) -> Answer {
+        let why = printable(&error.to_string());
+        if has_reached { Answer::Unknown(why) } else { Answer::Silent(why) }
     }
 }
 

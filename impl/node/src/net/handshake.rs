@@ -11,7 +11,6 @@
 use std::time::Instant;
 
 use super::refusals::Origin;
-use super::resolver::OnLookupError;
 use super::{
     By, Connection, Connector, HANDSHAKE_TIMEOUT, MAX_HANDSHAKE_FRAME, NetError, Refusals,
     SharedLifecycle, within,
@@ -71,7 +70,7 @@ impl Handshake<'_> {
         let own = self.lifecycle.member.borrow().profile(&node);
         let inquiry = Inquiry::new(&self.hello.cluster, Sender::Peer(own));
         let (address, to) = (self.address, Some(self.hello.to));
-        match self.connector.inquire_with(address, to, &inquiry, OnLookupError::UseKnown).await? {
+        match self.connector.inquire_with(address, to, &inquiry).await? {
             (connection, Answer::Member(report)) => Ok((connection, report)),
             _ => Err(NetError::Empty),
         }
@@ -106,7 +105,7 @@ pub(crate) async fn handshake_unidentified(
     connector: &Connector,
 ) -> Result<Connection, NetError> {
     connector.first_lookup(address).await?;
-    let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown).await?;
+    let stream = connector.connect(address, Some(hello.to)).await?;
     let mut connection = Connection::new(stream);
     send_hello(&mut connection, hello).await.map(|()| connection)
 }

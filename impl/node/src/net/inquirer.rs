@@ -66,7 +66,8 @@ impl Inquirer {
     /// Returns the next answer with its address, or none if all have arrived.
     pub(crate) async fn next(&mut self) -> Option<(String, Answer)> {
         let (address, answer) = self.in_flight.join_next().await?.ok()?;
-        self.silent.extend(matches!(answer, Answer::Silent(_)).then(|| address.clone()));
+        let has_failed = matches!(answer, Answer::Silent(_) | Answer::Unknown(_));
+        self.silent.extend(has_failed.then(|| address.clone()));
         Some((address, answer))
     }
 }
@@ -78,17 +79,16 @@ async fn inquire(
     expected: Option<NodeId>,
     inquiry: Inquiry,
 ) -> (String, Answer) {
-    let silent = |error: super::NetError| Answer::Silent(printable(&error.to_string()));
     if let Err(error) = connector.first_lookup(&address).await {
-        return (address, silent(error.into()));
+        return (address, Answer::Silent(printable(&error.to_string())));
     }
     let mut attempts = JoinSet::new();
     loop {
         let (connector, at, inquiry) = (connector.clone(), address.clone(), inquiry.clone());
         attempts.spawn(async move { connector.inquire(&at, expected, &inquiry).await });
         if let Ok(Some(outcome)) = tokio::time::timeout(REPEAT, attempts.join_next()).await {
-            let outcome = outcome.unwrap_or_else(|error| Err(std::io::Error::from(error).into()));
-            return (address, outcome.unwrap_or_else(silent));
+            let answer = outcome.map(|it| it.unwrap_or_else(Answer::from));
+            return (address, answer.unwrap_or_else(|error| Answer::Unknown(error.to_string())));
         }
     }
 }

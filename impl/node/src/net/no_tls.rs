@@ -4,8 +4,6 @@
 
 use std::io;
 
-use tokio::net::TcpStream;
-
 use super::stream::Stream;
 
 /// Certificates for the connections between servers. They need the feature `tls`.
@@ -15,7 +13,11 @@ pub struct Security(std::convert::Infallible);
 pub(super) enum Certificate {}
 
 impl Security {
-    pub(super) async fn dial_tls(&self, _: TcpStream, _: String) -> io::Result<Box<dyn Stream>> {
+    pub(super) async fn dial_tls(
+        &self,
+        _: Box<dyn Stream>,
+        _: String,
+    ) -> io::Result<Box<dyn Stream>> {
         match self.0 {}
     }
 

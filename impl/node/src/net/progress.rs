@@ -36,7 +36,7 @@ impl Arrivals {
         Watched(stream, self.clone())
     }
 
-    fn take(&self) -> bool {
+    pub(super) fn take(&self) -> bool {
         self.0.swap(false, Ordering::Relaxed)
     }
 }

@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::pki_types::{CertificateDer, ServerName};
-use tokio::net::TcpStream;
 
 use super::stream::Stream;
 
@@ -28,7 +27,7 @@ pub(super) struct Certificate(CertificateDer<'static>);
 impl Security {
     pub(super) async fn dial_tls(
         &self,
-        stream: TcpStream,
+        stream: Box<dyn Stream>,
         name: String,
     ) -> io::Result<Box<dyn Stream>> {
         let name = ServerName::try_from(name).map_err(io::Error::other)?;

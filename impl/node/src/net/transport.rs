@@ -49,6 +49,10 @@ impl Transport {
     /// Creates a transport. `dial` opens a stream to the server at an address, where the application passes the other
     /// end to [`accept`](Transport::accept). `dial` runs on the current tokio runtime, and is cancelled after 3 s.
     ///
+    /// If nothing runs at the address, `dial` has to fail with the network's error, such as `ConnectionRefused`, or with an
+    /// error that has it as its source. `PermissionDenied`, `InvalidData`, `Unsupported` and `Other` mean that a server may
+    /// run there, so they prevent a recovery or a restore.
+    ///
     /// # Panics
     ///
     /// Panics outside a tokio runtime. The runtime must have timers enabled, and must outlive the services.

@@ -1,5 +1,5 @@
 //! The thread that maintains the data directory: it measures the space, removes abandoned snapshots, and stores
-//! the alarms and announcements. Each of these can block for any time.
+//! the alarms, announcements and ages of commits. Each of these can block for any time.
 
 use std::io;
 use std::path::Path;
@@ -13,6 +13,7 @@ use crate::metrics::set_gauge;
 use crate::net::SharedMonitor;
 use crate::storage::announcements_file::write_announcements;
 use crate::storage::ballast::{self, Ballast, free_bytes};
+use crate::storage::commit_ages_file;
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::lock::Locked as _;
@@ -25,6 +26,9 @@ const LEAST_RESERVE: u64 = 16 << 20;
 
 /// The time after which the part of a snapshot is removed if no leader has continued it.
 const ABANDONED: Duration = Duration::from_mins(10);
+
+/// The time between two writes of the ages of commits. After a crash of all servers, keys seem younger by up to this.
+const AGES_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Works until this is dropped.
 pub(crate) struct DiskMaintenance {
@@ -43,17 +47,10 @@ impl DiskMaintenance {
         let (goes_on, ended) = sync_channel(0);
         let mut stored = monitor.lock().stored_alarms().clone();
         let mut announced = monitor.lock().announcements.clone();
+        let (mut ages, mut next_ages) = (Vec::new(), system::now());
         let watch = move || {
             loop {
-                if let Err(error) = measure(
-                    &files.directory.path(""),
-                    ballast.as_deref(),
-                    &snapshots,
-                    &monitor,
-                    &hooks,
-                ) {
-                    tracing::debug!(%error, "cannot determine the free disk space");
-                }
+                measure(&files, ballast.as_deref(), &snapshots, &monitor, &hooks);
                 let applied = monitor.lock().own.applied;
                 if let Err(error) = snapshots.remove_abandoned(applied, ABANDONED) {
                     tracing::debug!(%error, "cannot remove an abandoned partial snapshot");
@@ -70,6 +67,13 @@ impl DiskMaintenance {
                 {
                     announced = announcements;
                 }
+                if is_last || system::now() >= next_ages {
+                    next_ages = system::now() + AGES_INTERVAL;
+                    let latest = monitor.lock().own.commit_ages.clone();
+                    if std::mem::replace(&mut ages, latest) != ages {
+                        commit_ages_file::write(&*files.directory, &ages);
+                    }
+                }
                 if is_last {
                     return;
                 }
@@ -80,7 +84,20 @@ impl DiskMaintenance {
     }
 }
 
-fn measure(
+/// Gives the monitor a measurement of the space. A disk that cannot be measured refuses nothing, or no write would ever succeed.
+pub(super) fn measure(
+    files: &SmallFiles,
+    ballast: Option<&Ballast>,
+    snapshots: &SnapshotStore,
+    monitor: &SharedMonitor,
+    hooks: &SharedHooks,
+) {
+    if let Err(error) = try_measure(&files.directory.path(""), ballast, snapshots, monitor, hooks) {
+        tracing::debug!(%error, "cannot determine the free disk space");
+    }
+}
+
+fn try_measure(
     data: &Path,
     ballast: Option<&Ballast>,
     snapshots: &SnapshotStore,

@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::apply::applier::Applier;
 use super::apply::sessions::REMEMBERED;
-use super::disk_maintenance::DiskMaintenance;
+use super::disk_maintenance::{self, DiskMaintenance};
 use super::error::NodeError;
 use super::event_loop::{EventLoop, Inboxes, Outboxes, Workers};
 use super::initial_state_check::{self, refuse_foreign_index};
@@ -39,11 +39,11 @@ use crate::storage::failure_note::FailureNote;
 use crate::storage::log_store::{LogStore, Sizes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{IDENTITY_FILE, index_gap};
+use crate::storage::{IDENTITY_FILE, commit_ages_file, index_gap};
 use crate::threads::large_stack;
 use crate::threads::panic_supervisor::{Supervisor, describe};
 use crate::types::StoredAlarms;
-use crate::types::{Identity, Members, Overview, StateMachine};
+use crate::types::{Headroom, Identity, Members, Overview, StateMachine};
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
 const INBOX: usize = 128;
@@ -209,9 +209,7 @@ impl RunningNode {
             validate: None,
         };
         *monitor.lock() = first_monitor(&node, stored_alarms, &files, &options);
-        if options.sessions {
-            monitor.lock().addresses.store_automatically(options.address.clone());
-        }
+        measure_at_start(&handle, &files, &snapshots, &options);
         let outboxes = Outboxes { members, overview, ticks, hooks: handle.hooks.clone() };
         let run = move |failures: &FailureLog| {
             let runtime = runtime().map_err(NodeError::file("runtime"))?;
@@ -297,7 +295,25 @@ fn first_monitor(
         Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
     monitor.alarms.tolerate_divergence(options.tolerates_divergence);
     monitor.announcements = read_announcements(files);
+    monitor.own.commit_ages = commit_ages_file::read(&*files.directory, node.log.last_index());
+    monitor.restore_changes.clone_from(&options.restore_changes);
+    if options.sessions {
+        monitor.addresses.store_automatically(options.address.clone());
+    }
     monitor
+}
+
+/// The first command may come before the node's threads run.
+fn measure_at_start(
+    handle: &NodeHandle,
+    files: &SmallFiles,
+    snapshots: &SnapshotStore,
+    options: &Options,
+) {
+    let (ballast, monitor) = (options.ballast.as_deref(), &handle.monitor);
+    disk_maintenance::measure(files, ballast, snapshots, monitor, &handle.hooks);
+    let mut monitor = monitor.lock();
+    monitor.summary.headroom = monitor.measured.map(|(space, _)| Headroom::of(options.id, space));
 }
 
 fn start_workers(

@@ -98,9 +98,12 @@ fn scrub(
         });
     };
     scrubbed.files.iter().for_each(|name| report(name, scrubbed.obstacle.as_ref()));
+    let mut is_damaged = scrubbed.obstacle.is_some();
     for (name, outcome) in files.scrub() {
+        is_damaged |= outcome.is_err();
         report(name, outcome.err().as_ref());
     }
+    monitor.lock().has_damaged_file = is_damaged;
     Ok(())
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod announcements_file;
 #[doc(hidden)]
 pub mod ballast;
 pub(crate) mod checksummed;
+pub(crate) mod commit_ages_file;
 pub(crate) mod digest;
 pub mod directory;
 pub(crate) mod failure_note;

@@ -206,6 +206,13 @@ pub enum CallError {
         /// Its encoded answer, unless that is [lost](CallError::AnswerLost).
         answer: Option<Bytes>,
     },
+    /// This server has loaded a snapshot whose values changed when they were read, and no consistency check has found its
+    /// state equal to the majority's yet. See [`Alarm::Normalised`](crate::Alarm::Normalised).
+    #[error(
+        "this server has loaded a snapshot whose values changed when they were read, and waits for \
+         a consistency check. Retry, or use another server"
+    )]
+    Unconfirmed,
 }
 
 impl CallError {

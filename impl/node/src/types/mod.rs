@@ -10,6 +10,7 @@ mod membership;
 mod overview;
 mod queue_map;
 mod request_errors;
+mod restore_changes;
 mod scratch;
 mod snapshot_name;
 mod space;
@@ -18,6 +19,7 @@ mod status;
 
 pub use self::{
     alarm::*, bounds::*, call::*, durable::*, identity::*, limits::*, membership::*, overview::*,
-    request_errors::*, scratch::*, snapshot_name::*, space::*, state_machine::*, status::*,
+    request_errors::*, restore_changes::*, scratch::*, snapshot_name::*, space::*,
+    state_machine::*, status::*,
 };
 pub(crate) use queue_map::QueueMap;

@@ -4,9 +4,14 @@
 use raft_core::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::MAX_COMMAND;
+
 /// The space that one byte of a command takes or reserves: in the log, in the copy that a compaction makes, in the
 /// next snapshot, and twice in a state machine whose pages are half full.
 pub(crate) const COST: u64 = 5;
+
+/// The space above the reserve that the largest command needs.
+pub(crate) const ROOM_FOR_ANY_COMMAND: u64 = COST * MAX_COMMAND as u64;
 
 /// The space on the disk of one server, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +26,11 @@ impl Space {
     /// Returns whether no more than the reserve is free.
     pub fn is_short(self) -> bool {
         self.room() == 0
+    }
+
+    /// Returns whether the largest command would be refused, which happens a little above the reserve.
+    pub fn is_tight(self) -> bool {
+        self.room() < ROOM_FOR_ANY_COMMAND
     }
 
     /// Returns the free space beyond the reserve.
@@ -53,11 +63,19 @@ pub(crate) struct Headroom {
 }
 
 impl Headroom {
+    /// Returns all room on the disk of a server.
+    pub(crate) fn of(server: NodeId, space: Space) -> Headroom {
+        Headroom { bytes: space.room(), server, space }
+    }
+
+    pub(crate) fn refusal(self) -> NoSpace {
+        NoSpace { server: self.server, free: self.space.free, reserve: self.space.reserve }
+    }
+
     /// Takes the space for a command of this length.
     pub(crate) fn claim(&mut self, length: usize) -> Result<(), NoSpace> {
-        let Headroom { bytes, server, space: Space { free, reserve } } = *self;
-        let left = bytes.checked_sub(COST.saturating_mul(length as u64));
-        self.bytes = left.ok_or(NoSpace { server, free, reserve })?;
+        let left = self.bytes.checked_sub(COST.saturating_mul(length as u64));
+        self.bytes = left.ok_or(self.refusal())?;
         Ok(())
     }
 }

@@ -1,9 +1,12 @@
 //! The state machine that a user of this library replicates.
 
 use std::io::{self, Read, Write};
+use std::sync::Arc;
 
 use raft_core::{Bytes, Entry, Index, Payload};
 use serde::{Deserialize, Serialize};
+
+use super::RestoreChanges;
 
 /// A fatal state machine error, which stops the node.
 pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
@@ -79,6 +82,10 @@ pub trait StateMachine: Send + 'static {
 
     /// Learns at a start that the entry at this index, which the state reflects, was a retry that was not applied.
     fn note_retry(&self, _index: Index) {}
+
+    /// Lets a state whose values a restore may change report that, where its views would otherwise fail.
+    #[doc(hidden)]
+    fn report_changes_to(&mut self, _changes: Arc<RestoreChanges>) {}
 
     /// Returns work that shortens the next call of [`snapshot`](StateMachine::snapshot). Entries are applied while it runs.
     fn prepare_snapshot(&self) -> Option<Preparation> {

@@ -38,6 +38,8 @@ pub struct NodeStatus {
     pub membership: Arc<Membership>,
     /// Whether a change of the members is not complete, as far as the node knows.
     pub is_changing_members: bool,
+    /// Whether one of its files is corrupt or missing, and is not repaired yet. The alarm about that lasts longer.
+    pub is_damaged: bool,
     /// The status of the other servers, as the node sees it.
     pub peers: BTreeMap<NodeId, PeerStatus>,
 }

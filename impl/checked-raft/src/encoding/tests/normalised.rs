@@ -40,34 +40,37 @@ fn digest<T: Serialize + DeserializeOwned + Sync>(state: &T) -> u128 {
     EncodedState::of(state).unwrap().fingerprint().unwrap()
 }
 
-/// Returns whether a state passes as a snapshot, which must not depend on whether it is verified in memory.
+/// Returns whether a snapshot restores a state unchanged, which must not depend on whether it is verified in memory. A server
+/// that loads it has to notice any change.
 #[track_caller]
-fn is_stored<T: Serialize + DeserializeOwned + Send + Sync>(state: &T) -> bool {
+fn is_unchanged<T: Serialize + DeserializeOwned + Send + Sync>(state: &T) -> bool {
     let mut file = Vec::new();
     let summary = Summary::write(state, &mut file).unwrap();
-    let streamed = summary.verify(&|| Ok(Box::new(std::io::Cursor::new(file.clone()))));
-    assert_eq!(streamed.is_ok(), EncodedState::of(state).unwrap().verified().is_ok());
-    streamed.is_ok()
+    let open: raft_node::Reopen<'_> = &|| Ok(Box::new(std::io::Cursor::new(file.clone())));
+    let is_unchanged = summary.verify(open).unwrap().is_none();
+    assert_eq!(is_unchanged, EncodedState::of(state).unwrap().verify().unwrap().is_none());
+    assert!(is_unchanged || decode_stored::<T>(open).unwrap().1.is_some());
+    is_unchanged
 }
 
 #[track_caller]
 fn assert_normalised<T: Serialize + DeserializeOwned + Send + Sync>(value: T) {
     let state = Tagged::Set { value };
-    assert!(!is_stored(&state));
+    assert!(!is_unchanged(&state));
     let command = encode_command(state).unwrap();
     decode_command::<Tagged<T>>(command.as_slice(), true).unwrap();
-    assert!(is_stored(&decode::<Tagged<T>>(command.as_slice()).unwrap()));
+    assert!(is_unchanged(&decode::<Tagged<T>>(command.as_slice()).unwrap()));
 }
 
 #[test]
 fn only_an_uncompared_field_of_a_state_may_come_back_normalised() {
     let text = |it: &str| Trimmed(it.into());
-    assert!(is_stored(&(Local(text(" a")), text("b"))));
-    assert!(!is_stored(&(Local(text(" a")), text(" b"))));
+    assert!(is_unchanged(&(Local(text(" a")), text("b"))));
+    assert!(!is_unchanged(&(Local(text(" a")), text(" b"))));
 }
 
 #[test]
-fn a_normalised_value_is_refused_in_a_state_and_has_its_normal_form_in_a_command() {
+fn a_normalised_value_is_reported_in_a_state_and_has_its_normal_form_in_a_command() {
     let numbers = || (0..20).map(|it| Number(format!("0{it}")));
     assert_normalised([" a ", " "].map(|it| Trimmed(it.into())));
     assert_normalised(numbers().collect::<HashSet<_>>());

@@ -23,7 +23,7 @@ where
         Ok(Box::new(Cursor::new(file.clone())))
     };
     summary.verify(open).map_err(|error| error.to_string())?;
-    assert!(decode_stored::<T>(open).unwrap() == *state);
+    assert!(decode_stored::<T>(open).unwrap().0 == *state);
     Ok(reads.get())
 }
 

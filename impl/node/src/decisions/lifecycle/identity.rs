@@ -83,7 +83,7 @@ impl<'d> Deployment<'d> {
     /// Returns whether an answer comes from a server of the same origin, or with a common address.
     pub(super) fn includes(&self, answer: &Answer) -> bool {
         match answer {
-            Answer::Silent(_) => true,
+            Answer::Silent(_) | Answer::Unknown(_) => true,
             Answer::Empty(it) => self.has_any(it.seeds.iter().chain([&it.address])),
             Answer::Member(it) => self.origin(it) == Origin::Same || self.knows(it),
         }
@@ -152,7 +152,7 @@ impl<'d> Deployment<'d> {
         let stranger = match answer {
             Answer::Member(it) => Described(&it.profile).to_string(),
             Answer::Empty(it) => format!("an empty server at {:?}", it.address),
-            Answer::Silent(why) => return why.clone(),
+            Answer::Silent(why) | Answer::Unknown(why) => return why.clone(),
         };
         format!(
             "the address leads to {stranger}, which has no address in common with this server at \

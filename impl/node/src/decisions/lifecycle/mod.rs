@@ -32,7 +32,8 @@
 //! 4. **Only a lost disk is replaced.** A server removes another only before its own promotion, only if it began empty at
 //!    the other's address, and only if the other answers nowhere.
 //!
-//! Silence proves nothing. If a partition hides one cluster from another, both can take writes; both raise
+//! A server that runs and cannot be asked, for example because its TLS handshake fails, counts as a rival. Silence proves
+//! nothing either, but a lost server looks the same. If a partition hides one cluster from another, both can take writes; both raise
 //! [`Alarm::SplitBrain`](crate::Alarm::SplitBrain) when they meet.
 
 pub mod handshake;
@@ -50,5 +51,5 @@ pub use member::{Member, NodeView, Participation};
 pub use newcomer::{Newcomer, Obstacle};
 pub(crate) use record::is_drawn;
 pub use record::{Fence, KnownCluster, MemberIdentity, Record, drawn_id};
-pub use round::Answers;
+pub use round::{Answers, Unasked};
 pub use settings::{Guard, Mode, Settings};

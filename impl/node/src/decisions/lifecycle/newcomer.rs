@@ -242,7 +242,9 @@ pub(super) fn initial_members(
         let asked = asked.clone();
         let empty = match answer {
             Answer::Empty(empty) => empty,
-            Answer::Silent(why) => return Err(Obstacle::Silent(asked, why.clone())),
+            Answer::Silent(why) | Answer::Unknown(why) => {
+                return Err(Obstacle::Silent(asked, why.clone()));
+            }
             Answer::Member(_) => return Err(Obstacle::NoLeader(asked)),
         };
         if empty.address != asked {

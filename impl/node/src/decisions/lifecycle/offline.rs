@@ -10,7 +10,7 @@ use super::identity::Deployment;
 use super::member::{Member, NodeView};
 use super::newcomer::{Obstacle, initial_members};
 use super::record::{Fence, Record};
-use super::round::{Answers, has_answering_majority, reports, with_quorum};
+use super::round::{Answers, Unasked, has_answering_majority, reports, unasked, with_quorum};
 use super::settings::{Guard, Mode, Settings};
 use crate::messages::inquiry::{Answer, Profile, Status};
 use crate::types::{AddressBook, Addresses};
@@ -48,6 +48,9 @@ pub enum Refusal {
          Let this server join that cluster, or stop all of its servers first"
     )]
     ClusterRuns(String),
+    /// A cluster may be running there.
+    #[error(transparent)]
+    Unasked(#[from] Unasked),
     /// The directory must not count as a member.
     #[error(transparent)]
     Fenced(Fence),
@@ -128,7 +131,9 @@ fn empty_disks(founders: &Addresses, answers: &Answers) -> Result<BTreeSet<u64>,
     let disk = |(id, at): (&NodeId, &String)| {
         let is_meant = |it: &&Profile| it.id == *id && it.founders.iter().eq(founders.keys());
         match answers.get(at) {
-            Some(Answer::Silent(why)) => Err(Obstacle::Silent(at.clone(), why.clone())),
+            Some(Answer::Silent(why) | Answer::Unknown(why)) => {
+                Err(Obstacle::Silent(at.clone(), why.clone()))
+            }
             answer => (answer.and_then(Answer::profile).filter(is_meant).map(|it| it.disk))
                 .ok_or_else(|| Obstacle::OtherMember(at.clone(), *id)),
         }
@@ -261,6 +266,9 @@ fn permit_new_cluster(
     let answers = ask_with_members(settings, deployment, members, ask);
     match with_quorum(&answers).next() {
         Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),
+        _ if let Some(it) = unasked(&answers).filter(|_| settings.has(Guard::Unasked)) => {
+            Err(it.into())
+        }
         _ => Ok(()),
     }
 }

@@ -47,7 +47,23 @@ impl Round {
 pub(super) fn reports(answers: &Answers) -> impl Iterator<Item = (&String, &Report)> + Clone {
     answers.iter().filter_map(|(address, answer)| match answer {
         Answer::Member(report) => Some((address, report)),
-        Answer::Silent(_) | Answer::Empty(_) => None,
+        Answer::Silent(_) | Answer::Unknown(_) | Answer::Empty(_) => None,
+    })
+}
+
+/// An address at which something runs that could not be asked, and the error there.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[error(
+    "something runs at {0:?}, but cannot be asked ({1}). If it is a server of this cluster, a second \
+     cluster would be a split brain. Correct that error, or stop what runs there"
+)]
+pub struct Unasked(String, String);
+
+/// Returns an address at which a quorum could hide.
+pub(super) fn unasked(answers: &Answers) -> Option<Unasked> {
+    answers.iter().find_map(|(at, answer)| match answer {
+        Answer::Unknown(why) => Some(Unasked(at.clone(), why.clone())),
+        Answer::Silent(_) | Answer::Empty(_) | Answer::Member(_) => None,
     })
 }
 
@@ -84,7 +100,7 @@ pub(super) fn rival<'a>(own: &Profile, answers: &'a Answers) -> Option<&'a Strin
 /// Returns whether an answer comes from an empty directory that cannot bootstrap a cluster unnoticed.
 pub(super) fn is_wiped(answer: &Answer) -> bool {
     match answer {
-        Answer::Silent(_) => false,
+        Answer::Silent(_) | Answer::Unknown(_) => false,
         Answer::Empty(_) => true,
         Answer::Member(it) => is_bystander(&it.profile),
     }

@@ -66,6 +66,8 @@ pub enum Guard {
     OwnSeeds,
     /// Members remember and name the addresses that initial members advertise behind NAT or gateways.
     Aliases,
+    /// No cluster is restored or recovered beside a server that runs and cannot be asked.
+    Unasked,
 }
 
 impl Settings {

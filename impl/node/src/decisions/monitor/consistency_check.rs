@@ -26,6 +26,11 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time for which a regular consistency check waits for the end of snapshots, which read the whole state too.
 const SNAPSHOT_WAIT: Duration = Duration::from_mins(1);
 
+/// The pause between two consistency checks while a server waits for one, as a multiple of the time that one takes, and its
+/// least length.
+const AWAITED_FACTOR: u32 = 20;
+const AWAITED_PAUSE: Duration = Duration::from_secs(1);
+
 /// The digests of all members at one index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -50,6 +55,11 @@ impl Comparison {
     /// Returns whether no server is working on its digest any more.
     pub fn is_complete(&self) -> bool {
         self.digests.values().all(|digest| *digest != Digest::Pending)
+    }
+
+    /// Returns whether a server has the state of the majority. Until the end, a leader with another one may still answer.
+    pub(super) fn confirms(&self, server: NodeId) -> bool {
+        self.is_complete() && self.agreed.is_some_and(|it| self.digests.get(&server) == Some(&it))
     }
 
     /// Returns the servers whose state is not that of the majority. Without a majority, nobody can tell who is
@@ -89,6 +99,9 @@ pub(crate) struct ConsistencyCheck {
     /// Whether this server begins consistency checks by itself while it leads, and when the next one is due.
     repeats: bool,
     next_round: Duration,
+    /// The number of servers that wait for a consistency check that this leader knows of, and when they get another.
+    awaiting: usize,
+    next_awaited_round: Duration,
     /// The latest consistency check, the time at which it began here, and this server's result.
     round: Option<(ComparisonId, Digest)>,
     began: Duration,
@@ -103,6 +116,14 @@ impl ConsistencyCheck {
 
     pub(super) fn repeat(&mut self) {
         self.repeats = true;
+    }
+
+    /// Takes the number of servers that answer nothing until a consistency check. Each gets its first one at once.
+    pub(super) fn note_awaiting(&mut self, now: Duration, replica: &Replica, servers: usize) {
+        let servers = if replica.leads() { servers } else { 0 };
+        let is_new = servers > std::mem::replace(&mut self.awaiting, servers);
+        let is_over = self.comparison.as_ref().is_none_or(Comparison::is_complete);
+        self.is_wanted |= is_new || servers > 0 && is_over && now >= self.next_awaited_round;
     }
 
     /// Returns the latest consistency check, unless another one is about to begin.
@@ -176,6 +197,7 @@ impl ConsistencyCheck {
             self.round.is_none_or(|(own, _)| own != round).then_some(round)?
         };
         (self.round, self.began) = (Some((round, Digest::Pending)), now);
+        self.next_awaited_round = now + AWAITED_PAUSE;
         Some(round)
     }
 
@@ -188,7 +210,9 @@ impl ConsistencyCheck {
                 || now >= self.next_round && !node.peers().chain([node.id()]).any(takes_snapshot)
         };
         if self.is_pending() {
-            self.next_round = now + pause_after(now.saturating_sub(self.began));
+            let reading = now.saturating_sub(self.began);
+            self.next_round = now + pause_after(reading);
+            self.next_awaited_round = now + AWAITED_PAUSE.max(reading * AWAITED_FACTOR);
         } else if !replica.leads() || is_due() {
             self.is_wanted |= replica.leads() && self.repeats;
             self.next_round = self.next_round.max(now + pause_after(Duration::ZERO));

@@ -14,6 +14,7 @@ mod peer_reports;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Node, NodeId};
@@ -29,7 +30,9 @@ pub use crate::messages::health_report::HealthReport;
 use crate::messages::health_report::REPORT_INTERVAL;
 use crate::messages::release::{Announcement, Announcements};
 pub use crate::types::StoredAlarms;
-use crate::types::{Alarm, Members, NodeStatus, Order, Overview, Replication, SnapshotName, Space};
+use crate::types::{
+    Alarm, Members, NodeStatus, Order, Overview, Replication, RestoreChanges, SnapshotName, Space,
+};
 use address_changes::AddressChanges;
 use alarms::Alarms;
 pub use consistency_check::Comparison;
@@ -52,6 +55,7 @@ pub enum MonitorEffect {
 
 /// What a server knows of the others beyond Raft.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Monitor {
     /// This server's latest health report, with the news for the next one.
     pub(crate) own: HealthReport,
@@ -76,6 +80,9 @@ pub struct Monitor {
     /// A measurement of the disk for the replica, with an index that was applied before it.
     pub(crate) measured: Option<(Space, Index)>,
     pub(crate) wants_sync: bool,
+    /// Whether the latest scrub has found damage that it could not repair.
+    pub(crate) has_damaged_file: bool,
+    pub(crate) restore_changes: Option<Arc<RestoreChanges>>,
 }
 
 impl Monitor {
@@ -149,6 +156,7 @@ impl Monitor {
             replica.space_measured(space, applied);
             self.summary = replica.summary(now);
         }
+        self.follow_restore_changes(replica);
         let node = replica.stepper().node();
         (self.own.applied, self.last_entry) = (node.last_applied, node.log.last());
         let round = self.consistency.advance(now, replica, &self.peers, self.own.start);
@@ -168,6 +176,16 @@ impl Monitor {
         effects
     }
 
+    /// Keeps a state that a restore has changed from answering, and asks for the consistency check that can end that.
+    fn follow_restore_changes(&mut self, replica: &mut Replica) {
+        let is_unconfirmed = self.restore_changes.as_ref().is_some_and(|it| it.is_unconfirmed());
+        replica.set_changed_by_restore(is_unconfirmed);
+        // A server that is behind would miss the check.
+        let awaits_check = is_unconfirmed && replica.has_caught_up() && !replica.restores();
+        self.is_urgent |=
+            std::mem::replace(&mut self.own.awaits_check, awaits_check) != awaits_check;
+    }
+
     /// Draws the conclusions from the reports of the others, and returns its own.
     fn report(&mut self, now: Duration, replica: &mut Replica, links: &Links) -> MonitorEffect {
         let (id, members) = (replica.id(), Members::of(replica.stepper().node()));
@@ -178,7 +196,13 @@ impl Monitor {
             self.consistency.compare(now, own, membership, &self.peers, self.alarms.stored())
         {
             self.alarms.follow_consistency_check(own, membership, &self.peers, it);
+            if let Some(changes) = self.restore_changes.as_ref().filter(|_| it.confirms(id)) {
+                changes.confirm(it.index);
+            }
         }
+        self.follow_restore_changes(replica);
+        let reports = self.peers.reports().chain([&self.own]);
+        self.consistency.note_awaiting(now, replica, reports.filter(|it| it.awaits_check).count());
         links.receiving().for_each(|it| replica.note_receiving(now, it));
         self.alarms.follow_commits(replica);
         replica.set_verdict(self.alarms.verdict(id));
@@ -218,7 +242,10 @@ impl Monitor {
         links: &Links,
     ) -> (NodeStatus, Vec<(NodeId, Alarm)>) {
         let mut status = replica.status(now);
-        let alarms = self.alarms.active(replica, &status, &self.peers, &self.addresses, links);
+        status.is_damaged |= self.has_damaged_file;
+        let mut alarms = self.alarms.active(replica, &status, &self.peers, &self.addresses, links);
+        let change = self.restore_changes.as_ref().and_then(|it| it.latest());
+        alarms.extend(change.map(|it| (replica.id(), Alarm::Normalised(it))));
         // A server that knows of its removal stops dialling, so its links no longer show the refusal.
         let removal = matches!(replica.fence(), Some(Fence::Removed(_)))
             .then(|| Mismatch::Removed(replica.id()).to_string());

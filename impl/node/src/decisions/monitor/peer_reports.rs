@@ -103,9 +103,14 @@ impl PeerReports {
         self.connected(server).filter(|peer| peer.age != Age::Stale)?.latest.as_ref()
     }
 
+    /// Returns all fresh health reports.
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &HealthReport> {
+        self.0.keys().filter_map(|server| self.report(*server))
+    }
+
     /// Returns the addresses at which other servers have found a server, if not at its usual one.
     pub(crate) fn reached_by_others(&self, server: NodeId) -> impl Iterator<Item = &String> {
-        self.0.keys().filter_map(move |other| self.report(*other)?.reached.get(&server))
+        self.reports().filter_map(move |it| it.reached.get(&server))
     }
 
     /// Returns whether a server has applied the log up to `due`. One that is not connected is not judged.

@@ -54,6 +54,11 @@ pub trait Consensus {
         self.led_term().is_some()
     }
 
+    /// Returns whether reads have to wait for a consistency check.
+    fn is_unconfirmed(&self) -> bool {
+        false
+    }
+
     fn baseline(&self) -> Baseline {
         Baseline::default()
     }
@@ -68,6 +73,10 @@ pub trait Consensus {
 }
 
 impl Consensus for Replica {
+    fn is_unconfirmed(&self) -> bool {
+        self.restrictions.is_unconfirmed()
+    }
+
     fn participation(&self) -> Participation {
         self.restrictions.participation()
     }

@@ -17,7 +17,7 @@ use super::context::Context;
 use super::followers::Followers;
 use super::log_size::{LAG, bytes_between};
 use crate::messages::health_report::REPORT_LIFETIME;
-use crate::types::{COST, Headroom, MAX_COMMAND, Space};
+use crate::types::{COST, Headroom, ROOM_FOR_ANY_COMMAND, Space};
 
 /// The free space that entries leave to a follower, for its votes and for what its state machine has not written yet.
 const LEFT: u64 = 8 << 20;
@@ -25,9 +25,6 @@ const LEFT: u64 = 8 << 20;
 /// More bytes of entries than a follower can get between two of its health reports. With space for them, nothing is
 /// counted.
 const AMPLE: u64 = 256 << 20;
-
-/// The space above the reserve that the largest command needs.
-const ROOM_FOR_ANY_COMMAND: u64 = COST * MAX_COMMAND as u64;
 
 /// A difference in space that is too small to choose a leader by.
 const NEGLIGIBLE_SPACE: u64 = 1 << 20;
@@ -63,9 +60,8 @@ impl DiskSpace {
         self.0.is_some_and(|(space, _)| space.is_short())
     }
 
-    /// Returns whether the largest command would be refused, which happens a little above the reserve.
     pub(super) fn is_tight(&self) -> bool {
-        self.0.is_some_and(|(space, _)| space.room() < ROOM_FOR_ANY_COMMAND)
+        self.0.is_some_and(|(space, _)| space.is_tight())
     }
 
     /// Returns the room that a successor needs if this leader refuses large commands. That is twice its own, so that disks
@@ -75,14 +71,18 @@ impl DiskSpace {
     }
 
     /// Returns the space that the leader has for further commands, on its own disk and on those of a majority. So one
-    /// full disk of three stops no client.
+    /// full disk of three stops no client. A server that does not know its leader's space judges by its own.
     pub(super) fn headroom(
         &self,
         now: Duration,
         cx: &Context,
         followers: &Followers,
     ) -> Option<Headroom> {
-        let own = self.headroom_of(now, cx, cx.node().known_leader()?);
+        let is_known = |id: &NodeId| cx.leads() || reported(now, cx, *id).is_some();
+        let Some(leader) = cx.node().known_leader().filter(is_known) else {
+            return self.0.map(|(space, _)| Headroom::of(cx.node().id(), space));
+        };
+        let own = self.headroom_of(now, cx, leader);
         let of_majority = self.headroom_of_majority(now, cx, followers);
         Some(of_majority.filter(|it| it.bytes < own.bytes).unwrap_or(own))
     }

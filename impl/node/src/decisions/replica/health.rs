@@ -96,7 +96,7 @@ impl Replica {
     }
 
     pub(super) fn cannot_serve(&self, now: Duration) -> bool {
-        self.restrictions.verdict() == Verdict::Differs || self.restores() || self.disk_hangs(now)
+        self.restrictions.distrusts_state() || self.restores() || self.disk_hangs(now)
     }
 
     pub(super) fn disk_hangs(&self, now: Duration) -> bool {
@@ -190,6 +190,10 @@ impl Replica {
         self.restrictions.set_verdict(verdict);
     }
 
+    pub(crate) fn set_changed_by_restore(&mut self, was_changed: bool) {
+        self.restrictions.set_changed(was_changed);
+    }
+
     /// Returns whether its snapshots may be sent to other servers.
     #[doc(hidden)]
     pub fn may_share_state(&self) -> bool {
@@ -219,6 +223,7 @@ impl Replica {
         }
         overview.is_fenced = fence.is_some_and(Fence::needs_operator);
         overview.differs = self.restrictions.verdict() == Verdict::Differs;
+        overview.is_unconfirmed = self.restrictions.was_changed();
         overview.restore = self.applying.restore();
         overview.skipped_election = self.elections.skipped();
         // raft-core ignores the timeouts of a learner whose log is committed, and would name a silent leader for ever.
@@ -257,6 +262,7 @@ impl Replica {
             log_bytes: self.cx.log.bytes(),
             membership: overview.members,
             is_changing_members: node.is_changing_members(),
+            is_damaged: self.scrub.damage().is_some() && self.is_repairing_snapshot(),
             peers: node.peers().map(|id| (id, self.followers.status(now, &self.cx, id))).collect(),
         }
     }

@@ -1,4 +1,4 @@
-//! What keeps a server from its full part in the cluster: its lifecycle, a diverged state, or an operator.
+//! What keeps a server from its full part in the cluster: its lifecycle, a diverged or unconfirmed state, or an operator.
 //!
 //! The [lifecycle](crate::decisions::lifecycle) decides when to fence (`member/fencing.rs`), and the consistency check decides who has diverged.
 //! This part enforces their decisions. It only drops messages, timeouts and requests, as a network and a clock may.
@@ -33,6 +33,8 @@ pub(super) struct Restrictions {
     participation: Participation,
     fence: Option<Fence>,
     verdict: Verdict,
+    /// Whether a restore has changed the state, and no consistency check has found it equal since.
+    was_changed: bool,
     draining: bool,
     /// The time at which the server stops at the latest, if it was asked to stop.
     stop_deadline: Option<Duration>,
@@ -47,6 +49,7 @@ impl Restrictions {
         participation: Participation::Full,
         fence: None,
         verdict: Verdict::Agrees,
+        was_changed: false,
         draining: false,
         stop_deadline: None,
         backup: None,
@@ -59,6 +62,24 @@ impl Restrictions {
 
     pub(super) fn set_verdict(&mut self, verdict: Verdict) {
         self.verdict = verdict;
+    }
+
+    pub(super) fn set_changed(&mut self, was_changed: bool) {
+        self.was_changed = was_changed;
+    }
+
+    pub(super) fn was_changed(&self) -> bool {
+        self.was_changed
+    }
+
+    /// Returns whether the state waits for a verdict before anything is answered from it.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.was_changed && self.verdict != Verdict::Differs
+    }
+
+    /// Returns whether the state may give other answers than that of the majority.
+    pub(super) fn distrusts_state(&self) -> bool {
+        self.was_changed || self.verdict == Verdict::Differs
     }
 
     pub(super) fn set_draining(&mut self, draining: bool) {
@@ -115,7 +136,7 @@ impl Restrictions {
     /// Returns whether commands and reads are rejected as if no leader were known. A fenced leader that votes alone would
     /// need no message to commit, and a diverged leader would answer from a wrong state.
     pub(super) fn rejects_clients(&self, leads: bool) -> bool {
-        self.fence.is_some() || leads && self.verdict == Verdict::Differs
+        self.fence.is_some() || leads && self.distrusts_state()
     }
 
     pub(super) fn assert_invariants(&self) {

@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //!
-//! - Numbers increase with arrival, so the first call is the next to time out.
+//! - Numbers increase with arrival, so the first call is the next to time out. A call that is renewed waits for the
+//!   timeouts of those that have arrived during its former attempt.
 //! - `callers` and `bytes` are sums over the open calls.
 //! - `schedule` holds exactly the [`OpenCall::due`] times. A new call needs no entry, which keeps the usual path cheap.
 

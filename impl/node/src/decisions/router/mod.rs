@@ -16,6 +16,7 @@
 //! | `call_table`, `open_call` | the calls without a reply, and when each is retried |
 //! | `session` | the serial numbers of this process's commands |
 //! | `commit_times` | which idempotency keys are old enough to be forgotten |
+//! | `key_refusals` | whether the cluster has had no room for a key |
 //! | `in_flight` | admission control: the commands at the leader, and those that wait |
 //! | `waiting_reads`, `snapshot_calls` | the calls that wait for this server's state machine |
 //! | `contacts`, `tickets` | whom a new member asks; at-most-once delivery of membership changes |
@@ -26,7 +27,8 @@
 //!
 //! `raftgate model requests` checks what callers can observe of these.
 //!
-//! - Every attempt of a command carries the same envelope, so the session table recognizes each copy.
+//! - Every attempt of a command carries the same envelope, so the session table recognizes each copy. A command gets
+//!   another only when the table has ruled out every copy, and then under a new number, to which no old outcome fits.
 //! - The lowest live sequence number in an envelope is not above any open command of this process, so the table keeps
 //!   their answers.
 //! - An error promises no effect only if every attempt was refused for good. That takes a refusal by this server's own
@@ -37,6 +39,7 @@ mod call_table;
 mod commit_times;
 mod contacts;
 mod in_flight;
+mod key_refusals;
 mod leader;
 mod open_call;
 mod outbox;
@@ -57,15 +60,17 @@ use crate::decisions::replica::Replica;
 #[doc(hidden)]
 pub use crate::decisions::replica::consensus::Consensus;
 use crate::decisions::replica::effect::ReplicaEffect;
-use crate::messages::envelope::{Client, Retention};
+use crate::messages::envelope::{Client, Retention, Verdict, why_not_admitted};
 use crate::messages::forwarded::{Ask, Forwarded, Outcome, Part};
+use crate::messages::health_report::CommitAges;
 use crate::types::{
-    Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, Reply,
+    Alarm, Call, CallError, MAX_CALL, MAX_NAME, MemberChange, MemberChangeError, Name, Reply,
 };
 use call_table::CallTable;
 use commit_times::CommitTimes;
 use contacts::Contacts;
 use in_flight::InFlight;
+use key_refusals::KeyRefusals;
 use leader::{CallId, Served};
 use open_call::{Caller, OpenCall, Pending, Work};
 use outbox::Outbox;
@@ -94,6 +99,7 @@ pub struct Router<T, R = Replica> {
     /// taken for a late copy.
     knows_commits: bool,
     commit_times: CommitTimes,
+    key_refusals: KeyRefusals,
     served: Served,
     outbox: Outbox,
     replies: Vec<(T, Result<Reply, CallError>)>,
@@ -123,6 +129,25 @@ impl<T> Router<T> {
     pub(crate) fn replace_contacts(&mut self, contacts: BTreeSet<NodeId>) -> bool {
         self.contacts.replace(contacts)
     }
+
+    /// Learns the ages that other servers or a former process have known, and returns those to pass on.
+    pub(crate) fn exchange_ages<'a>(
+        &mut self,
+        replica: &Replica,
+        now: Duration,
+        heard: impl Iterator<Item = &'a CommitAges>,
+    ) -> CommitAges {
+        let lifetime = replica.bounds().key_lifetime;
+        for &(age, index) in heard.flatten() {
+            self.commit_times.note(now, age, index, lifetime);
+        }
+        self.commit_times.ages(now, lifetime)
+    }
+
+    /// Returns the alarm about refused keys, if there is one.
+    pub(crate) fn alarm(&self, now: Duration) -> Option<Alarm> {
+        self.key_refusals.alarm(now)
+    }
 }
 
 impl<T, R: Consensus> Router<T, R> {
@@ -141,6 +166,7 @@ impl<T, R: Consensus> Router<T, R> {
             leader: None,
             knows_commits: false,
             commit_times: CommitTimes::default(),
+            key_refusals: KeyRefusals::default(),
             served: Served::default(),
             outbox: Outbox::default(),
             replies: Vec::new(),
@@ -214,7 +240,7 @@ impl<T, R: Consensus> Router<T, R> {
             None => (Client::Server(self.session.id()), self.session.open(), false),
         };
         let bytes = command.as_slice().len();
-        let work = Work::Unsent { client, serial, is_pair, command, wants_index };
+        let work = Work::Unsent { client, serial, is_pair, command, wants_index, late_for: None };
         self.calls.open(OpenCall {
             own_serial: is_own.then_some(serial),
             bytes,
@@ -349,11 +375,7 @@ impl<T, R: Consensus> Router<T, R> {
         use MemberChangeError::{Behind, Silent};
         let Some(call) = self.calls.get_mut(number) else { return };
         match outcome {
-            Outcome::Applied(answer) => {
-                let reply = call.reply(answer);
-                self.in_flight.remove(now, number);
-                self.close(number, &reply);
-            }
+            Outcome::Applied(answer) => self.conclude_command(replica, now, number, answer),
             Outcome::ReadIndex(_) if !call.is_read() => self.calls.schedule(number, now),
             Outcome::ReadIndex(index) if call.wants_index_only => {
                 self.close(number, &Ok(Reply::Index(index)));
@@ -381,19 +403,46 @@ impl<T, R: Consensus> Router<T, R> {
         }
     }
 
+    /// Handles the answer of the state machine.
+    fn conclude_command(&mut self, replica: &R, now: Duration, number: u64, answer: Bytes) {
+        let (Some(call), bounds) = (self.calls.all().get(number), replica.bounds()) else { return };
+        self.in_flight.remove(now, number);
+        match why_not_admitted(&answer) {
+            Some(Verdict::Late(refusal))
+                if now < call.began.saturating_add(bounds.request_timeout) =>
+            {
+                let renewed = self.calls.remove(number).map(|it| it.renewed(refusal));
+                return renewed.into_iter().for_each(|it| self.calls.open(it));
+            }
+            Some(Verdict::Full) if let Some(envelope) = call.envelope() => {
+                self.key_refusals.note_envelope(now, &envelope, bounds.key_lifetime);
+            }
+            _ => {}
+        }
+        let reply = call.reply(answer);
+        if reply == Err(CallError::Overloaded) {
+            self.key_refusals.note(now);
+        }
+        self.close(number, &reply);
+    }
+
     /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
     pub fn advance(&mut self, replica: &mut R, now: Duration) {
         let timeout = replica.bounds().request_timeout;
-        self.commit_times.note(now, replica.commit_index(), replica.bounds().key_lifetime);
+        let (committed, lifetime) = (replica.commit_index(), replica.bounds().key_lifetime);
+        self.commit_times.note(now, Duration::ZERO, committed, lifetime);
         while let Some((number, oldest)) = self.calls.all().first()
             && now >= oldest.began.saturating_add(timeout)
         {
-            self.refuse(now, number, oldest.objection.clone().unwrap_or(CallError::Unavailable));
+            let unconfirmed = replica.is_unconfirmed().then_some(CallError::Unconfirmed);
+            let error = oldest.objection.clone().or(unconfirmed);
+            self.refuse(now, number, error.unwrap_or(CallError::Unavailable));
         }
         let leader = replica.leader();
         self.knows_commits |= leader.is_some_and(|(term, _)| replica.has_committed_in(term));
         if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
             self.calls.schedule_all(now);
+            self.key_refusals.note_new_leader();
         }
         self.in_flight.adapt(replica.baseline(), timeout);
         while let Some(number) = self.in_flight.next() {
@@ -449,8 +498,8 @@ impl<T, R: Consensus> Router<T, R> {
             let (expired, capacity) = (self.commit_times.expired(), replica.bounds().max_keys);
             Retention { is_pair, expired, capacity }
         };
-        let ask =
-            call.attempt(self.session.lowest_live_serial(), replica.commit_index(), retention);
+        let since = (replica.commit_index(), self.key_refusals.late_since(now));
+        let ask = call.attempt(self.session.lowest_live_serial(), since, retention);
         if to == self.own {
             let id = CallId { server: to, session: self.session.id(), number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {
@@ -507,7 +556,9 @@ impl<T, R: Consensus> Router<T, R> {
     /// Returns the replies that are ready. After that of a read, the state machine may be read.
     pub fn take_replies(&mut self, replica: &R) -> Vec<(T, Result<Reply, CallError>)> {
         let applied = replica.last_applied();
-        while let Some((index, number)) = self.reads.pop_ready(applied) {
+        while !replica.is_unconfirmed()
+            && let Some((index, number)) = self.reads.pop_ready(applied)
+        {
             let differs = replica.differs().then_some(CallError::Differs);
             self.close(number, &differs.map_or(Ok(Reply::Index(index)), Err));
         }

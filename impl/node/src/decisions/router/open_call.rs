@@ -6,7 +6,7 @@ use raft_core::{Bytes, Index, NodeId, Term};
 
 use super::leader::CallId;
 use crate::messages::envelope::{
-    Client, Envelope, Retention, asking_for_index, split_index, unwrap_answer,
+    Client, Envelope, Retention, asking_for_index, asks_for_index, split_index, unwrap_answer,
 };
 use crate::messages::forwarded::Ask;
 use crate::types::{CallError, MemberChange, Reply};
@@ -31,6 +31,8 @@ pub(super) enum Work {
         is_pair: bool,
         command: Bytes,
         wants_index: bool,
+        /// The refusal for which it was [late](crate::messages::envelope::Verdict::Late) in its former envelope.
+        late_for: Option<Index>,
     },
     Sent(Ask),
 }
@@ -89,24 +91,27 @@ impl<T> OpenCall<T> {
     }
 
     /// Counts an attempt, and returns what it asks for. `lowest_live_serial` is the lowest serial number that this
-    /// server waits for, and `committed` its commit index. `retention` gets whether the key is a pair, if the command
-    /// has a key.
+    /// server waits for, `committed` its commit index, and `late_since` an earlier one for a pair. `retention` gets
+    /// whether the key is a pair, if the command has a key.
     pub(super) fn attempt(
         &mut self,
         lowest_live_serial: u64,
-        committed: Index,
+        (committed, late_since): (Index, Option<Index>),
         retention: impl FnOnce(bool) -> Retention,
     ) -> Ask {
         (self.attempts, self.pending, self.objection) = (self.attempts + 1, None, None);
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
-            Work::Unsent { client, serial, is_pair, command, wants_index } => {
+            Work::Unsent { client, serial, is_pair, command, wants_index, late_for } => {
                 let (lowest_live_serial, retention) = match self.own_serial {
                     Some(_) => (lowest_live_serial, None),
                     None => (*serial, Some(retention(*is_pair))),
                 };
-                let envelope =
-                    Envelope::new(client.clone(), *serial, lowest_live_serial, committed);
+                let since = match late_for {
+                    Some(refusal) => committed.max(*refusal),
+                    None => late_since.filter(|_| *is_pair).unwrap_or(committed),
+                };
+                let envelope = Envelope::new(client.clone(), *serial, lowest_live_serial, since);
                 let envelope = Envelope { retention, ..envelope };
                 let entry = envelope.around(command.as_slice());
                 Ask::Command(if *wants_index { asking_for_index(entry.as_slice()) } else { entry })
@@ -114,6 +119,27 @@ impl<T> OpenCall<T> {
         };
         self.work = Work::Sent(ask.clone());
         ask
+    }
+
+    /// Returns the envelope of a command that was sent.
+    pub(super) fn envelope(&self) -> Option<Envelope> {
+        let Work::Sent(Ask::Command(entry)) = &self.work else { return None };
+        Envelope::open(entry.as_slice()).map(|(envelope, _)| envelope)
+    }
+
+    /// Returns a call without attempts for a command that was late for a refusal.
+    pub(super) fn renewed(self, refusal: Index) -> OpenCall<T> {
+        let Work::Sent(Ask::Command(entry)) = &self.work else { return self };
+        let Some((envelope, command)) = Envelope::open(entry.as_slice()) else { return self };
+        let work = Work::Unsent {
+            client: envelope.client,
+            serial: envelope.serial,
+            is_pair: envelope.retention.is_some_and(|it| it.is_pair),
+            command: command.into(),
+            wants_index: asks_for_index(entry.as_slice()),
+            late_for: Some(refusal),
+        };
+        OpenCall { bytes: self.bytes, ..OpenCall::new(self.began, work, self.caller) }
     }
 
     /// Returns the pause before the next attempt. It grows, because each one carries the whole command.
@@ -169,7 +195,7 @@ mod tests {
             Caller::Program(()),
         );
         for error in [CallError::Overtaken, CallError::Unknown] {
-            call.attempt(0, Index::ZERO, |_| unreachable!("it has its envelope"));
+            call.attempt(0, (Index::ZERO, None), |_| unreachable!("it has its envelope"));
             assert_eq!(call.reply(without_answer(tag::OVERTAKEN)), Err(error));
         }
     }

@@ -194,9 +194,15 @@ impl NodeHandle {
                     index => break index?,
                 }
             };
-            match self.watch().until(|it| it.applied >= index).await {
+            match self
+                .watch()
+                .until(|it| it.applied >= index && (it.differs || !it.is_unconfirmed))
+                .await
+            {
                 None => Err(CallError::Stopped),
-                Some(overview) if overview.differs => Err(CallError::Differs),
+                // Programs end at this error. A server that a restore has changed should run on: it votes, and serves again
+                // once the value is mended.
+                Some(it) if it.differs && !it.is_unconfirmed => Err(CallError::Differs),
                 Some(_) => Ok(()),
             }
         };

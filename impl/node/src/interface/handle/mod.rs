@@ -19,7 +19,7 @@ use crate::decisions::replica::Replica;
 use crate::net::SharedMonitor;
 use crate::threads::lock::Locked as _;
 use crate::types::{
-    Address, Alarm, MAX_COMMAND, MemberChange, MemberChangeError, Members, NoSpace, Space,
+    Address, Alarm, Headroom, MAX_COMMAND, MemberChange, MemberChangeError, Members, NoSpace, Space,
 };
 use crate::types::{NodeStatus, ProposeError, ReadError, TransferError};
 pub(crate) use calls::{Caller, LogRead, PendingCall, Refusal, Routing};
@@ -192,7 +192,8 @@ impl NodeHandle {
         if leads { self.claim_space_anywhere(length) } else { Ok(()) }
     }
 
-    /// Does what [`claim_space`](NodeHandle::claim_space) does at a leader. A follower judges by the health reports.
+    /// Does what [`claim_space`](NodeHandle::claim_space) does at a leader. A follower judges by the health reports,
+    /// and a server without a leader by its own disk.
     ///
     /// # Errors
     ///
@@ -205,6 +206,12 @@ impl NodeHandle {
             .headroom
             .as_mut()
             .map_or(Ok(()), |headroom| headroom.claim(length))
+    }
+
+    /// Returns why large commands are refused, if this server leads and the disks are [that full](Space::is_tight).
+    pub fn lack_of_space(&self) -> Option<NoSpace> {
+        let summary = &self.monitor.lock().summary;
+        summary.headroom.filter(|it| summary.leads && it.space.is_tight()).map(Headroom::refusal)
     }
 
     /// Raises [`Alarm::DiskDamaged`].

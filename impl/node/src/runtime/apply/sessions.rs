@@ -19,8 +19,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::session_snapshot::{self, Restored, View, open_inner};
 use crate::decisions::session_table::Table;
 use crate::messages::envelope::{
-    Client, Envelope, Verdict, asks_for_index, open_entry, reused, tag, with_index, without_answer,
-    wrap_answer,
+    Client, Envelope, Verdict, asks_for_index, not_admitted, open_entry, reused, tag, with_index,
+    without_answer, wrap_answer,
 };
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::SnapshotStore;
@@ -197,7 +197,8 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
             }
             Verdict::Overtaken => return without_answer(tag::OVERTAKEN),
             Verdict::Forgotten => return without_answer(tag::FORGOTTEN),
-            Verdict::Full => return without_answer(tag::FULL),
+            Verdict::Full => return not_admitted(None),
+            Verdict::Late(refused) => return not_admitted(Some(refused)),
         };
         if it.wants_index { with_index(applied_at, &answer) } else { answer }
     }

@@ -54,6 +54,7 @@ impl EventLoop {
     fn tick(&mut self, now: Duration) {
         self.workers.snapshots.set_needed_rate(self.replica.needed_snapshot_rate(now));
         self.idle_rate.store(self.replica.idle_rate().unwrap_or(0), Relaxed);
+        self.exchange_commit_ages(now);
         self.peers.forget_removed();
         self.peers.offer_fallbacks();
         self.ticks.send_replace(self.refusal());
@@ -62,6 +63,15 @@ impl EventLoop {
             self.status();
             self.replica.metrics.keep_alive();
             self.peers.all.values().for_each(|peer| peer.link.keep_metrics_alive());
+        }
+    }
+
+    /// At the start, this server's own ages are those in its file.
+    fn exchange_commit_ages(&mut self, now: Duration) {
+        if self.has_sessions {
+            let mut monitor = self.lifecycle.monitor.lock();
+            let heard = monitor.peers.reports().chain([&monitor.own]).map(|it| &it.commit_ages);
+            monitor.own.commit_ages = self.router.exchange_ages(&self.replica, now, heard);
         }
     }
 
@@ -108,6 +118,7 @@ impl EventLoop {
         let (status, mut alarms) =
             self.lifecycle.monitor.lock().status(self.now(), &self.replica, &links);
         alarms.extend(self.lifecycle.alarms());
+        alarms.extend(self.router.alarm(self.now()).map(|alarm| (own, alarm)));
         let source = self.hooks.locked().alarm_source.clone();
         alarms.extend(source.iter().flat_map(|source| source()).map(|alarm| (own, alarm)));
         publish_alarms(own, &alarms);
