@@ -76,6 +76,10 @@ pub struct Status {
     pub program_version: String,
     /// Whether a change of the members is not complete, as far as the server knows.
     pub changing_members: bool,
+    /// Whether one of its files is damaged and not repaired yet. `None` from release 0.7.0.
+    pub damaged: Option<bool>,
+    /// On a leader, why it refuses writes for lack of disk space: the largest first, and then all.
+    pub no_space: Option<String>,
     /// All servers of the cluster.
     pub members: Vec<Member>,
     /// The alarms about the members.

@@ -2,10 +2,12 @@
 
 use std::process::{Command, Stdio};
 
-use raft_kv::api::Outcome;
+use raft_kv::api::{Outcome, StoredSnapshot};
 use raft_kv::client::Error;
 
 use crate::support::cluster::{CALM, Cluster, wait_for};
+use crate::support::http::get;
+use crate::support::operator::says;
 use crate::support::programs::RAFTD;
 
 /// Starts a server whose files can have 50 MiB at most.
@@ -53,9 +55,7 @@ fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
     for key in 0..60 {
         cluster.put(&mut client, &[key], vec![0; 1_000_000]);
     }
-    wait_for("the reason", || {
-        crate::support::http::get(port, "/readyz").1.find("the disk is full")
-    });
+    wait_for("the reason", || get(port, "/readyz").1.find("the disk is full"));
     assert!(cluster.is_running(3));
 }
 
@@ -75,6 +75,36 @@ fn below_the_reserve_only_what_adds_to_the_state_is_refused() {
     assert_eq!(status("POST /v1/kv/k/cas", "If-None-Match: *\r\n"), 507);
     assert_eq!(status("POST /v1/sessions", ""), 201);
     assert_eq!(status("DELETE /v1/kv/k", ""), 200);
+}
+
+#[test]
+fn while_writes_are_refused_the_status_fails_and_a_server_may_be_restarted() {
+    let cluster = Cluster::started("reserve_mib = 1073741824");
+    says(&cluster, &["status"], 1, "WRITES REFUSED");
+    says(&cluster, &["status", "--may-restart", "2"], 0, "may be restarted");
+}
+
+#[test]
+fn a_snapshot_is_not_kept_for_a_backup_while_large_writes_are_refused() {
+    let mut cluster = Cluster::single("reserve_mib = 41");
+    start_confined(&mut cluster, 1);
+    let port = cluster.client_ports[0];
+    let next_snapshot = || {
+        let written = cluster.put(&mut cluster.client(), b"key", "small");
+        says(&cluster, &["snapshot"], 0, "");
+        wait_for("the snapshot", || {
+            let answer = get(port, "/v1/snapshot").1;
+            let latest: StoredSnapshot =
+                serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()?;
+            (latest.index >= written.version).then(|| format!("/v1/snapshot/{}", latest.name))
+        })
+    };
+    wait_for("a tight disk", || cluster.status(1)?.no_space);
+    let first = next_snapshot();
+    let read = |offset| get(port, &format!("{first}/{offset}")).0;
+    assert_eq!(read(0), 200);
+    assert_ne!(next_snapshot(), first);
+    wait_for("the release of the first snapshot", || (read(1) == 404).then_some(()));
 }
 
 #[test]

@@ -110,6 +110,10 @@ pub(crate) enum Command {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StatusArgs {
+    /// Exit with 0 exactly if this server may be restarted now, whatever else is wrong
+    #[arg(long, value_name = "ID", value_parser = server_id)]
+    pub(crate) may_restart: Option<u64>,
+
     #[command(flatten)]
     pub(crate) json: JsonArgs,
 }

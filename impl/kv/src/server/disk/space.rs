@@ -136,8 +136,8 @@ impl SpaceManager {
                 let compacts = is_compaction_due(usage, space, &status, is_idle);
                 self.usage.lock().wants_compaction = compacts;
                 // The store uses the pages of changed values again only after a sync.
-                let is_tight = space.free < space.reserve + self.write_buffer;
-                if compacts || is_tight && usage.unsynced >= WORTHWHILE {
+                let buffer_may_not_fit = space.free < space.reserve + self.write_buffer;
+                if compacts || buffer_may_not_fit && usage.unsynced >= WORTHWHILE {
                     node.sync_state();
                 }
                 if is_idle && self.is_snapshot_due(usage, &status) {
@@ -162,8 +162,7 @@ impl SpaceManager {
 /// Returns whether the store should compact its file. It neither reads nor applies meanwhile.
 fn is_compaction_due(usage: Usage, space: Space, status: &NodeStatus, is_idle: bool) -> bool {
     let has_lost = |part: u64| usage.peak - usage.bytes >= WORTHWHILE.max(usage.peak / part);
-    // Large values are refused a little above the reserve.
-    if space.free < space.reserve + 2 * WORTHWHILE {
+    if space.is_tight() {
         return has_lost(4);
     }
     let could_transfer = status.role == "leader" && status.membership.voters.len() > 1;

@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use raft_node::NodeHandle;
 use raft_node::internal::Locked as _;
 use raft_node::internal::storage::SNAPSHOT_DIRECTORY;
 use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node::{NodeHandle, Space};
 
 use crate::api::StoredSnapshot;
 
@@ -85,12 +85,12 @@ impl Downloads {
         (open.len() > MAX_OPEN).then(|| open.remove(0))
     }
 
-    /// Keeps closing the files of abandoned downloads. While server `id` is down to its reserve of space, it closes all: a
+    /// Keeps closing the files of abandoned downloads. While server `id` may refuse a write for lack of space, it closes all: a
     /// backup that has to begin again is a lesser harm than refused writes.
     pub(crate) async fn expire(&self, node: &NodeHandle, id: NodeId) {
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            let lacks_space = node.space(id).is_some_and(|it| it.free <= it.reserve);
+            let lacks_space = node.space(id).is_some_and(Space::is_tight);
             let is_over = |it: &mut Download| lacks_space || it.last_read.elapsed() >= ABANDONED;
             let ended: Vec<_> = self.0.locked().extract_if(.., is_over).collect();
             if !ended.is_empty() {

@@ -59,6 +59,7 @@ pub(crate) fn describe(
         uptime_ms: milliseconds(uptime),
         program_version: env!("CARGO_PKG_VERSION").to_owned(),
         changing_members: node.is_changing_members,
+        damaged: Some(node.is_damaged),
         members: node.membership.members().into_iter().map(member).collect(),
         ..api::Status::default()
     }
