@@ -81,7 +81,7 @@ async fn what_a_silent_node_was_asked_to_do_has_an_unknown_outcome() {
 }
 
 #[tokio::test]
-async fn a_parameter_that_means_something_to_etcd_or_consul_is_refused_and_others_are_ignored() {
+async fn a_parameter_that_may_change_a_write_or_means_something_to_etcd_or_consul_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let (service, mut inbox) = routes(directory.path());
     for (method, path, is_refused) in [
@@ -91,7 +91,10 @@ async fn a_parameter_that_means_something_to_etcd_or_consul_is_refused_and_other
         ("POST", "key/append?TTL=1", true),
         ("DELETE", "key?recurse", true),
         ("GET", "key?wait=true", true),
-        ("PUT", "key?_=17&nocache", false),
+        ("PUT", "key?if_not_exists=true", true),
+        ("POST", "key/append?_=17&expire=60", true),
+        ("DELETE", "key?version=3", true),
+        ("PUT", "key?_=17&nocache&flags=0&", false),
         ("GET", "key?recursive=false&quorum=true&raw", false),
     ] {
         let request = Request::builder().method(method).uri(format!("/v1/kv/{path}"));
@@ -99,6 +102,17 @@ async fn a_parameter_that_means_something_to_etcd_or_consul_is_refused_and_other
         assert_eq!(answer.await.unwrap().status() == 400, is_refused, "{method} {path}");
         assert_eq!(inbox.try_recv().is_err(), is_refused, "{method} {path}");
     }
+}
+
+#[tokio::test]
+async fn a_write_with_an_idempotency_key_is_refused_unless_it_has_a_session() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    let keyed = || Request::post("/v1/kv/key/append").header("Idempotency-Key", "order-17");
+    assert_eq!(failure(&service, keyed()).await.0, 400);
+    assert!(inbox.try_recv().is_err());
+    failure(&service, keyed().header("Raft-Client", 1).header("Raft-Serial", 1)).await;
+    assert!(inbox.try_recv().is_ok());
 }
 
 /// Returns the status and the outcome of a request that fails.

@@ -51,14 +51,20 @@ fn header<'h>(headers: &'h HeaderMap, name: &str) -> Result<Option<&'h str>, Ref
 }
 
 /// Returns the id of the request, if it has one. The id is needed to apply a retried request
-/// exactly once.
+/// exactly once. A client that sends an idempotency key instead relies on the same, so it is refused.
 pub(crate) fn request_id(headers: &HeaderMap) -> Result<Option<RequestId>, Refusal> {
+    let has_key =
+        ["idempotency-key", "x-idempotency-key"].iter().any(|it| headers.contains_key(*it));
     let number = |name: &str| -> Result<Option<u64>, Refusal> {
         let Some(value) = header(headers, name)? else { return Ok(None) };
         let wrong = |_| Refusal::bad_request(format!("the {name} header must be a number"));
         value.parse().map_err(wrong).map(Some)
     };
     match (number(CLIENT_HEADER)?, number(SERIAL_HEADER)?) {
+        (None, None) if has_key => Err(Refusal::bad_request(format!(
+            "Idempotency-Key is not supported; to apply a write once, open a session with POST \
+             /v1/sessions, and send the {CLIENT_HEADER} and {SERIAL_HEADER} headers"
+        ))),
         (None, None) => Ok(None),
         (Some(client), Some(serial)) => Ok(Some(RequestId { client: ClientId(client), serial })),
         _ => {
