@@ -3,9 +3,10 @@
 
     release/service.py build SOURCES DIR      builds release/service against a release, as DIR/debug/service
     release/service.py data SERVER ARCHIVE    writes the data and backups that later releases have to open
-    release/service.py rolling OLD NEW        upgrades one server at a time under load, with a rollback before the last
+    release/service.py rolling OLD NEW        upgrades one server at a time under load, rolls back, and upgrades again
 
 An upgrade fails if an acknowledged command is lost, if one is applied twice, or if a server raises an alarm.
+The tables of idempotency keys are full meanwhile.
 With discovery, wiped servers of both releases also have to rejoin the mixed cluster.
 """
 
@@ -62,6 +63,8 @@ class Servers:
         # The servers whose running process has replaced a previous id.
         self.replacements: set[int] = set()
         self.uses_discovery = kind.endswith("-discovery")
+        # The numbers of the commands that have found no room for their keys.
+        self.refused: set[int] = set()
         self.unused_numbers = itertools.count(FIRST_EXTENDED)
 
     def close(self) -> None:
@@ -78,8 +81,7 @@ class Servers:
             self.processes[server] = subprocess.Popen(self.command(binary, server), stdin=subprocess.PIPE)
             self.binaries[server] = binary
         if not self.ids:
-            # 0.6.0 needs no request, and may refuse it.
-            subprocess.run(self.command(binary, 0), stderr=subprocess.DEVNULL, check=False)
+            subprocess.run(self.command(binary, 0), check=True)
         for server in servers:
             joined = self.done(server, "join")
             assert self.ids.setdefault(server, joined) == joined, f"server {server} has changed its id"
@@ -142,6 +144,10 @@ class Servers:
         # In 0.2.0, a replacement refuses the peers that still dial its previous id, and reports that for 5 s.
         return "NotReached" in alarm or ("Refused" in alarm and server in self.replacements)
 
+    def alarms(self, server: int) -> list[str]:
+        """Returns a server's alarms, except the one that the load is meant to raise."""
+        return [it for it in self.done(server, "alarms") if "KeysFull" not in it]
+
     def compare(self, leader: int) -> bool:
         """Runs a consistency check. Returns whether all servers had a digest, and the same one."""
 
@@ -151,7 +157,7 @@ class Servers:
             return [] if "Pending" in found else found
 
         def has_no_alarms() -> bool:
-            alarms = [(server, alarm) for server in FOUNDERS for alarm in self.done(server, "alarms")]
+            alarms = [(server, alarm) for server in FOUNDERS for alarm in self.alarms(server)]
             assert all(self.is_transient(*it) for it in alarms), f"alarms: {alarms}"
             return not alarms
 
@@ -218,9 +224,19 @@ def load(servers: Servers) -> Iterator[dict[int, int]]:
                 again = servers.done(server % len(FOUNDERS) + 1, request)
                 assert positions.setdefault(number, again) == again, f"{request} has two answers"
 
+    def flood(server: int) -> None:
+        """Submits under ever new keys of both kinds. A refused command must never be applied."""
+        while not is_over.wait(0.005):
+            number = next(servers.unused_numbers)
+            reply = servers.ask(server, f"submit {number} visitor-{number} {'1' * (number % 2)}")
+            if "Overloaded" in reply:
+                servers.refused.add(number)
+            elif not reply.startswith("error"):
+                positions[number] = int(reply)
+
     clients = list(itertools.product(FOUNDERS, ["", "order-{number}", "till-{server} {number}"]))
-    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
-        writers = [pool.submit(write, *client) for client in clients]
+    with concurrent.futures.ThreadPoolExecutor(len(clients) + len(FOUNDERS)) as pool:
+        writers = [pool.submit(write, *client) for client in clients] + [pool.submit(flood, it) for it in FOUNDERS]
         try:
             yield positions
         finally:
@@ -230,6 +246,7 @@ def load(servers: Servers) -> Iterator[dict[int, int]]:
     for server in FOUNDERS:
         applied = servers.done(server, "numbers")
         assert len(set(applied)) == len(applied), f"server {server} has applied a command twice"
+        assert servers.refused.isdisjoint(applied), f"server {server} has applied a refused command"
         lost = [number for number, position in positions.items() if applied[position : position + 1] != [number]]
         assert not lost, f"server {server} has lost {lost}"
 
@@ -260,45 +277,33 @@ def outrun(servers: Servers, leader: int) -> None:
     servers.compact(leader)
 
 
-def replace(servers: Servers, binary: str, which: tuple[int, ...]) -> str:
+def replace(servers: Servers, binary: str) -> str:
     mixed: list[bool] = []
     with load(servers) as positions:
         # The first server, too, gets a snapshot and a log of the other release.
         outrun(servers, FOUNDERS[0])
-        for server in which:
+        for server in FOUNDERS:
             servers.stop(server)
             servers.start(binary, server)
             mixed += lead_in_turn(servers)
             if servers.uses_discovery:
                 mixed += wipe_in_turn(servers)
-    if len(set(servers.binaries.values())) == 1:
-        wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
+    wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
     return (
         f"{len(positions)} commands, none lost or applied twice; no alarm in {len(mixed)} consistency checks, "
         f"{sum(mixed)} of them with three equal digests"
     )
 
 
-def roll_back_too_late(servers: Servers, server: int, old: str) -> None:
-    """Checks that the old release serves nothing from the data of an upgraded cluster, and does no harm."""
-    with load(servers):
-        outrun(servers, server)
-        servers.stop(server)
-        with subprocess.Popen(servers.command(old, server), stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as late:
-            assert late.wait(30) != 0, "the old release has ended without an error"
-        servers.start(servers.binaries[server], server)
-    wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
-
-
 def rolling(old: str, new: str) -> None:
-    passes = ("upgrade of two", new, FOUNDERS[:2]), ("rollback", old, FOUNDERS[:2]), ("upgrade", new, FOUNDERS)
+    passes = ("upgrade", new), ("rollback", old), ("second upgrade", new)
     for kind in KINDS:
         with tempfile.TemporaryDirectory() as home, contextlib.closing(Servers(kind, pathlib.Path(home))) as servers:
             servers.start(old, *FOUNDERS)
-            for name, binary, which in passes:
-                print(f"{kind}, {name}: {replace(servers, binary, which)}", flush=True)
-            roll_back_too_late(servers, FOUNDERS[0], old)
-            print(f"{kind}: after the upgrade, the old release stops and does no harm", flush=True)
+            for name, binary in passes:
+                print(f"{kind}, {name}: {replace(servers, binary)}", flush=True)
+            assert servers.refused, "the tables of keys were never full"
+            print(f"{kind}: {len(servers.refused)} new keys were refused, and had no effect", flush=True)
 
 
 if __name__ == "__main__":

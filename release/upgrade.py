@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Upgrades three servers under load. OLD and NEW are folders with raftd and raftctl.
 
-    release/upgrade.py rolling OLD NEW [ROUNDS]    one by one, with rollbacks before the last, and a kill -9 in each round
+    release/upgrade.py rolling OLD NEW [ROUNDS]    one by one, with a rollback and a kill -9 in each round
     release/upgrade.py killed OLD NEW [ROUNDS]     all at once, killed among writes, snapshots and changes of files
 
 It fails if an acknowledged write is lost or applied twice, or if the states of the servers differ.
@@ -78,27 +78,17 @@ def restart(cluster, waits, server, programs, by):
     return max(waits[first:])
 
 
-def roll_back_too_late(cluster, old, new):
-    """Checks that the old release refuses the data of an upgraded cluster, and that the new one resumes."""
-    cluster.stop(1, by=signal.SIGTERM)
-    command = [os.path.join(old, "raftd"), "run", "--config", cluster.folder / "node-1.toml"]
-    late = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
-    assert late.returncode != 0, late.stderr
-    cluster.start(new, 1)
-
-
 def rolling(old, new, rounds):
     longest = collections.defaultdict(list)
     with Cluster(FREQUENT_SNAPSHOTS) as cluster:
         cluster.start(old, *FOUNDERS)
         cluster.settle()
         runs = dict.fromkeys(FOUNDERS, old)
-        # A rollback works as long as one server runs the old release.
-        passes = [("restart, old", old, FOUNDERS), ("upgrade", new, FOUNDERS[1:]), ("rollback", old, FOUNDERS[1:])]
-        last = [("upgrade", new, FOUNDERS), ("restart, new", new, FOUNDERS)]
+        passes = [("restart, old", old), ("upgrade", new), ("rollback", old)]
+        last = [("upgrade", new), ("restart, new", new)]
         with load(cluster, ballast=4 << 10) as waits:
-            for name, programs, servers in passes * rounds + last:
-                order, times = random.sample(servers, len(servers)), []
+            for name, programs in passes * rounds + last:
+                order, times = random.sample(FOUNDERS, len(FOUNDERS)), []
                 kill_after = random.choice(order[:-1])
                 for server in order:
                     runs[server] = programs
@@ -108,7 +98,6 @@ def rolling(old, new, rounds):
                         wait = restart(cluster, waits, leader, runs[leader], signal.SIGKILL)
                         longest[f"kill -9 of the leader in {name}"].append(wait)
                 longest[name].append(max(times))
-            roll_back_too_late(cluster, old, new)
         verify(cluster, new)
     print(f"{len(waits)} writes, none lost or doubled. The longest wait of a round:")
     median = {name: statistics.median(times) for name, times in longest.items()}

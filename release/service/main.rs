@@ -42,6 +42,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     // A server that was down during a snapshot then needs that snapshot.
     let config = config.tune(|it| it.bounds.compaction_patience = 0);
+    // A few clients then fill the tables of keys. The stored data of a release have fewer.
+    let config = config
+        .tune(|it| (it.bounds.max_keys, it.bounds.key_lifetime) = (256, Duration::from_secs(5)));
     let clients = TcpListener::bind(format!("127.0.0.1:{}", port + number))?;
     if kind.starts_with("disk") {
         serve::<OnDisk>(config, clients)
