@@ -5,17 +5,21 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::time::Duration;
 
 use checked_raft::{Config, Event, Peer, Service, Transport};
+use subtle::ConstantTimeEq as _;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::{Site, Sum};
 
-fn share(listener: TcpListener) -> Transport {
-    let transport = Transport::new(|address: String| async move {
+fn share(listener: TcpListener, secret: [u8; 32]) -> Transport {
+    let transport = Transport::new(move |address: String| async move {
         let mut stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        stream.write_u8(b'R').await?;
-        Ok(stream)
+        stream.write_all(&[b"R".as_slice(), &secret].concat()).await?;
+        match stream.read_u8().await? {
+            b'Y' => Ok(stream),
+            _ => Err(std::io::ErrorKind::PermissionDenied.into()),
+        }
     });
     let accepting = transport.clone();
     tokio::spawn(async move {
@@ -23,11 +27,17 @@ fn share(listener: TcpListener) -> Transport {
             let transport = accepting.clone();
             tokio::spawn(async move {
                 stream.set_nodelay(true)?;
-                match stream.read_u8().await? {
-                    b'R' => transport.accept(stream, Peer::Trusted),
-                    _ => stream.write_all(b"your own protocol").await?,
+                if stream.read_u8().await? != b'R' {
+                    return stream.write_all(b"your own protocol").await;
                 }
-                std::io::Result::Ok(())
+                let mut given = [0; 32];
+                stream.read_exact(&mut given).await?;
+                if given.ct_ne(&secret).into() {
+                    return stream.write_u8(b'N').await;
+                }
+                stream.write_u8(b'Y').await?;
+                transport.accept(stream, Peer::Trusted);
+                Ok(())
             });
         }
     });
@@ -39,8 +49,9 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     let site = Site::of(1);
     let (address, seeds) = (site.address(1), [site.address(1)]);
     let [directory, path] = ["data", "backup"].map(|name| site.home.path().join(name));
-    let transport = share(TcpListener::bind(&address).await?);
+    let transport = share(TcpListener::bind(&address).await?, [7; 32]);
     transport.check(&address).await?;
+    share(TcpListener::bind(site.address(2)).await?, [8; 32]).check(&address).await.unwrap_err();
 
     let of_operator = Config::discover("sums", &address, &directory, seeds.clone());
     let _request = tokio::spawn(bootstrap(of_operator.transport(&transport)));
