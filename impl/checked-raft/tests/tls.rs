@@ -120,6 +120,23 @@ fn a_running_server_changes_to_a_new_authority_and_then_rejects_the_old_one() {
 }
 
 #[test]
+fn a_recovery_asks_the_successor_at_a_former_members_address_although_it_has_another_name() {
+    let (site, authority) = (Site::initialized(2), authority("CA", 30));
+    let texts = |id: u64| issue(&authority, &valid(&format!("node-{id}"), 30));
+    let [one, two] = [1, 2].map(|id| start(&site, id, &texts(id)).unwrap());
+    assert_eq!(block_on(one.submit(7)), Ok(7));
+    drop((one, two));
+    let [ca, certificate, key] = install(&site, 3, &texts(3));
+    let successor =
+        site.config(3).address(site.address(2)).tls_files(ca, certificate, key).unwrap();
+    let _successor = Service::<Sum>::start(successor).unwrap();
+    let [ca, certificate, key] = install(&site, 1, &texts(1));
+    block_on(Service::<Sum>::recover(site.config(1).tls_files(ca, certificate, key).unwrap()))
+        .unwrap();
+    assert_eq!(block_on(start(&site, 1, &texts(1)).unwrap().query(())), Ok(7));
+}
+
+#[test]
 fn unusable_files_raise_an_alarm_and_never_replace_working_ones() {
     let (site, ca) = (Site::of(1), authority("ca", 99));
     let good = issue(&ca, &valid("node-1", 99));

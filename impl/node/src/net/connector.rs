@@ -77,8 +77,24 @@ impl Connector {
         within(HANDSHAKE_TIMEOUT, security.dial_tls(stream, name)).await
     }
 
-    /// Asks the server at an address whether it belongs to a cluster.
+    /// Asks the server at an address whether it belongs to a cluster. That may be a successor of the `expected` one.
     pub(crate) async fn inquire(
+        &self,
+        address: &str,
+        expected: Option<NodeId>,
+        inquiry: &Inquiry,
+    ) -> Result<Answer, InquiryError> {
+        let outcome = self.inquire_of(address, expected, inquiry).await;
+        let Err(InquiryError { error: NetError::Io(error), .. }) = &outcome else { return outcome };
+        let Some(other) = Security::server_instead(error) else { return outcome };
+        match self.inquire_of(address, Some(other), inquiry).await? {
+            // It has the certificate of another server.
+            Answer::Member(it) if it.profile.id != other => outcome,
+            answer => Ok(answer),
+        }
+    }
+
+    async fn inquire_of(
         &self,
         address: &str,
         expected: Option<NodeId>,
@@ -96,7 +112,7 @@ impl Connector {
         };
         asking.await.map(|(_, answer)| answer).map_err(|error| {
             let has_reached = match error {
-                // It has said that it is no server of this cluster.
+                // It has said that no server of this cluster runs there.
                 NetError::Refused(_) => false,
                 // A proxy without a backend closes the connection without a byte.
                 NetError::Io(_) => arrivals.take(),

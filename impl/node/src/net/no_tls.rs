@@ -4,6 +4,8 @@
 
 use std::io;
 
+use raft_core::NodeId;
+
 use super::stream::Stream;
 
 /// Certificates for the connections between servers. They need the feature `tls`.
@@ -19,6 +21,10 @@ impl Security {
         _: String,
     ) -> io::Result<Box<dyn Stream>> {
         match self.0 {}
+    }
+
+    pub(super) fn server_instead(_: &io::Error) -> Option<NodeId> {
+        None
     }
 
     pub(super) async fn accept_tls(

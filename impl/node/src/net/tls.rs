@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use raft_core::NodeId;
+use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, ServerName};
 
 use super::stream::Stream;
@@ -35,6 +37,22 @@ impl Security {
         config.resumption = rustls::client::Resumption::disabled();
         let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
         Ok(Box::new(connector.connect(name, stream).await?))
+    }
+
+    /// Returns the server that a dial has met instead, if all that was wrong with its certificate is the name.
+    pub(super) fn server_instead(error: &io::Error) -> Option<NodeId> {
+        let rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext {
+            presented,
+            ..
+        }) = error.get_ref()?.downcast_ref()?
+        else {
+            return None;
+        };
+        // rustls has the names only as texts, such as `DnsName("node-8")`.
+        presented
+            .iter()
+            .find_map(|it| it.split('"').nth(1)?.strip_prefix("node-")?.parse().ok())
+            .map(NodeId)
     }
 
     pub(super) async fn accept_tls(
