@@ -38,7 +38,7 @@ impl World {
         };
         let runs = |it: usize| self.pods[it].runs();
         // A new cluster can wait while a handshake fails. One that has run must not.
-        let is_warned = self.knows(Fact::MissedRotation)
+        let is_warned = self.has_missed_rotation
             && own.log.gaps > 0
             && !self.knows(Fact::Established(own.log.cluster));
         let notices = |it| self.reaches(place, it) || is_warned && known.contains(&it);

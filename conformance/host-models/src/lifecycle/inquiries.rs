@@ -190,7 +190,7 @@ impl World {
         let (pod, has_leader) = (&self.pods[to], self.believes_in_leader(to));
         if !self.reaches(from, to) {
             let listens = matches!(pod.process, Process::Newcomer(_) | Process::Member(_));
-            let rejects = listens && self.knows(Fact::MissedRotation);
+            let rejects = listens && self.has_missed_rotation;
             return if rejects { Shared::new(Answer::Unknown(String::new())) } else { silence() };
         }
         let asker = self.pods[from].member().and(self.pods[from].id());

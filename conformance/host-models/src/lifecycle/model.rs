@@ -62,6 +62,7 @@ impl Model for Configuration {
             pods: (0..self.pods()).map(pod).collect(),
             network: self.network,
             isolated: None,
+            has_missed_rotation: false,
             detours: Vec::new(),
             own_pods,
             delayed: None,

@@ -221,8 +221,7 @@ impl World {
             Operation::Delete(pod) => self.edit(pod, |it| it.is_deployed = false),
             Operation::Isolate(pod) => self.isolated = Some(pod),
             Operation::MissRotation(pod) => {
-                self.isolated = Some(pod);
-                self.note(Fact::MissedRotation);
+                (self.isolated, self.has_missed_rotation) = (Some(pod), true);
             }
             Operation::Misdirect(pod, to) => {
                 self.detours.retain(|it| it.0 != pod);
@@ -231,7 +230,7 @@ impl World {
             }
             Operation::RepairNetwork => {
                 (self.isolated, self.detours) = (None, Vec::new());
-                self.history.facts.remove(&Fact::MissedRotation);
+                self.has_missed_rotation = false;
             }
             Operation::Write(pod) => {
                 let own = self.leaders.iter().copied().find(|it| it.place == pod);
@@ -319,7 +318,7 @@ impl World {
         let founders = data.identity.founders.values().filter(|_| self.has_fixed_ids()).cloned();
         let seeds = self.settings(place).seeds.iter().cloned().chain(founders);
         let mut known = seeds.chain(data.addresses().into_values()).map(|it| place_of(&it));
-        let notices = |it| self.reaches(place, it) || self.knows(Fact::MissedRotation);
+        let notices = |it| self.reaches(place, it) || self.has_missed_rotation;
         known.any(|it| notices(it) && self.leader_of(it).is_some())
     }
 

@@ -18,6 +18,8 @@ pub struct World {
     pub network: Network,
     /// The pod that no other can reach.
     pub(super) isolated: Option<usize>,
+    /// Whether that is because its handshakes fail.
+    pub(super) has_missed_rotation: bool,
     /// The pods whose addresses lead to other pods.
     pub(super) detours: Vec<(usize, usize)>,
     /// The number of pods before those of the twin deployment.
@@ -73,8 +75,6 @@ pub(super) enum Fact {
     /// That has happened although a quorum answered at an address that the server had known.
     RecoveredBesideQuorum,
     NetworkFault,
-    /// The isolated pod is cut off by failed handshakes.
-    MissedRotation,
     /// An empty server has joined one of two clusters that both answered at its seeds.
     TookSides,
     /// A server has moved its damaged data aside while its cluster could not commit.
