@@ -201,10 +201,12 @@ fn hunt_on<'h>(
     }
     notes.extend(unused_offers(&capabilities, |it| reach.effects.contains_key(&it)));
     let is_unused = |line: &&String| !findings.iter().any(|it| names(line, &it.cause));
+    // Then more time would not help.
+    let ends_at_once = roots.iter().all(|first| Goal::Cause.ends(first));
     Ok(Report {
-        is_vacuous: reach.leaders == 0 || roots.iter().all(|first| Goal::Cause.ends(first)),
+        is_vacuous: reach.leaders == 0 || ends_at_once,
         is_too_short: is_unfinished
-            || reach.steps < MIN_STEPS.min(options.most_steps.unwrap_or(u64::MAX)),
+            || !ends_at_once && reach.steps < MIN_STEPS.min(options.most_steps.unwrap_or(u64::MAX)),
         without_effect: without_effect(&capabilities, &reach),
         about: capabilities.about.clone(),
         is_ordered: capabilities.conventions.is_ordered,
