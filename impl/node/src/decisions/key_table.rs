@@ -150,7 +150,7 @@ impl KeyTable {
         self.indexes.insert(key.name, index);
     }
 
-    /// Returns what [`make_room`](Self::make_room) would.
+    /// Returns whether another key fits, or can take the place of an expired one.
     fn has_room(&self, kind: usize) -> bool {
         let StoredKeys { kinds, expired, capacity, .. } = &self.stored;
         let keys = &kinds[kind].keys;

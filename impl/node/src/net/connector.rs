@@ -84,17 +84,17 @@ impl Connector {
         expected: Option<NodeId>,
         inquiry: &Inquiry,
     ) -> Result<Answer, InquiryError> {
-        let outcome = self.inquire_of(address, expected, inquiry).await;
+        let outcome = self.inquire_once(address, expected, inquiry).await;
         let Err(InquiryError { error: NetError::Io(error), .. }) = &outcome else { return outcome };
         let Some(other) = Security::server_instead(error) else { return outcome };
-        match self.inquire_of(address, Some(other), inquiry).await? {
+        match self.inquire_once(address, Some(other), inquiry).await? {
             // It has the certificate of another server.
             Answer::Member(it) if it.profile.id != other => outcome,
             answer => Ok(answer),
         }
     }
 
-    async fn inquire_of(
+    async fn inquire_once(
         &self,
         address: &str,
         expected: Option<NodeId>,
@@ -104,7 +104,7 @@ impl Connector {
         let stream = self
             .dial(address, OnLookupError::Fail)
             .await
-            .map_err(|error| InquiryError { has_reached: self.is_rejection(&error), error })?;
+            .map_err(|error| InquiryError { has_reached: self.may_be_rejection(&error), error })?;
         let arrivals = Arrivals::default();
         let asking = async {
             let stream = self.secure(Box::new(arrivals.watch(stream)), address, expected).await?;
@@ -124,7 +124,7 @@ impl Connector {
 
     /// Returns whether a dial may have failed although a server runs there. A program's dial can include its own handshake,
     /// so only an error of the network shows the opposite.
-    fn is_rejection(&self, error: &NetError) -> bool {
+    fn may_be_rejection(&self, error: &NetError) -> bool {
         let (Connector::Program(_), NetError::Io(error)) = (self, error) else { return false };
         let inner = error.get_ref().map(|it| it as &dyn Error);
         let causes = std::iter::successors(inner, |it| (*it).source());
@@ -136,16 +136,6 @@ impl Connector {
                 | ErrorKind::InvalidData
                 | ErrorKind::Unsupported
         )
-    }
-
-    /// Sends an inquiry, and also returns the connection, on which a handshake may follow.
-    pub(super) async fn inquire_with(
-        &self,
-        address: &str,
-        expected: Option<NodeId>,
-        inquiry: &Inquiry,
-    ) -> Result<(Connection, Answer), NetError> {
-        ask(self.connect(address, expected).await?, address, inquiry).await
     }
 
     /// Begins to listen. Also returns the address, with the port that the system has chosen.
@@ -172,7 +162,8 @@ impl Connector {
     }
 }
 
-async fn ask(
+/// Sends an inquiry. Also returns the connection, on which a handshake may follow.
+pub(super) async fn ask(
     stream: Box<dyn Stream>,
     address: &str,
     inquiry: &Inquiry,

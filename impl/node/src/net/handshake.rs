@@ -10,6 +10,7 @@
 
 use std::time::Instant;
 
+use super::connector::ask;
 use super::refusals::Origin;
 use super::{
     By, Connection, Connector, HANDSHAKE_TIMEOUT, MAX_HANDSHAKE_FRAME, NetError, Refusals,
@@ -69,8 +70,8 @@ impl Handshake<'_> {
         let node = self.lifecycle.node();
         let own = self.lifecycle.member.borrow().profile(&node);
         let inquiry = Inquiry::new(&self.hello.cluster, Sender::Peer(own));
-        let (address, to) = (self.address, Some(self.hello.to));
-        match self.connector.inquire_with(address, to, &inquiry).await? {
+        let stream = self.connector.connect(self.address, Some(self.hello.to)).await?;
+        match ask(stream, self.address, &inquiry).await? {
             (connection, Answer::Member(report)) => Ok((connection, report)),
             _ => Err(NetError::Empty),
         }

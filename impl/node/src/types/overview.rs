@@ -83,7 +83,8 @@ pub struct Overview {
     pub is_removed: bool,
     /// Whether the state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
     pub differs: bool,
-    /// Whether a restore has changed the state, and no consistency check has found it equal since. See [`CallError::Unconfirmed`](crate::CallError::Unconfirmed).
+    /// Whether a restore has changed the state, and no consistency check has found it equal since. See
+    /// [`CallError::Unconfirmed`](crate::CallError::Unconfirmed).
     pub is_unconfirmed: bool,
     /// The progress so far, while the server is receiving or restoring a snapshot from the leader.
     pub restore: Option<RestoreProgress>,

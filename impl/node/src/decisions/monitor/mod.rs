@@ -179,7 +179,7 @@ impl Monitor {
     /// Keeps a state that a restore has changed from answering, and asks for the consistency check that can end that.
     fn follow_restore_changes(&mut self, replica: &mut Replica) {
         let is_unconfirmed = self.restore_changes.as_ref().is_some_and(|it| it.is_unconfirmed());
-        replica.set_changed_by_restore(is_unconfirmed);
+        replica.set_unconfirmed(is_unconfirmed);
         // A server that is behind would miss the check.
         let awaits_check = is_unconfirmed && replica.has_caught_up() && !replica.restores();
         self.is_urgent |=

@@ -54,8 +54,8 @@ pub trait Consensus {
         self.led_term().is_some()
     }
 
-    /// Returns whether reads have to wait for a consistency check.
-    fn is_unconfirmed(&self) -> bool {
+    /// Returns whether the state is unconfirmed, and not yet known to differ.
+    fn awaits_verdict(&self) -> bool {
         false
     }
 
@@ -73,8 +73,8 @@ pub trait Consensus {
 }
 
 impl Consensus for Replica {
-    fn is_unconfirmed(&self) -> bool {
-        self.restrictions.is_unconfirmed()
+    fn awaits_verdict(&self) -> bool {
+        self.restrictions.is_unconfirmed() && !self.differs()
     }
 
     fn participation(&self) -> Participation {

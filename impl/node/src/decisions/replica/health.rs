@@ -190,8 +190,8 @@ impl Replica {
         self.restrictions.set_verdict(verdict);
     }
 
-    pub(crate) fn set_changed_by_restore(&mut self, was_changed: bool) {
-        self.restrictions.set_changed(was_changed);
+    pub(crate) fn set_unconfirmed(&mut self, is_unconfirmed: bool) {
+        self.restrictions.set_unconfirmed(is_unconfirmed);
     }
 
     /// Returns whether its snapshots may be sent to other servers.
@@ -223,7 +223,7 @@ impl Replica {
         }
         overview.is_fenced = fence.is_some_and(Fence::needs_operator);
         overview.differs = self.restrictions.verdict() == Verdict::Differs;
-        overview.is_unconfirmed = self.restrictions.was_changed();
+        overview.is_unconfirmed = self.restrictions.is_unconfirmed();
         overview.restore = self.applying.restore();
         overview.skipped_election = self.elections.skipped();
         // raft-core ignores the timeouts of a learner whose log is committed, and would name a silent leader for ever.

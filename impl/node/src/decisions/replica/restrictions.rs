@@ -34,7 +34,7 @@ pub(super) struct Restrictions {
     fence: Option<Fence>,
     verdict: Verdict,
     /// Whether a restore has changed the state, and no consistency check has found it equal since.
-    was_changed: bool,
+    is_unconfirmed: bool,
     draining: bool,
     /// The time at which the server stops at the latest, if it was asked to stop.
     stop_deadline: Option<Duration>,
@@ -49,7 +49,7 @@ impl Restrictions {
         participation: Participation::Full,
         fence: None,
         verdict: Verdict::Agrees,
-        was_changed: false,
+        is_unconfirmed: false,
         draining: false,
         stop_deadline: None,
         backup: None,
@@ -64,22 +64,17 @@ impl Restrictions {
         self.verdict = verdict;
     }
 
-    pub(super) fn set_changed(&mut self, was_changed: bool) {
-        self.was_changed = was_changed;
-    }
-
-    pub(super) fn was_changed(&self) -> bool {
-        self.was_changed
-    }
-
-    /// Returns whether the state waits for a verdict before anything is answered from it.
     pub(super) fn is_unconfirmed(&self) -> bool {
-        self.was_changed && self.verdict != Verdict::Differs
+        self.is_unconfirmed
+    }
+
+    pub(super) fn set_unconfirmed(&mut self, is_unconfirmed: bool) {
+        self.is_unconfirmed = is_unconfirmed;
     }
 
     /// Returns whether the state may give other answers than that of the majority.
     pub(super) fn distrusts_state(&self) -> bool {
-        self.was_changed || self.verdict == Verdict::Differs
+        self.is_unconfirmed || self.verdict == Verdict::Differs
     }
 
     pub(super) fn set_draining(&mut self, draining: bool) {

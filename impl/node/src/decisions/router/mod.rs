@@ -434,7 +434,7 @@ impl<T, R: Consensus> Router<T, R> {
         while let Some((number, oldest)) = self.calls.all().first()
             && now >= oldest.began.saturating_add(timeout)
         {
-            let unconfirmed = replica.is_unconfirmed().then_some(CallError::Unconfirmed);
+            let unconfirmed = replica.awaits_verdict().then_some(CallError::Unconfirmed);
             let error = oldest.objection.clone().or(unconfirmed);
             self.refuse(now, number, error.unwrap_or(CallError::Unavailable));
         }
@@ -556,7 +556,7 @@ impl<T, R: Consensus> Router<T, R> {
     /// Returns the replies that are ready. After that of a read, the state machine may be read.
     pub fn take_replies(&mut self, replica: &R) -> Vec<(T, Result<Reply, CallError>)> {
         let applied = replica.last_applied();
-        while !replica.is_unconfirmed()
+        while !replica.awaits_verdict()
             && let Some((index, number)) = self.reads.pop_ready(applied)
         {
             let differs = replica.differs().then_some(CallError::Differs);
