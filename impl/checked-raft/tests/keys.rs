@@ -58,34 +58,34 @@ fn expired_keys_make_room() {
     }
 }
 
-/// A lifetime that the tests wait for, and that is much longer than a start.
-const SHORT: Duration = Duration::from_secs(6);
+/// A lifetime of 20 ticks.
+const SHORT: Duration = Duration::from_secs(4);
 
-/// Fills the table, and waits until its keys have expired. Then their ages are all that a restart could lose.
-fn fill_and_age(server: &Service<Sum>) {
-    fill(server);
-    std::thread::sleep(SHORT + SHORT / 4);
+/// Runs a server for at most half of that, so that it sees no key expire by itself. Returns none if it then refuses a new key.
+fn admits_after_a_short_run(site: &Site, id: u64) -> Option<u64> {
+    let server = start(site, id, SHORT);
+    for _ in 0..10 {
+        block_on(server.node().next_tick()).unwrap();
+    }
+    block_on(server.submit_as("new", 1)).ok()
 }
 
 #[test]
-fn keys_keep_their_age_across_a_restart_of_all_servers() {
+fn keys_grow_older_across_restarts_of_all_servers() {
     let site = Site::initialized(1);
-    fill_and_age(&start(&site, 1, SHORT));
-    let server = start(&site, 1, SHORT);
-    assert_eq!(block_on(server.submit_as("new", 1)), Ok(1));
+    fill(&start(&site, 1, SHORT));
+    wait_for("room", || admits_after_a_short_run(&site, 1));
 }
 
 #[test]
-fn a_server_that_has_never_run_learns_the_ages_of_keys_from_the_others() {
+fn a_server_without_its_file_learns_the_ages_of_keys_from_the_others() {
     let site = Site::initialized(3);
     let [one, _two] = [1, 2].map(|id| start(&site, id, SHORT));
-    fill_and_age(&one);
-    let three = start(&site, 3, SHORT);
-    block_on(three.watch().until(|it| it.all_upgraded)).unwrap();
-    for _ in 0..2 {
-        block_on(three.node().next_tick()).unwrap();
-    }
-    assert_eq!(block_on(three.submit_as("new", 1)), Ok(1));
+    fill(&one);
+    wait_for("room", || {
+        let _ = std::fs::remove_file(site.home.path().join("3/raft/commit-ages"));
+        admits_after_a_short_run(&site, 3)
+    });
 }
 
 #[test]

@@ -409,15 +409,16 @@ fn a_server_whose_restore_has_changed_its_state_never_answers_beside_those_that_
     let three = site.start::<Debts>(3);
     let early = three.query_stale(());
     assert!(matches!(early, Err(CallError::Unconfirmed | CallError::Differs)), "{early:?}");
-    let mut feed = three.subscribe_after(checked_raft::Index::ZERO);
+    assert_eq!(block_on(three.subscribe_after(checked_raft::Index::ZERO).next()), None);
     block_on(three.join(raft_testing::WAIT_TIMEOUT)).unwrap();
     assert_eq!(block_on(three.query(())), Err(CallError::Differs));
-    assert_eq!(block_on(feed.next()), None);
     assert_eq!(block_on(one.submit(1)), Ok(Amount("-1".into())));
 }
 
 #[test]
-fn servers_whose_restores_have_all_changed_their_states_alike_answer_again() {
+fn servers_whose_restores_have_all_changed_their_states_alike_answer_before_a_regular_check() {
+    // A regular check comes after 10 s, which are 50 ticks.
+    const TICKS: usize = 40;
     for founders in [1, 3] {
         let site = Site::of(founders);
         let servers = site.start_all::<Debts>();
@@ -428,6 +429,9 @@ fn servers_whose_restores_have_all_changed_their_states_alike_answer_again() {
         }
         drop(servers);
         for server in site.start_all::<Debts>().values() {
+            block_on(server.watch().until(|it| it.leader.is_some())).unwrap();
+            let mut ticks = (0..TICKS).map(|_| block_on(server.node().next_tick()));
+            assert!(ticks.any(|_| server.query_stale(()) != Err(CallError::Unconfirmed)));
             assert_eq!(block_on(server.query(())), Ok(1));
             wait_for("the end of the alarm", || normalised(server).is_none().then_some(()));
         }

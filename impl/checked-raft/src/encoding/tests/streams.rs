@@ -22,8 +22,9 @@ where
         reads.update(|count| count + 1);
         Ok(Box::new(Cursor::new(file.clone())))
     };
-    summary.verify(open).map_err(|error| error.to_string())?;
-    assert!(decode_stored::<T>(open).unwrap().0 == *state);
+    assert_eq!(summary.verify(open).map_err(|error| error.to_string())?, None);
+    let (restored, change) = decode_stored::<T>(open).unwrap();
+    assert!(restored == *state && change.is_none());
     Ok(reads.get())
 }
 
