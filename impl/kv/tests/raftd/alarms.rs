@@ -134,3 +134,17 @@ fn a_link_between_followers_that_works_one_way_costs_the_redundancy() {
     });
     assert!(said.contains("Only n3 may be restarted"), "{said}");
 }
+
+#[test]
+#[ignore = "sweep: waits for two scrubs"]
+fn damage_fails_the_status_only_until_it_is_repaired() {
+    let cluster = Cluster::started("");
+    write_everywhere(&cluster, "value");
+    // A repair writes the file under this name first.
+    let obstacle = cluster.path("node-3/peers-new");
+    wait_for("the end of the server's own write", || std::fs::create_dir(&obstacle).ok());
+    std::fs::write(cluster.path("node-3/peers"), "damaged").unwrap();
+    says(&cluster, &["status"], 1, "DATA AT RISK");
+    std::fs::remove_dir(&obstacle).unwrap();
+    says(&cluster, &["status"], 0, "Disk corruption on n3");
+}
