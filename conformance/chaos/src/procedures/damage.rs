@@ -21,7 +21,7 @@ use crate::server::{HANG_TIMEOUT, Server};
 use crate::violation::{Checked, require};
 
 /// The small files that, by the manual, a server may lose.
-const EXPENDABLE: [&str; 2] = ["answers", "failed-entries"];
+const EXPENDABLE: [&str; 3] = ["answers", "commit-ages", "failed-entries"];
 
 /// Returns the files with data that are directly in a directory.
 fn files_in(directory: &Path) -> Vec<PathBuf> {
@@ -95,10 +95,9 @@ pub(super) fn while_stopped(cluster: &mut Cluster) -> Checked<bool> {
     cluster.stop(at)?;
     check_small_files(cluster, at)?;
     let server = &cluster.servers[at];
-    let others = [ACKNOWLEDGED_FILE, EXPENDABLE[0], EXPENDABLE[1]]
-        .map(|it| server.raft_directory().join(it));
-    let mut files =
-        [logs(server), snapshots(server), others.into(), vec![server.database()]].concat();
+    let others = [ACKNOWLEDGED_FILE].iter().chain(&EXPENDABLE);
+    let others = others.map(|it| server.raft_directory().join(it)).collect();
+    let mut files = [logs(server), snapshots(server), others, vec![server.database()]].concat();
     files.retain(|it| it.exists());
     files.shuffle(&mut cluster.random);
     // The damage may be in bytes that the server does not need. It then starts, and all other checks apply.

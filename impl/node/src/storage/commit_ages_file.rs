@@ -12,8 +12,12 @@ const FILE: &str = "commit-ages";
 
 /// `last` is the last index of the log. A file that has outlived its log must not date the entries of another.
 pub(crate) fn read(directory: &dyn Directory, last: Index) -> CommitAges {
-    let ages: CommitAges =
-        checksummed::read_file(directory, FILE, "").ok().flatten().unwrap_or_default();
+    let ages: CommitAges = checksummed::read_file(directory, FILE, "the file is damaged")
+        .unwrap_or_else(|error| {
+            tracing::warn!(%error, file = FILE, "idempotency keys will be kept longer than usual");
+            None
+        })
+        .unwrap_or_default();
     ages.into_iter().map(|(age, index)| (age, index.min(last))).collect()
 }
 
