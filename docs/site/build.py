@@ -96,7 +96,7 @@ def build_api() -> None:
     # Other crates may have left their documentation there.
     shutil.rmtree(TARGET / "doc", ignore_errors=True)
     # One by one, because rustdoc links only to crates that are documented already.
-    for package in ("checked-raft-core", "raft-node", "checked-raft"):
+    for package in ("checked-raft-core", "raft-node-core", "raft-node", "checked-raft"):
         run("cargo", "doc", "--locked", "--no-deps", "--lib", "--all-features", "--package", package)
     shutil.copytree(TARGET / "doc", SITE / "api", ignore=shutil.ignore_patterns(".lock"))
     # Each type inherits a comment of the crate `tracing`, with a link that rustdoc cannot resolve.

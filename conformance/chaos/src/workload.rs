@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use checked_raft::node::internal::Locked as _;
 use raft_linearizability::{Answer, KvModel, Limit, Operation, Recorder, check};
+use raft_node_core::threads::lock::Locked as _;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

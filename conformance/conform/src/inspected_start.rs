@@ -9,8 +9,8 @@ use std::io::Read;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use raft_core::{Bytes, Entry, Index, PersistentState};
-use raft_node::internal::startup::start;
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::startup::start;
+use raft_node_core::{SnapshotView, StateMachine, StateMachineError};
 
 use raft_simulated_store::disk::Disk;
 use raft_simulated_store::failure::Failure;

@@ -12,7 +12,7 @@ use raft_core::{
     Bytes, Entry, Index, LogWrite, NodeId, Payload, PersistentState, Snapshot, Term, TermAt,
     VoteRecord, Write,
 };
-use raft_node::internal::storage::log_store::{LogStore, Sizes};
+use raft_node_core::storage::log_store::{LogStore, Sizes};
 
 use crate::lockstep::Divergence;
 use raft_simulated_store::disk::{Disk, Fault, Moment};

@@ -9,9 +9,9 @@
 
 use raft_checker::control::Control;
 use raft_core::{Bytes, Entry, InstallSnapshot, Payload, ReadRound, Snapshot, Term};
-use raft_node::internal::protocol::snapshot_transfer::{Receiving, Sending};
-use raft_node::internal::protocol::wire::{Chunk, Frame};
-use raft_node::internal::storage::snapshot_store::SnapshotStore;
+use raft_node_core::messages::wire::{Chunk, Frame};
+use raft_node_core::snapshot_transfer::{Receiving, Sending};
+use raft_node_core::storage::snapshot_store::SnapshotStore;
 use raft_simulated_store::disk::{Disk, Fault};
 use raft_simulated_store::failure::Failure;
 use raft_simulated_store::server::{SMALL_CHUNK, over_the_wire};
@@ -423,7 +423,7 @@ fn goes_on((mut receiving, mut parts): Way) -> Result<Option<Way>, Failure> {
 
 fn directory(
     disk: &Disk,
-) -> Result<std::sync::Arc<dyn raft_node::internal::storage::directory::Directory>, Failure> {
+) -> Result<std::sync::Arc<dyn raft_node_core::storage::directory::Directory>, Failure> {
     Ok(disk.root().directory("snapshots")?)
 }
 

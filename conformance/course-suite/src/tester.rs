@@ -7,9 +7,9 @@ use raft_core::{
     ReadRound, Term,
 };
 use raft_kv::command::{Command, Operation};
-use raft_node::internal::node_stepper::ProposalId;
-use raft_node::internal::protocol::wire::{self, Frame};
-use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node_core::decisions::node_stepper::ProposalId;
+use raft_node_core::messages::wire::{self, Frame};
+use raft_node_core::storage::snapshot_store::SnapshotName;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 

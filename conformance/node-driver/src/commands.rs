@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::sync::{Arc, Mutex};
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::internal::Locked as _;
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{SnapshotView, StateMachine, StateMachineError};
 
 /// The byte before each command. It shows where the envelope of the sessions ends.
 const MARK: u8 = b'=';

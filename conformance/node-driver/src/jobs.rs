@@ -1,7 +1,7 @@
 //! The work of a server's threads, and the ways in which it can fail.
 
 use raft_core::{Index, LogWrite, Write};
-use raft_node::internal::node_stepper::Task;
+use raft_node_core::decisions::node_stepper::Task;
 use raft_testbed::disk::Fault;
 use raft_testbed::server::Running;
 

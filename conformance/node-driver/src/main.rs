@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 use raft_driver::{About, Offers, Raft};
-use raft_node::Bounds;
-use raft_node::internal::protocol::wire::BATCH_BYTES;
-use raft_node::internal::replica::timers::Timing;
+use raft_node_core::Bounds;
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::wire::BATCH_BYTES;
 use raft_testbed::server::{SMALL_FILES, Setup};
 
 use server::NodeServer;

@@ -2,10 +2,10 @@
 
 use raft_core::{Bytes, InstallSnapshot, Message, Payload};
 use raft_driver::Output;
-use raft_node::internal::protocol::forwarded::Forwarded;
-use raft_node::internal::protocol::snapshot_transfer::{Receiving, Sending};
-use raft_node::internal::protocol::wire::{self, CHUNK, Frame, HEADER};
-use raft_node::internal::storage::snapshot_store::{SnapshotError, SnapshotStore};
+use raft_node_core::messages::forwarded::Forwarded;
+use raft_node_core::messages::wire::{self, CHUNK, Frame, HEADER};
+use raft_node_core::snapshot_transfer::{Receiving, Sending};
+use raft_node_core::storage::snapshot_store::{SnapshotError, SnapshotStore};
 use raft_testbed::server::{Sent, frames};
 use raft_view::notation::describe_message;
 use serde_json::Value;

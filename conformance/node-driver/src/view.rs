@@ -2,7 +2,7 @@
 
 use raft_driver::View;
 use raft_driver::parts::view_of_node;
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 use raft_testbed::server::Running;
 
 use crate::commands::{self, Commands};

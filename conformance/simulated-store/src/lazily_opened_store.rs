@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use raft_core::{Bytes, Entry, Index};
 use raft_kv_store::store::{KvReader, KvStore, MAX_SESSIONS, Versioned};
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::{SnapshotView, StateMachine, StateMachineError};
 use raft_testbed::server::OnDisk;
 
 use crate::disk::{DirectoryContents, Disk};

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
 use raft_node::internal::HostPort;
-use raft_node::internal::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
 use raft_node::{Bounds, NodeError, Options, Transport};
+use raft_node_core::messages::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
 
 /// Comes before the name of a service in that of its cluster. So a node without sessions neither opens its data nor
 /// talks to its servers.

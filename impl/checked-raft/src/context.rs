@@ -5,7 +5,7 @@ use std::sync::{Arc, RwLock};
 
 use raft_core::Index;
 use raft_node::StateMachineError;
-use raft_node::internal::storage::directory::Directory;
+use raft_node_core::storage::directory::Directory;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

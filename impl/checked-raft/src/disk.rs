@@ -6,8 +6,8 @@
 use std::io;
 
 pub use raft_core::{Bytes, Entry, Index, Payload};
-pub use raft_node::internal::storage::directory::{Directory, File};
 pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
+pub use raft_node_core::storage::directory::{Directory, File};
 /// The version of redb that [`redb_backend`] fits.
 pub use redb;
 use redb::StorageBackend;

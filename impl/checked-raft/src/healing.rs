@@ -1,6 +1,6 @@
 //! Self-healing: a server whose data is damaged moves it aside, and joins its cluster again under a new id.
 //!
-//! [`raft_node::internal::lifecycle::offline::heal`] decides whether that is safe. The data goes into `damaged-1`, `damaged-2` and
+//! [`raft_node_core::decisions::lifecycle::offline::heal`] decides whether that is safe. The data goes into `damaged-1`, `damaged-2` and
 //! so on inside the server's directory, which may be a mount point.
 
 use std::fs;
@@ -10,8 +10,8 @@ use std::time::Instant;
 
 use raft_node::NodeError;
 use raft_node::internal::discovery::{LifecycleError, operations};
-use raft_node::internal::storage::ballast;
-use raft_node::internal::storage::set_aside::{PREFIX, move_aside, move_durably};
+use raft_node_core::storage::ballast;
+use raft_node_core::storage::set_aside::{PREFIX, move_aside, move_durably};
 use tracing::error;
 
 use crate::config::{Config, STATE_DIRECTORY};

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use raft_node::internal::discovery::{find_identity, identity_file, operations};
-use raft_node::internal::large_stack;
-use raft_node::internal::lifecycle::MemberIdentity;
-use raft_node::internal::storage::directory::{Directory, OsDirectory};
 use raft_node::{NodeError, Options, RunningNode};
+use raft_node_core::decisions::lifecycle::MemberIdentity;
+use raft_node_core::storage::directory::{Directory, OsDirectory};
+use raft_node_core::threads::large_stack;
 
 use crate::config::Config;
 use crate::error::ServiceError;

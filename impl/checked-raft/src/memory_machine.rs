@@ -4,8 +4,10 @@ use std::io::Read;
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::internal::{Locked as _, RestoreChanges, announce_entry};
 use raft_node::{EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::RestoreChanges;
+use raft_node_core::apply::failed_entry::announce_entry;
+use raft_node_core::threads::lock::Locked as _;
 
 use crate::encoding::{EncodingError, ORDERED, Turn, Workspace};
 use crate::memory_view::{Content, Value, View, restore, restore_stored};

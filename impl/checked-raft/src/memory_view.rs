@@ -5,8 +5,8 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 
 use raft_core::Index;
-use raft_node::internal::RestoreChanges;
 use raft_node::{Order, Reopen, SnapshotView, StateMachineError};
+use raft_node_core::RestoreChanges;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -10,7 +10,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 
 /// After a write, the queries that have waited for it may take as long as it took to pass the gate, and at most this long.
 /// So a state that is always busy still answers queries.

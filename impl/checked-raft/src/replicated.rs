@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use raft_node::internal::storage::directory::Directory;
 use raft_node::{StateMachine, StateMachineError};
+use raft_node_core::storage::directory::Directory;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

@@ -5,10 +5,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::internal::{RestoreChanges, announce_entry};
 use raft_node::{
     CallError, EntryRef, Preparation, Reopen, SnapshotView, StateMachine, StateMachineError,
 };
+use raft_node_core::RestoreChanges;
+use raft_node_core::apply::failed_entry::announce_entry;
 
 use crate::encoding::decode_command;
 use crate::feed::Feed;

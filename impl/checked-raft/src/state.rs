@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 use std::sync::{Arc, RwLock};
 
-use raft_node::internal::storage::directory::Directory;
 use raft_node::{StateMachine, StateMachineError};
+use raft_node_core::storage::directory::Directory;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

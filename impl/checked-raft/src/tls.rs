@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raft_node::internal::certificates::{Certificates, PemFiles, expiry_alarm};
 use raft_node::internal::{certificate_name, host};
-use raft_node::metrics::ServiceScope;
 use raft_node::{Alarm, NodeError, Options};
+use raft_node_core::metrics::ServiceScope;
 
 /// The certificates from PEM files, unless the application has built its own `Security` or uses no TLS.
 #[derive(Clone, Debug, Default)]

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::Debug;
 use std::time::SystemTime;
 
-use checked_raft::node::internal::Digest;
 use checked_raft::proptest::strategy::Just;
 use checked_raft::{
     Alarm, CallError, Cause, Check, NodeId, Replicated, Service, State, block_on, decode, encode,
 };
+use raft_node_core::messages::digest::Digest;
 use raft_testing::wait_for;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -109,7 +109,7 @@ fn compare<S: Replicated>(
             let latest = server
                 .node()
                 .comparison()
-                .filter(checked_raft::node::internal::Comparison::is_complete);
+                .filter(raft_node_core::decisions::monitor::Comparison::is_complete);
             (latest.is_some() || !leads).then_some(latest)
         })?;
         (latest.digests.values().filter(is_known).count() == known).then_some(latest)

@@ -1,8 +1,8 @@
 //! Values that are hard to store, in a running service.
 
-use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::node::{Options, RunningNode};
 use checked_raft::{CallError, NodeId, Replicated as _, Service, State, block_on, encode};
+use raft_node_core::storage::directory::OsDirectory;
 use raft_testing::{WAIT_TIMEOUT, wait_for};
 use serde::{Deserialize, Serialize};
 

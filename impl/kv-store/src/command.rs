@@ -134,7 +134,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// The highest [level](raft_node::Release::commands) of an operation.
+    /// The highest [level](raft_node_core::messages::release::Release::commands) of an operation.
     #[doc(hidden)]
     pub const LEVEL: u32 = 0;
 

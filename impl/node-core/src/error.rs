@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use raft_core::HaltReason;
 
-use super::apply::applier::ApplyError;
-use crate::net::ListenError;
+use crate::apply::applier::ApplyError;
 use crate::storage::directory::is_damage;
 use crate::storage::log_store::LogStoreError;
 use crate::types::SnapshotError;
@@ -108,7 +107,8 @@ pub enum NodeError {
 impl NodeError {
     /// Returns the file that is corrupt or missing, if an error of reading a server's data says so. An unknown format, a
     /// lack of permissions and the data of another server are not damage.
-    pub(crate) fn damaged_file(&self) -> Option<&Path> {
+    #[doc(hidden)]
+    pub fn damaged_file(&self) -> Option<&Path> {
         match self {
             NodeError::OpenLog { path, error: LogStoreError::Damaged(_) }
             | NodeError::OpenSnapshot(SnapshotError::Damaged { path, .. })
@@ -120,15 +120,9 @@ impl NodeError {
         }
     }
 
-    pub(crate) fn listen(address: SocketAddr) -> impl FnOnce(ListenError) -> NodeError {
-        move |error| match error {
-            ListenError::Io(error) => NodeError::Listen { address, error },
-            ListenError::Taken(_) => NodeError::Config(error.to_string()),
-        }
-    }
-
     /// Returns a function that adds a path to an error of the operating system.
-    pub(crate) fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> NodeError {
+    #[doc(hidden)]
+    pub fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> NodeError {
         |error| NodeError::File { path: path.into(), error }
     }
 }

@@ -141,12 +141,12 @@ impl Outbound {
 
 impl Attempt {
     /// Notes that the receiver has not answered the offer, for example because it has no space.
-    pub(crate) fn stall(&mut self) {
+    pub fn stall(&mut self) {
         self.stalls += 1;
     }
 
     /// Notes that the receiver still reads the part that it has.
-    pub(crate) fn await_reading(&mut self) {
+    pub fn await_reading(&mut self) {
         self.readings += 1;
         if self.readings > READINGS {
             self.stall();

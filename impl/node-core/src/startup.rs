@@ -7,11 +7,11 @@ use raft_core::{
     Config, Entry, Index, LogWrite, Node, NodeId, Paper, PersistentState, Snapshot, Write,
 };
 
-use super::apply::applier::{Applier, ApplyError};
-use super::apply::sessions::Sessions;
-use super::error::NodeError;
+use crate::apply::applier::{Applier, ApplyError};
+use crate::apply::sessions::Sessions;
+use crate::error::NodeError;
 use crate::messages::index_gap::separates;
-use crate::storage::directory::Directory;
+use crate::storage::directory::{Directory, File};
 use crate::storage::failure_note::FailureNote;
 use crate::storage::index_gap::{self, Renumbered};
 use crate::storage::log_store::salvage::culprit;
@@ -37,7 +37,7 @@ pub struct Startup {
 
 impl Startup {
     /// Locks the log, and reads it.
-    pub(crate) fn open_log(
+    pub fn open_log(
         &self,
         directory: &Arc<dyn Directory>,
     ) -> Result<(LogStore, PersistentState), NodeError> {
@@ -47,6 +47,8 @@ impl Startup {
 
 /// The parts of a server that has read its disk.
 pub struct Started {
+    /// The snapshots that the start has removed. Closing them blocks until their space is free.
+    pub removed: Vec<File>,
     /// The node.
     pub node: Node,
     /// Its log on the disk.
@@ -61,13 +63,13 @@ pub struct Started {
 
 /// Returns whether there is data of a server in a directory. An interrupted [`create`] counts: the next
 /// [`start`] completes it.
-pub(crate) fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
+pub fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
     let is_unfinished = directory.contains(UNFINISHED_FILE);
     Ok(is_unfinished.map_err(NodeError::file(directory.path("")))?
         || has_log_or_snapshots(directory)?)
 }
 
-pub(crate) fn has_log_or_snapshots(directory: &dyn Directory) -> Result<bool, NodeError> {
+pub fn has_log_or_snapshots(directory: &dyn Directory) -> Result<bool, NodeError> {
     let mut names = [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY].into_iter();
     let found = names.try_fold(false, |found, name| Ok(found || directory.contains(name)?));
     found.map_err(NodeError::file(directory.path("")))
@@ -87,7 +89,7 @@ pub fn create(
     create_log(directory, identity, seed).map(drop)
 }
 
-pub(crate) fn refuse_existing(directory: &dyn Directory) -> Result<(), NodeError> {
+pub fn refuse_existing(directory: &dyn Directory) -> Result<(), NodeError> {
     if has_data(directory)? {
         return Err(NodeError::DataExists { path: directory.path("") });
     }
@@ -95,7 +97,7 @@ pub(crate) fn refuse_existing(directory: &dyn Directory) -> Result<(), NodeError
 }
 
 /// Creates an empty log.
-pub(crate) fn create_log(
+pub fn create_log(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
     seed: u64,
@@ -128,7 +130,7 @@ pub fn check_identity(directory: &Arc<dyn Directory>, wanted: &Identity) -> Resu
 }
 
 /// Returns the identity in the files of the log, if one of them has been begun.
-pub(crate) fn stored_identity(directory: &dyn Directory) -> Result<Option<Identity>, NodeError> {
+pub fn stored_identity(directory: &dyn Directory) -> Result<Option<Identity>, NodeError> {
     for name in LOG_FILES {
         match directory.open(name).and_then(|file| log_store::owner(file.as_ref())) {
             Ok(Some(identity)) => return Ok(Some(identity)),
@@ -179,7 +181,7 @@ pub fn start_with_sessions(
 }
 
 /// Starts from a log that is open, with sessions if it is told how many commands, and bytes of answers, they remember.
-pub(crate) fn start_from(
+pub fn start_from(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
     (mut log, mut state): (LogStore, PersistentState),
@@ -201,7 +203,7 @@ pub(crate) fn start_from(
         machine = Box::new(sessions.map_err(blame)?);
     }
     let mut applier = Applier::new(machine, snapshots.clone());
-    restore(&mut applier, &snapshots, &state)?;
+    let mut removed = restore(&mut applier, &snapshots, &state)?;
     if let Some(failure_note) = failure_note {
         applier.keep_note(failure_note);
     }
@@ -213,13 +215,13 @@ pub(crate) fn start_from(
         {
             state.write(&write);
             log.commit(vec![write]).map_err(NodeError::Disk)?;
-            restore(&mut applier, &snapshots, &state)?;
+            removed.extend(restore(&mut applier, &snapshots, &state)?);
         }
         index_gap::clear_pending(&**directory).map_err(io)?;
     }
     let config = startup.config.clone();
     let node = Node::restart(&Paper, config, state.clone(), applier.applied());
-    Ok(Started { node: node.map_err(NodeError::Halt)?, log, snapshots, applier, state })
+    Ok(Started { removed, node: node.map_err(NodeError::Halt)?, log, snapshots, applier, state })
 }
 
 /// Completes a recovery: stores the state after the whole log as a snapshot at index `first`. Returns the write that puts
@@ -260,7 +262,7 @@ fn leave_gap(
 }
 
 /// Opens the log of a server that has run.
-pub(crate) fn open_log(
+pub fn open_log(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
     seed: u64,
@@ -311,7 +313,7 @@ pub(crate) fn open_log(
 }
 
 /// Reads the snapshot on which a log builds, if there is one.
-pub(crate) fn verify_snapshot(
+pub fn verify_snapshot(
     snapshots: &SnapshotStore,
     state: &PersistentState,
 ) -> Result<(), NodeError> {
@@ -338,12 +340,12 @@ pub fn open_files(directory: &dyn Directory) -> io::Result<Files> {
 }
 
 /// Restores the state machine from the snapshot at the base of the log, if it has not reached that
-/// index.
+/// index. Removes the snapshots that are not needed, and returns those whose space is not free yet.
 fn restore(
     applier: &mut Applier,
     snapshots: &SnapshotStore,
     state: &PersistentState,
-) -> Result<(), NodeError> {
+) -> Result<Vec<File>, NodeError> {
     let snapshot = state.log.snapshot();
     let (all, last) = (snapshots.names()?, state.log.last_index());
     // The end of the log may have been lost to damage, and then such a snapshot has more than the log.
@@ -352,8 +354,7 @@ fn restore(
     };
     let mut keep: Vec<_> = all.iter().filter(is_ahead).copied().collect();
     if snapshot.last_included_index.0 == 0 {
-        snapshots.clean_in_background(&keep)?;
-        return Ok(());
+        return Ok(snapshots.unlink_except(&keep)?);
     }
     let name = SnapshotName::of(snapshot).map_err(NodeError::OpenSnapshot)?;
     snapshots.open(name).map_err(NodeError::OpenSnapshot)?;
@@ -378,10 +379,9 @@ fn restore(
             );
             return Err(ApplyError::StateMachine(why.into()).into());
         }
-    } else {
-        snapshots.clean_in_background(&keep)?;
+        return Ok(Vec::new());
     }
-    Ok(())
+    Ok(snapshots.unlink_except(&keep)?)
 }
 
 #[cfg(test)]

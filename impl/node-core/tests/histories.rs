@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
-use raft_node::internal::AddressBook;
-use raft_node::internal::lifecycle::handshake::Mismatch;
-use raft_node::internal::lifecycle::{Member, MemberIdentity, NodeView, Settings, drawn_id};
-use raft_node::{Address, Members};
+use raft_node_core::decisions::lifecycle::handshake::Mismatch;
+use raft_node_core::decisions::lifecycle::{Member, MemberIdentity, NodeView, Settings, drawn_id};
+use raft_node_core::{Address, AddressBook, Members};
 
 /// The smallest distance between the indexes before and after a restore.
 const GAP: u64 = 1_000_000_000_000;

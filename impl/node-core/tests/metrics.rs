@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 use raft_core::{Index, LeaderStability, Membership, NodeId};
-use raft_node::metrics::{METRICS, Metric, ServiceScope};
-use raft_node::{Alarm, Bounds};
+use raft_node_core::metrics::{METRICS, Metric, ServiceScope};
+use raft_node_core::{Alarm, Bounds};
 
 use crate::replica::Server;
 
@@ -22,7 +22,7 @@ fn series_of(work: impl FnOnce()) -> String {
 
 #[test]
 fn a_recorder_of_metrics_0_24_gets_the_series_too() {
-    use raft_node::metrics::metrics_0_24::{
+    use raft_node_core::metrics::metrics_0_24::{
         Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit,
         with_local_recorder,
     };

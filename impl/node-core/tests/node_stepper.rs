@@ -5,7 +5,7 @@ use raft_core::{
     LeaderStability, LogPosition, LogWrite, Mark, Message, NodeId, Payload, ReadRound, RequestVote,
     RequestVoteReply, Snapshot, Term, Write,
 };
-use raft_node::internal::node_stepper::{Answer, NodeStepper, ProposalId, Task};
+use raft_node_core::decisions::node_stepper::{Answer, NodeStepper, ProposalId, Task};
 
 use crate::support::{THREE, TWO, one_of_three};
 

@@ -10,12 +10,12 @@ use raft_core::{
     Bytes, Config, Entry, Index, LeaderStability, Limits, LogPosition, LogWrite, Node, NodeId,
     Paper, Payload, PersistentState, Snapshot, Term, VoteRecord,
 };
-use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::internal::replica::timers::Timing;
-use raft_node::internal::replica::{HOUSEKEEPING, Replica};
-use raft_node::internal::storage::directory::OsDirectory;
-use raft_node::internal::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
-use raft_node::{Bounds, SnapshotView, StateMachineError};
+use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::decisions::replica::{HOUSEKEEPING, Replica};
+use raft_node_core::storage::directory::OsDirectory;
+use raft_node_core::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
+use raft_node_core::{Bounds, SnapshotView, StateMachineError};
 use tempfile::TempDir;
 
 struct View(Vec<u8>);

@@ -9,13 +9,13 @@ use raft_core::{
     Config, Entry, Index, LeaderStability, Limits, LogWrite, Payload, Snapshot, Term, VoteRecord,
     Write,
 };
-use raft_node::internal::applier::ApplyError;
-use raft_node::internal::node_stepper::Task;
-use raft_node::internal::startup::{self, Started, Startup};
-use raft_node::internal::storage::SNAPSHOT_DIRECTORY;
-use raft_node::internal::storage::directory::{Directory, OsDirectory};
-use raft_node::internal::storage::log_store::{Identity, Sizes};
 use raft_node::{NodeError, Options, RunningNode};
+use raft_node_core::apply::applier::ApplyError;
+use raft_node_core::decisions::node_stepper::Task;
+use raft_node_core::startup::{self, Started, Startup};
+use raft_node_core::storage::SNAPSHOT_DIRECTORY;
+use raft_node_core::storage::directory::{Directory, OsDirectory};
+use raft_node_core::storage::log_store::{Identity, Sizes};
 use tempfile::TempDir;
 
 use crate::embedded::bank::{Accounts, Bank};

@@ -1,30 +1,14 @@
-//! The server that all tests share: server 1, alone or as one of three.
+//! The server that the tests share: server 1, alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use raft_core::{Config, LeaderStability, Limits, Node, NodeId, Paper};
+use raft_core::NodeId;
 use raft_node::{Options, RunningNode};
 
 pub(crate) const ONE: NodeId = NodeId(1);
 pub(crate) const TWO: NodeId = NodeId(2);
 pub(crate) const THREE: NodeId = NodeId(3);
-
-/// Returns server 1 of three voters, which has never run.
-pub(crate) fn one_of_three(stability: LeaderStability) -> Node {
-    let voters = BTreeSet::from([ONE, TWO, THREE]);
-    Node::boot(
-        &Paper,
-        Config {
-            id: ONE,
-            voters,
-            limits: Limits::default(),
-            stability,
-            variant: raft_core::Variant::default(),
-        },
-    )
-    .unwrap()
-}
 
 /// Creates the data of a cluster of one server in `data`. Returns the options that start it on a free port.
 pub(crate) fn single_server(data: &Path) -> Options {

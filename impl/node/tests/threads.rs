@@ -11,10 +11,10 @@ use raft_core::{
     AppendEntries, Bytes, Entry, Index, LogPosition, Membership, Message, NodeId, Payload,
     ReadRound, Term,
 };
-use raft_node::internal::protocol::wire::{self, Frame, Hello, Purpose};
-use raft_node::internal::storage::directory::{Directory, File, OsDirectory};
-use raft_node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::messages::wire::{self, Frame, Hello, Purpose};
+use raft_node_core::storage::directory::{Directory, File, OsDirectory};
+use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 use redb::StorageBackend;
 
 use crate::support::single_server;

@@ -5,8 +5,8 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId};
-use raft_node::internal::node_stepper::ProposalId;
-use raft_node::internal::replica::{Observer, Replica};
+use raft_node_core::decisions::node_stepper::ProposalId;
+use raft_node_core::decisions::replica::{Observer, Replica};
 
 use crate::disk::Disk;
 use crate::failure::Failure;

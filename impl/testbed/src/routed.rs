@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::CallError;
-use raft_node::internal::protocol::forwarded::Forwarded;
-use raft_node::internal::protocol::wire::HEADER;
-use raft_node::internal::replica::Replica;
-use raft_node::internal::replica::effect::ReplicaEffect;
-use raft_node::internal::router::Router;
-use raft_node::internal::{Call, Reply};
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::decisions::replica::effect::ReplicaEffect;
+use raft_node_core::decisions::router::Router;
+use raft_node_core::messages::forwarded::Forwarded;
+use raft_node_core::messages::wire::HEADER;
+use raft_node_core::{Call, CallError, Reply};
 
 use crate::application::{ExchangeId, Frontend, Proposed};
 use crate::failure::Failure;

@@ -182,15 +182,15 @@ fn the_troubleshooting_page_has_a_row_for_each_alarm_and_library_error() {
     for (file, name) in [
         ("checked-raft/src/encoding/error.rs", "EncodingError"),
         ("checked-raft/src/error.rs", "ServiceError"),
-        ("node/src/runtime/apply/applier.rs", "ApplyError"),
-        ("node/src/types/call.rs", "CallError"),
+        ("node-core/src/apply/applier.rs", "ApplyError"),
+        ("node-core/src/types/call.rs", "CallError"),
         ("node/src/offline/disaster_recovery/backup.rs", "BackupError"),
-        ("node/src/runtime/error.rs", "NodeError"),
-        ("node/src/types/request_errors.rs", "TransferError"),
-        ("node/src/types/alarm.rs", "Alarm"),
-        ("node/src/types/membership/member_change.rs", "MemberChangeError"),
-        ("node/src/storage/log_store/error.rs", "LogStoreError"),
-        ("node/src/types/snapshot_name.rs", "SnapshotError"),
+        ("node-core/src/error.rs", "NodeError"),
+        ("node-core/src/types/request_errors.rs", "TransferError"),
+        ("node-core/src/types/alarm.rs", "Alarm"),
+        ("node-core/src/types/membership/member_change.rs", "MemberChangeError"),
+        ("node-core/src/storage/log_store/error.rs", "LogStoreError"),
+        ("node-core/src/types/snapshot_name.rs", "SnapshotError"),
     ] {
         let section = page.split("\n## ").find(|it| it.starts_with(&format!("`{name}`"))).unwrap();
         let rows = section.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
-use checked_raft::node::internal::Locked as _;
 use raft_kv::api::AlarmKind;
 use raft_linearizability::{Answer, Operation};
+use raft_node_core::threads::lock::Locked as _;
 
 use super::Cluster;
 use crate::feature::{Feature, Target};

@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use checked_raft::node::internal::Locked as _;
 use itertools::Itertools as _;
 use raft_kv::api::AlarmKind;
+use raft_node_core::threads::lock::Locked as _;
 use rand::rngs::SmallRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

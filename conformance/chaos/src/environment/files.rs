@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use checked_raft::node::internal::storage::ballast;
+use raft_node_core::storage::ballast;
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 

@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use checked_raft::node::internal::storage::ballast;
+use raft_node_core::storage::ballast;
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use checked_raft::node::internal::storage::snapshot_store::SnapshotName;
-use checked_raft::node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use itertools::Itertools as _;
 use raft_kv::api::AlarmKind;
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 

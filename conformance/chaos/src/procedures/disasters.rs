@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use checked_raft::node::internal::Locked as _;
 use itertools::Itertools as _;
 use raft_linearizability::Operation;
+use raft_node_core::threads::lock::Locked as _;
 use rand::RngExt as _;
 
 use super::damage::{damage, logs};

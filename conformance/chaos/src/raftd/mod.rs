@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use checked_raft::node::internal::storage::snapshot_store::SnapshotName;
 use itertools::Itertools as _;
 use raft_kv::api::{self, Outcome, Vote, Written};
 use raft_kv::client::{self, Address, Client, Expected, Options, Swapped, Tls};
 use raft_linearizability::{Answer, Operation};
+use raft_node_core::storage::snapshot_store::SnapshotName;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::runtime::{Builder, Runtime};

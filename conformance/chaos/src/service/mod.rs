@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use checked_raft::node::internal::Locked as _;
 use checked_raft::{Config, InMemory, Index, Role, Service};
+use raft_node_core::threads::lock::Locked as _;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::feature::Feature;

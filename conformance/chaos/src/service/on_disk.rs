@@ -9,8 +9,8 @@ use checked_raft::disk::{
     Bytes, Directory, Entry, Index, Payload, SnapshotView, StateMachine,
     StateMachineError as Error, redb_backend,
 };
-use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::{Import, OpenWith, Opened, Replicated, decode, encode, encode_answer};
+use raft_node_core::storage::directory::OsDirectory;
 use redb::{
     Database, Durability, ReadableDatabase as _, ReadableTable as _, TableDefinition,
     WriteTransaction,

@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use checked_raft::node::internal::Locked as _;
 use checked_raft::node::{Address, MemberChange};
 use checked_raft::{CallError, Index, Name, NodeId, Service};
 use raft_linearizability::Operation;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 

@@ -9,9 +9,9 @@ use raft_core::{
     InstallSnapshot, LogPosition, Message, Node, NodeId, Paper, Payload, ReadId, ReadRound,
     RequestVote, RequestVoteReply, Role, Snapshot, Term, step,
 };
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::internal::replica::{Observer, Replica};
+use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node_core::decisions::replica::{Observer, Replica};
+use raft_node_core::messages::peer_message::PeerMessage;
 use raft_trace::Action;
 
 use super::divergence::{Divergence, same};

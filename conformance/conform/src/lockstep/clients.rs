@@ -2,7 +2,7 @@
 //! command reported as not executed must not be in the log.
 
 use raft_core::{Bytes, Entry, Index, Node, Payload};
-use raft_node::ProposeError;
+use raft_node_core::ProposeError;
 use raft_simulated_store::server::ClientAnswer;
 
 use super::divergence::Divergence;

@@ -5,8 +5,8 @@ use std::sync::PoisonError;
 
 use raft_checker::cluster::server::{ApplyTask, Process, Server};
 use raft_core::{Index, Mark, Node, PersistentState, Role};
-use raft_node::StateMachine as _;
-use raft_node::internal::node_stepper::Task;
+use raft_node_core::StateMachine as _;
+use raft_node_core::decisions::node_stepper::Task;
 use raft_trace::Envelope;
 
 use super::Lockstep;

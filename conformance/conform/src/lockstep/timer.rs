@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use raft_checker::cluster::server::Server;
 use raft_core::Role;
-use raft_node::internal::replica::{APPLY_DELAY, HOUSEKEEPING, MAX_SKIPPED_ELECTIONS, Replica};
+use raft_node_core::decisions::replica::{
+    APPLY_DELAY, HOUSEKEEPING, MAX_SKIPPED_ELECTIONS, Replica,
+};
 use raft_trace::Action;
 
 use super::divergence::Divergence;

@@ -19,7 +19,6 @@ mod manual_of_the_last_release;
 mod overtaken;
 mod properties;
 mod service;
-mod simulated_runs;
 mod starts;
 mod support;
 mod transfers;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raft_conform::first_start;
 use raft_core::{LeaderStability, Limits, NodeId, Term};
-use raft_node::Bounds;
-use raft_node::internal::replica::timers::Timing;
+use raft_node_core::Bounds;
+use raft_node_core::decisions::replica::timers::Timing;
 use raft_simulated_store::disk::Disk;
 use raft_simulated_store::failure::Failure;
 use raft_simulated_store::server::{Running, SMALL_FILES, Setup};

@@ -4,7 +4,7 @@ use raft_checker::control::Control;
 use raft_conform::refinement_mapping::SnapshotFile;
 use raft_conform::snapshot_transfer::{generated, try_all};
 use raft_core::{Index, LogPosition, Term};
-use raft_node::internal::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use raft_node_core::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use raft_simulated_store::disk::{Disk, Fault};
 use raft_simulated_store::failure::Failure;
 

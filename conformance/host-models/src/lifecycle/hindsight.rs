@@ -3,7 +3,7 @@
 //! Silence proves nothing, and a server must not wait for all others. So no protocol prevents a split brain if an operator
 //! errs and the other side cannot be heard. This file decides when that was the case, from the true state of the world.
 
-use raft_node::internal::lifecycle::{Fence, Participation};
+use raft_node_core::decisions::lifecycle::{Fence, Participation};
 
 use super::action::Fault;
 use super::pod::{Data, place_of};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
-use raft_node::Alarm;
-use raft_node::internal::lifecycle::{Answers, Participation, offline};
-use raft_node::internal::protocol::inquiry::Answer;
+use raft_node_core::Alarm;
+use raft_node_core::decisions::lifecycle::{Answers, Participation, offline};
+use raft_node_core::messages::inquiry::Answer;
 
 use super::action::Fault;
 use super::hindsight::Earshot;

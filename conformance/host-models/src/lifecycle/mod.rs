@@ -1,4 +1,4 @@
-//! The model of [`raft_node::internal::lifecycle`]: pods with disks, an operator, an unreliable network, and a twin deployment.
+//! The model of [`raft_node_core::decisions::lifecycle`]: pods with disks, an operator, an unreliable network, and a twin deployment.
 //!
 //! | file | content |
 //! | --- | --- |

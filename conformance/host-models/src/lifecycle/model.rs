@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_node::internal::lifecycle::{Guard, MemberIdentity, Mode, Settings};
+use raft_node_core::decisions::lifecycle::{Guard, MemberIdentity, Mode, Settings};
 use stateright::{Model, Property};
 
 use super::action::Action;

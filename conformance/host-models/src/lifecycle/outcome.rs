@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_node::Alarm;
+use raft_node_core::Alarm;
 
 use super::action::Action;
 use super::pod::Process;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, Membership, NodeId, Term};
-use raft_node::Members;
-use raft_node::internal::lifecycle::{
+use raft_node_core::Members;
+use raft_node_core::decisions::lifecycle::{
     Fence, Member, MemberIdentity, Newcomer, NodeView, Participation, Record, Settings, drawn_id,
 };
-use raft_node::internal::protocol::inquiry::{Addresses, Answer, Disks};
+use raft_node_core::messages::inquiry::{Addresses, Answer, Disks};
 
 use crate::shared::Shared;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use raft_core::NodeId;
-use raft_node::MemberChange;
-use raft_node::internal::lifecycle::{MemberIdentity, Participation, Settings, offline};
-use raft_node::internal::protocol::inquiry::Addresses;
+use raft_node_core::MemberChange;
+use raft_node_core::decisions::lifecycle::{MemberIdentity, Participation, Settings, offline};
+use raft_node_core::messages::inquiry::Addresses;
 
 use super::action::Action;
 use super::pod::{Data, Disk, Input, Loss, address_of, initial_membership, place_of};

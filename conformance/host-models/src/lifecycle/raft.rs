@@ -10,10 +10,10 @@
 use std::sync::Arc;
 
 use raft_core::NodeId;
-use raft_node::internal::lifecycle::{JoinStep, MemberIdentity, Participation, handshake};
-use raft_node::internal::protocol::wire::{Hello, Purpose};
-use raft_node::internal::storage::log_store::Identity;
-use raft_node::{Address, MemberChange};
+use raft_node_core::decisions::lifecycle::{JoinStep, MemberIdentity, Participation, handshake};
+use raft_node_core::messages::wire::{Hello, Purpose};
+use raft_node_core::storage::log_store::Identity;
+use raft_node_core::{Address, MemberChange};
 
 use super::network::Network;
 use super::pod::{Data, Disk, Input, Log, Pod, place_of};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use raft_core::NodeId;
-use raft_node::MemberChange;
-use raft_node::internal::lifecycle::{MemberIdentity, Settings};
-use raft_node::internal::protocol::inquiry::Answer;
+use raft_node_core::MemberChange;
+use raft_node_core::decisions::lifecycle::{MemberIdentity, Settings};
+use raft_node_core::messages::inquiry::Answer;
 
 use super::network::Network;
 use super::pod::{Data, Input, Pod, place_of};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use raft_node::internal::storage::directory::Directory;
-use raft_node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use raft_testbed::disk::{Disk, Moment};
 
 use super::step::Damage;

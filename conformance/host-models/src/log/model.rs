@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use itertools::Itertools as _;
 use raft_core::{NodeId, PersistentState};
-use raft_node::internal::Locked as _;
-use raft_node::internal::startup::check_identity;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node_core::startup::check_identity;
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::threads::lock::Locked as _;
 use stateright::{Model, Property};
 
 use super::image::{HEALTHY, Image, is_of_log};

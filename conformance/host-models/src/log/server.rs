@@ -6,9 +6,9 @@ use raft_core::{
     Bytes, Config, Entry, Index, LeaderStability, Limits, LogPosition, LogWrite, Mark, NodeId,
     Payload, PersistentState, Snapshot, VoteRecord, Write,
 };
-use raft_node::internal::startup::{self, Started, Startup};
-use raft_node::internal::storage::log_store::{Identity, Sizes};
-use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::startup::{self, Started, Startup};
+use raft_node_core::storage::log_store::{Identity, Sizes};
+use raft_node_core::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use raft_testbed::disk::{Disk, Fault};
 
 use super::image::{HEALTHY, inflict};

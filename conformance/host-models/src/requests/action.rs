@@ -3,9 +3,8 @@
 use std::fmt;
 
 use raft_core::{Bytes, NodeId};
-use raft_node::internal::Call;
-use raft_node::internal::protocol::forwarded::Forwarded;
-use raft_node::{Address, MemberChange};
+use raft_node_core::messages::forwarded::Forwarded;
+use raft_node_core::{Address, Call, MemberChange};
 
 use crate::shared::Shared;
 

@@ -1,6 +1,6 @@
 //! The bounds of the searches, and what each has to reach.
 
-use raft_node::{CallError, MemberChangeError};
+use raft_node_core::{CallError, MemberChangeError};
 
 use super::action::{Kind, NEWCOMER, Request};
 use super::model::{Configuration, State, Witness};

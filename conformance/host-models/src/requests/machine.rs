@@ -5,9 +5,10 @@ use std::sync::{LazyLock, Mutex};
 
 use itertools::Itertools as _;
 use raft_core::{Bytes, Entry, Index, Log, Payload, Snapshot, Term};
-use raft_node::internal::storage::snapshot_store::SnapshotStore;
-use raft_node::internal::{Locked as _, Sessions};
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::apply::sessions::Sessions;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{SnapshotView, StateMachine, StateMachineError};
 use raft_testbed::disk::Disk;
 
 use super::action::Kept;

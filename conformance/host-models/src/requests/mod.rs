@@ -1,4 +1,4 @@
-//! The model of [`raft_node::internal::router`] and of the session table, over an abstract log.
+//! The model of [`raft_node_core::decisions::router`] and of the session table, over an abstract log.
 //!
 //! | file | content |
 //! | --- | --- |

@@ -4,7 +4,7 @@ use std::fmt;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_node::CallError;
+use raft_node_core::CallError;
 use stateright::{Model, Property};
 
 use super::action::{Action, Kept, Kind, Request, Step, VOTERS};

@@ -2,8 +2,7 @@
 
 use itertools::Itertools as _;
 use raft_core::{Bytes, Payload};
-use raft_node::internal::Reply;
-use raft_node::{CallError, MemberChangeError};
+use raft_node_core::{CallError, MemberChangeError, Reply};
 
 use super::action::{Action, NEWCOMER, Request, Step, call_of};
 use super::machine::{INTACT, follows_from};

@@ -8,10 +8,10 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, Membership, NodeId, Payload, Term};
-use raft_node::internal::node_stepper::ProposalId;
-use raft_node::internal::replica::effect::{MemberChangeId, ReaderId, ReplicaEffect};
-use raft_node::internal::router::Consensus;
-use raft_node::{
+use raft_node_core::decisions::node_stepper::ProposalId;
+use raft_node_core::decisions::replica::effect::{MemberChangeId, ReaderId, ReplicaEffect};
+use raft_node_core::decisions::router::Consensus;
+use raft_node_core::{
     Bounds, MemberChange, MemberChangeError, ProposeError, ReadError, StateMachine as _,
 };
 

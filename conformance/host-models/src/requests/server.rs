@@ -4,10 +4,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::CallError;
-use raft_node::internal::Reply;
-use raft_node::internal::replica::effect::ReplicaEffect;
-use raft_node::internal::router::{Consensus as _, Router};
+use raft_node_core::decisions::replica::effect::ReplicaEffect;
+use raft_node_core::decisions::router::{Consensus as _, Router};
+use raft_node_core::{CallError, Reply};
 
 use super::action::{Kept, Message, Request, Step, VOTERS, Via};
 use super::machine::Machine;

@@ -2,9 +2,8 @@
 
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, NodeId};
-use raft_node::internal::Reply;
-use raft_node::internal::router::Consensus as _;
-use raft_node::{CallError, StateMachine as _};
+use raft_node_core::decisions::router::Consensus as _;
+use raft_node_core::{CallError, Reply, StateMachine as _};
 
 use super::action::{Action, Kept, Kind, Message, NEWCOMER, Request, Step, VOTERS, Via, call_of};
 use super::machine::Machine;

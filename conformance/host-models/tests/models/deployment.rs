@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use checked_raft::node::internal::lifecycle::Settings;
-use checked_raft::node::internal::protocol::inquiry::Addresses;
 use checked_raft::node::{Options, RunningNode};
 use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
 use raft_host_models::lifecycle::{Action, Fault, Loss, Observation, Operation, World, place_of};
+use raft_node_core::decisions::lifecycle::Settings;
+use raft_node_core::messages::inquiry::Addresses;
 use raft_testing::{WAIT_TIMEOUT, copy_directory, raise_open_file_limit};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;

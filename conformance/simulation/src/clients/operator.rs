@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use raft_core::{Entry, NodeId};
 use raft_kv::api::{self, NewMember, Outcome};
-use raft_node::internal::AddressBook;
+use raft_node_core::AddressBook;
 
 use crate::cluster::http::{ExchangeId, HttpRequest};
 use crate::cluster::{Answered, Cluster};

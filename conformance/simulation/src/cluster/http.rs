@@ -24,9 +24,9 @@ use raft_kv::command::MAX_VALUE;
 use raft_kv::config::Config;
 use raft_kv::server::Service as Routes;
 use raft_kv::store::KvReader;
-use raft_node::internal::replica::Replica;
-use raft_node::internal::replica::pending_requests::Waiting;
+use raft_node::internal::pending_requests::Waiting;
 use raft_node::{self as node, Members, NodeHandle};
+use raft_node_core::decisions::replica::Replica;
 pub use raft_testbed::application::ExchangeId;
 use raft_testbed::application::{Frontend, Proposed};
 use serde_json::json;
@@ -161,7 +161,7 @@ impl Frontend for HttpFrontend {
                 reader,
             )?)
         };
-        replica.inform(now, &server.handle);
+        server.handle.update_from(replica, now);
         server.receive(exchange, request)
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, Membership, NodeId};
 use raft_kv::store::MAX_SESSIONS;
-use raft_node::internal::storage::log_store::Sizes;
+use raft_node_core::storage::log_store::Sizes;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};

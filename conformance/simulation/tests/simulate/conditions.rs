@@ -2,8 +2,8 @@
 
 use raft_core::{Index, NodeId};
 use raft_kv::command::{Command, Operation};
-use raft_node::internal::replica::Replica;
 use raft_node::{Bounds, Members, NodeHandle};
+use raft_node_core::decisions::replica::Replica;
 use raft_simulation::cluster::host::Survives;
 use raft_simulation::cluster::{Cluster, Options, Span};
 use tokio::sync::{mpsc, watch};
@@ -35,7 +35,7 @@ fn replica(cluster: &Cluster, id: NodeId) -> &Replica {
 
 fn handle(cluster: &Cluster, id: NodeId) -> NodeHandle {
     let handle = NodeHandle::new(mpsc::channel(1).0, watch::channel(Members::default()).1);
-    replica(cluster, id).inform(cluster.now(), &handle);
+    handle.update_from(replica(cluster, id), cluster.now());
     handle
 }
 

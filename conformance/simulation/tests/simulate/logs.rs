@@ -4,7 +4,7 @@ use raft_core::{
     Config, Effect, Entry, Index, Input, LeaderStability, Limits, Log, LogWrite, Mark, Node,
     NodeId, Paper, Payload, Snapshot, Term, Write, step,
 };
-use raft_node::internal::node_stepper::Observe as _;
+use raft_node_core::decisions::node_stepper::Observe as _;
 use raft_simulation::cluster::checks::Checks;
 
 fn entries(list: &[(u64, &str)]) -> Vec<Entry> {

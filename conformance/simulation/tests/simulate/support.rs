@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raft_core::{Bytes, NodeId};
 use raft_kv::command::{Command, Operation};
-use raft_node::internal::node_stepper::ProposalId;
+use raft_node_core::decisions::node_stepper::ProposalId;
 use raft_simulation::cluster::{Cluster, Options};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);

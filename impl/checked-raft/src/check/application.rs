@@ -8,10 +8,10 @@ use std::io::Read;
 use std::sync::{Arc, Mutex};
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload};
-use raft_node::internal::Locked as _;
-use raft_node::internal::startup::start_with_sessions;
-use raft_node::internal::storage::directory::Directory;
 use raft_node::{SnapshotView, StateMachine};
+use raft_node_core::startup::start_with_sessions;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::threads::lock::Locked as _;
 use raft_testbed::application::{Application, Start};
 use raft_testbed::cluster::{Cluster, Options};
 use raft_testbed::failure::Failure;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft_core::{NodeId, Payload};
-use raft_node::internal::{Call, Locked as _, Reply};
 use raft_node::{Address, CallError, MemberChange, MemberChangeError};
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{Call, Reply};
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Answered, Cluster, Options, Span};

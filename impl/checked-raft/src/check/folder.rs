@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
-use raft_node::internal::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File};
 use raft_testbed::disk::Disk;
 use tempfile::TempDir;
 

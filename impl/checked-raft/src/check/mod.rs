@@ -31,7 +31,7 @@ use std::sync::Arc;
 
 use proptest::strategy::{BoxedStrategy, Strategy};
 use proptest::test_runner::{Config, RngSeed};
-use raft_node::internal::storage::directory::Directory;
+use raft_node_core::storage::directory::Directory;
 use raft_support::printable::printable_line;
 use rand::RngExt;
 

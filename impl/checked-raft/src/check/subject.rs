@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use raft_node::internal::storage::directory::Directory;
+use raft_node_core::storage::directory::Directory;
 
 use crate::replicated::{Opened, Replicated};
 

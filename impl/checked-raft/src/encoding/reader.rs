@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
-use raft_node::internal::large_stack;
+use raft_node_core::threads::large_stack;
 use serde::de::value::{
     BorrowedBytesDeserializer, BytesDeserializer, SeqAccessDeserializer, SeqDeserializer,
 };

@@ -2,7 +2,7 @@
 //!
 //! A limit on levels is not enough: the size of a level's frames depends on the type and on the build.
 
-use raft_node::internal::large_stack;
+use raft_node_core::threads::large_stack;
 
 use super::error::{Problem, Result, message};
 

@@ -7,8 +7,8 @@ use std::io::{self, Write};
 use std::mem::{self, Discriminant};
 use std::sync::Mutex;
 
-use raft_node::internal::Locked as _;
 use raft_node::{Order, Reopen, StateMachineError};
+use raft_node_core::threads::lock::Locked as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

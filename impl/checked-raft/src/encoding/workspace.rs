@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 
 /// The limit on the wait for a turn. Its holder may hang at the disk, or be a snapshot that a stopping server never takes.
 const MAX_WAIT: Duration = Duration::from_secs(10);

@@ -1,6 +1,6 @@
 //! The serializer. Apart from [`SOME`], it writes the same bytes as rmp-serde does with named fields.
 
-use raft_node::internal::Scratch;
+use raft_node_core::Scratch;
 use rmp::encode;
 use serde::ser::{self, Serialize, Serializer};
 use xxhash_rust::xxh3::xxh3_64;

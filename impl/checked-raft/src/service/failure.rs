@@ -3,9 +3,9 @@
 use std::io;
 
 use raft_node::NodeError;
-use raft_node::internal::applier::ApplyError;
-use raft_node::internal::storage::log_store::LogStoreError;
-use raft_node::internal::storage::snapshot_store::SnapshotError;
+use raft_node_core::apply::applier::ApplyError;
+use raft_node_core::storage::log_store::LogStoreError;
+use raft_node_core::storage::snapshot_store::SnapshotError;
 
 pub(super) fn copy(error: &NodeError) -> NodeError {
     match error {

@@ -5,13 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use raft_core::Index;
-use raft_node::internal::applier::ApplyError;
+use raft_node::internal::InitialStateCheck;
 use raft_node::internal::discovery::operations;
-use raft_node::internal::storage::ballast::Ballast;
-use raft_node::internal::storage::directory::Directory;
-use raft_node::internal::{InitialStateCheck, Locked as _, RestoreChanges};
-use raft_node::metrics::ServiceScope;
 use raft_node::{CallError, NodeError, RunningNode};
+use raft_node_core::RestoreChanges;
+use raft_node_core::apply::applier::ApplyError;
+use raft_node_core::metrics::ServiceScope;
+use raft_node_core::storage::ballast::Ballast;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::threads::lock::Locked as _;
 
 use super::background::in_background;
 use super::{Service, Shared, failure};

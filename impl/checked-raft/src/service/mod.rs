@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, NodeId};
 use raft_node::internal::HostPort;
-use raft_node::internal::protocol::wire::MAX_ADDRESS;
 use raft_node::{
     Address, Alarm, CallError, Name, NodeError, NodeHandle, Options, Role, RunningNode, Watch,
 };
+use raft_node_core::messages::wire::MAX_ADDRESS;
 
 use crate::encoding::{decode_known_fields, encode_command};
 use crate::feed::Subscription;

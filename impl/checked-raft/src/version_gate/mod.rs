@@ -23,9 +23,10 @@ use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{Bytes, NodeId};
-use raft_node::internal::{Announcement, large_stack};
-use raft_node::metrics::ServiceScope;
 use raft_node::{CallError, NodeHandle, Release};
+use raft_node_core::messages::release::Announcement;
+use raft_node_core::metrics::ServiceScope;
+use raft_node_core::threads::large_stack;
 
 use crate::encoding::decode_known_fields;
 use crate::replicated::Replicated;

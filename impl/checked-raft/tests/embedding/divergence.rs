@@ -1,7 +1,7 @@
 //! What a server still serves after the consistency check has found that its state differs.
 
-use checked_raft::node::internal::Comparison;
 use checked_raft::{Alarm, Config, NodeId, Service, ServiceError, State, block_on};
+use raft_node_core::decisions::monitor::Comparison;
 use raft_testing::wait_for;
 use serde::{Deserialize, Serialize};
 

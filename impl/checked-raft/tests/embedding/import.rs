@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::{
     Alarm, CallError, Config, InMemory, Index, NodeError, OpenWith, Service, ServiceError, State,
     StateWithContext,
 };
+use raft_node_core::storage::directory::OsDirectory;
 use raft_testing::WAIT_TIMEOUT;
 use rusqlite::Connection;
 use serde::{Deserialize, Serialize};

@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use checked_raft::node::internal::storage::directory::OsDirectory;
 use checked_raft::{CallError, Config, Role, Service, State, block_on};
+use raft_node_core::storage::directory::OsDirectory;
 use raft_testing::wait_for;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use checked_raft::node::Bounds;
-use checked_raft::node::internal::storage::log_store::Sizes;
 use checked_raft::{Alarm, NodeId};
+use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
 use raft_testing::{at_night, size};

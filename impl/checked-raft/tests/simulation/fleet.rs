@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use checked_raft::node::Members;
-use checked_raft::node::internal::Call;
-use checked_raft::node::internal::lifecycle::{
+use checked_raft::{NodeId, encode};
+use raft_node_core::Call;
+use raft_node_core::decisions::lifecycle::{
     JoinStep, Member, MemberIdentity, Mode, Newcomer, NodeView, Settings,
 };
-use checked_raft::node::internal::protocol::inquiry::{Addresses, Answer};
-use checked_raft::{NodeId, encode};
+use raft_node_core::messages::inquiry::{Addresses, Answer};
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};

@@ -1,7 +1,7 @@
 //! The files of a server that finds its cluster, under power losses. `raftgate model lifecycle` takes this for one step.
 
 use checked_raft::node::internal::discovery::identity_file::{self, Stored};
-use checked_raft::node::internal::lifecycle::MemberIdentity;
+use raft_node_core::decisions::lifecycle::MemberIdentity;
 use raft_testbed::disk::Disk;
 use raft_testing::{seeds, size};
 use rand::rngs::SmallRng;

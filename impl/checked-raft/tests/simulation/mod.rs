@@ -17,10 +17,10 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use checked_raft::disk::Entry;
-use checked_raft::node::internal::startup::start_with_sessions;
-use checked_raft::node::internal::{Call, Reply};
 use checked_raft::{CallError, NodeId, Replicated, State, encode};
 use raft_core::Node;
+use raft_node_core::startup::start_with_sessions;
+use raft_node_core::{Call, Reply};
 use raft_testbed::application::{Application, ExchangeId, Start};
 use raft_testbed::cluster::{Cluster, Options};
 use raft_testbed::failure::Failure;

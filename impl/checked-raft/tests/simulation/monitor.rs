@@ -1,9 +1,9 @@
 //! Fencing, consistency checks and alarms, among crashes and partitions.
 
 use checked_raft::node::SkippedElection;
-use checked_raft::node::internal::Call;
-use checked_raft::node::internal::lifecycle::{Fence, Participation};
 use checked_raft::{Alarm, CallError, NodeId};
+use raft_node_core::Call;
+use raft_node_core::decisions::lifecycle::{Fence, Participation};
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
 use raft_testing::{at_night, size};

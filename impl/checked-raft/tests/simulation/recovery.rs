@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use checked_raft::disk::Directory;
 use checked_raft::node::RecoveryMode;
-use checked_raft::node::internal::startup::{Startup, check_identity, start_with_sessions};
-use checked_raft::node::internal::{Call, Reply, backup, force_new_cluster};
+use checked_raft::node::internal::{backup, force_new_cluster};
 use checked_raft::{BackupError, Index, NodeError, NodeId, Replicated};
 use raft_core::Node;
+use raft_node_core::startup::{Startup, check_identity, start_with_sessions};
+use raft_node_core::{Call, Reply};
 use raft_testbed::disk::Disk;
 use raft_testbed::server::startup;
 use raft_testing::{seeds, size};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use checked_raft::disk::Entry;
-use checked_raft::node::internal::{AddressBook, Call};
 use checked_raft::node::{Address, MemberChange, MemberChangeError};
 use checked_raft::{CallError, NodeId};
+use raft_node_core::{AddressBook, Call};
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};
 use raft_testing::{at_night, size};

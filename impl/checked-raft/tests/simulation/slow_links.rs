@@ -1,8 +1,8 @@
 //! Large commands and answers on links with a bandwidth.
 
 use checked_raft::node::MAX_CALL;
-use checked_raft::node::internal::storage::log_store::Sizes;
 use checked_raft::{Alarm, CallError, NodeId};
+use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};
 use raft_testing::{at_night, size};

@@ -1,7 +1,7 @@
 //! Snapshots that are damaged, vanish, or are superseded.
 
 use checked_raft::NodeId;
-use checked_raft::node::internal::Call;
+use raft_node_core::Call;
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
 use raft_testing::{at_night, size};

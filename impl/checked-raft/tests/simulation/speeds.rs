@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use checked_raft::node::Bounds;
-use checked_raft::node::internal::storage::log_store::Sizes;
 use checked_raft::{Alarm, CallError, NodeId};
+use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::{Speeds, Survives};
 use raft_testbed::cluster::{Options, Span};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raft_core::Index;
-use raft_node::internal::storage::directory::Directory;
+use raft_node_core::storage::directory::Directory;
 use redb::{Builder, Database};
 
 use super::error::StoreError;

@@ -25,10 +25,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::directory::{Directory, OsDirectory};
-use raft_node::internal::storage::log_store::Identity;
-use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::storage::directory::{Directory, OsDirectory};
+use raft_node_core::storage::log_store::Identity;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
 use batched_apply::{Batch, Uncommitted};

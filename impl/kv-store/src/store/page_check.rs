@@ -9,11 +9,11 @@ use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
+use std::task::{Poll, Waker};
 
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::threads::lock::Locked as _;
 use redb::StorageBackend;
-use tokio::sync::watch;
 
 use super::error::{Mismatch, StoreError};
 use super::page::{self, HEADER, Link, PAGE};
@@ -28,12 +28,19 @@ pub(super) const DAMAGE_FILE: &str = "damaged";
 #[derive(Clone, Debug)]
 pub(super) struct DamageSignal {
     directory: Arc<dyn Directory>,
-    is_raised: watch::Sender<bool>,
+    state: Arc<Mutex<DamageState>>,
+}
+
+#[derive(Debug, Default)]
+struct DamageState {
+    is_raised: bool,
+    /// The tasks that wait for damage.
+    waiting: Vec<Waker>,
 }
 
 impl DamageSignal {
     pub(super) fn new(directory: Arc<dyn Directory>) -> DamageSignal {
-        DamageSignal { directory, is_raised: watch::Sender::new(false) }
+        DamageSignal { directory, state: Arc::default() }
     }
 
     fn raise(&self, mismatch: Mismatch) -> io::Error {
@@ -47,7 +54,9 @@ impl DamageSignal {
                  `state.redb` before restarting: the server rebuilds it"
             );
         }
-        self.is_raised.send_replace(true);
+        let raised = DamageState { is_raised: true, waiting: Vec::new() };
+        let before = std::mem::replace(&mut *self.state.locked(), raised);
+        before.waiting.into_iter().for_each(Waker::wake);
         io::Error::other(mismatch)
     }
 }
@@ -160,11 +169,7 @@ impl CheckedFile {
 
     /// Returns the check of this file, whose path is `path`.
     pub(super) fn check(&self, path: PathBuf) -> Scrubber {
-        Scrubber {
-            path,
-            pages: Arc::downgrade(&self.0),
-            is_damaged: self.0.damage.is_raised.clone(),
-        }
+        Scrubber { path, pages: Arc::downgrade(&self.0), damage: self.0.damage.state.clone() }
     }
 }
 
@@ -204,7 +209,7 @@ pub struct Scrubber {
     path: PathBuf,
     /// A file that the store has replaced must not keep its room on the disk.
     pages: Weak<Pages>,
-    is_damaged: watch::Sender<bool>,
+    damage: Arc<Mutex<DamageState>>,
 }
 
 impl Scrubber {
@@ -232,7 +237,7 @@ impl Scrubber {
     ///
     /// A read has found damage.
     pub fn verdict(&self) -> Result<(), StoreError> {
-        if *self.is_damaged.borrow() {
+        if self.damage.locked().is_raised {
             return Err(StoreError::Damaged { path: self.path.clone() });
         }
         Ok(())
@@ -240,7 +245,17 @@ impl Scrubber {
 
     /// Waits until a read finds damage.
     pub async fn damage(&self) {
-        let _ = self.is_damaged.subscribe().wait_for(|is_damaged| *is_damaged).await;
+        std::future::poll_fn(|context| {
+            let DamageState { is_raised, waiting } = &mut *self.damage.locked();
+            if *is_raised {
+                return Poll::Ready(());
+            }
+            if !waiting.iter().any(|it| it.will_wake(context.waker())) {
+                waiting.push(context.waker().clone());
+            }
+            Poll::Pending
+        })
+        .await;
     }
 }
 

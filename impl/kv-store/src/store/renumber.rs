@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use raft_core::Index;
-use raft_node::{SnapshotView, StateMachineError};
+use raft_node_core::{SnapshotView, StateMachineError};
 
 use super::error::SnapshotError;
 use super::restore::SnapshotReader;
@@ -13,7 +13,7 @@ use super::snapshot::MAGIC;
 const INDEX_AT: usize = MAGIC.len() + size_of::<u32>();
 const HEADER: usize = INDEX_AT + size_of::<u64>();
 
-/// The [`Renumber`](raft_node::internal::Renumber) of the key-value store.
+/// The [`Renumber`](raft_node_core::storage::index_gap::Renumber) of the key-value store.
 pub fn renumber(view: Box<dyn SnapshotView>, index: Index) -> Box<dyn SnapshotView> {
     Box::new(Renumbered { view, index })
 }

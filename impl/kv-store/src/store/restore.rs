@@ -5,7 +5,7 @@ use std::io::{BufReader, ErrorKind, Read};
 use std::ops::Bound;
 
 use raft_core::Index;
-use raft_node::StateMachineError;
+use raft_node_core::StateMachineError;
 use redb::Database;
 
 use super::error::SnapshotError;

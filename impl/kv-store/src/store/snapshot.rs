@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use raft_core::Index;
-use raft_node::{SnapshotView, StateMachineError};
+use raft_node_core::{SnapshotView, StateMachineError};
 use redb::{Database, ReadTransaction, ReadableDatabase};
 
 use super::error::{StoreError, damaged};

@@ -4,7 +4,9 @@ use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::pin::pin;
-use std::task::{Context, Waker};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Wake, Waker};
 
 use raft_core::Term;
 use redb::StorageBackend as _;
@@ -114,12 +116,24 @@ fn a_damaged_key_or_value_is_neither_served_nor_said_to_be_absent() {
     }
 }
 
+#[derive(Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 #[test]
 fn a_read_that_finds_damage_wakes_whoever_waits_for_that() {
     let (_dir, store, check) = damaged(b"the value");
-    let (mut waiting, mut context) = (pin!(check.damage()), Context::from_waker(Waker::noop()));
+    let woken = Arc::new(Woken::default());
+    let waker = Waker::from(woken.clone());
+    let (mut waiting, mut context) = (pin!(check.damage()), Context::from_waker(&waker));
     assert!(waiting.as_mut().poll(&mut context).is_pending());
     store.reader().get(b"the key").unwrap_err();
+    assert!(woken.0.load(Ordering::Relaxed));
     assert!(waiting.poll(&mut context).is_ready());
 }
 

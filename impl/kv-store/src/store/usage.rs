@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft_core::Index;
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, TableError, WriteTransaction};
 
 use super::page::PAGE;

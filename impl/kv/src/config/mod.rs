@@ -28,9 +28,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft_core::{LeaderStability, NodeId};
-use raft_node::internal::protocol::wire::MAX_CLUSTER_NAME;
-use raft_node::internal::replica::timers::Timing;
 use raft_node::{Bounds, Options};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::wire::MAX_CLUSTER_NAME;
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, Deserializer};
 

@@ -1,7 +1,7 @@
 //! The latest consistency check, as clients see it.
 
 use raft_node::NodeHandle;
-use raft_node::internal::Digest;
+use raft_node_core::messages::digest::Digest;
 
 use crate::api::{Comparison, StateDigest};
 

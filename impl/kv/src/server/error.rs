@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use raft_node::LifecycleError;
 use raft_node::NodeError;
-use raft_node::internal::storage::log_store::LogStoreError;
+use raft_node_core::storage::log_store::LogStoreError;
 use tokio::task::JoinError;
 
 use crate::config::KeyError;

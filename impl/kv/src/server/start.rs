@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raft_node::internal::storage::directory::OsDirectory;
 use raft_node::{NodeError, Options, RunningNode};
+use raft_node_core::storage::directory::OsDirectory;
 use tokio::task::spawn_blocking;
 
 use super::disk::space::SpaceManager;

@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use raft_core::NodeId;
-use raft_node::internal::protocol::wire::{self, Frame, Hello, Purpose};
+use raft_node_core::messages::wire::{self, Frame, Hello, Purpose};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 

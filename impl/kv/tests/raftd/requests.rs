@@ -87,7 +87,7 @@ fn a_body_that_ends_early_is_not_stored() {
 #[test]
 fn a_snapshot_that_is_being_downloaded_outlasts_the_next_one() {
     let (cluster, port) = Cluster::single("").ready();
-    let snapshots = cluster.path("node-1").join(raft_node::internal::storage::SNAPSHOT_DIRECTORY);
+    let snapshots = cluster.path("node-1").join(raft_node_core::storage::SNAPSHOT_DIRECTORY);
     let back_up = |value| {
         assert_exit(&cluster.raftctl(&["put", "key", value]), 0);
         let path = stdout(&cluster.raftctl(&["backup", cluster.path("").to_str().unwrap()]));

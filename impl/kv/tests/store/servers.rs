@@ -2,7 +2,7 @@
 
 use raft_core::{Index, NodeId};
 use raft_node::StateMachine;
-use raft_node::internal::storage::log_store::Identity;
+use raft_node_core::storage::log_store::Identity;
 
 use super::{ask, command, directory, entry, get, open, put, snapshot};
 

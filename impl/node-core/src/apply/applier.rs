@@ -6,14 +6,14 @@ use std::time::Instant;
 
 use raft_core::{Index, Log};
 
+use crate::apply::failed_entry::{Place, PlacedError};
+use crate::apply::fuse::{Blown, Fuse};
 pub use crate::decisions::task::{Done, join};
 use crate::decisions::task::{ENTRIES_AT_ONCE, Task};
 use crate::metrics::SnapshotOperation;
-use crate::runtime::apply::failed_entry::{Place, PlacedError};
-use crate::runtime::apply::fuse::{Blown, Fuse};
 use crate::storage::failure_note::FailureNote;
 use crate::storage::snapshot_store::SnapshotStore;
-use crate::threads::panic_supervisor::resume_during;
+use crate::threads::panics::resume_during;
 use crate::types::{
     Preparation, Reopen, SnapshotError, SnapshotName, SnapshotView, StateMachine, StateMachineError,
 };
@@ -45,7 +45,7 @@ pub enum ApplyError {
 
 impl ApplyError {
     /// Returns whether this only follows from an earlier failure, which has been reported elsewhere.
-    pub(crate) fn is_consequence(&self) -> bool {
+    pub fn is_consequence(&self) -> bool {
         matches!(self, ApplyError::StateMachine(error) if error.is::<Blown>())
     }
 }
@@ -79,7 +79,7 @@ impl Applier {
         self.note = Some(note);
     }
 
-    pub(crate) fn fuse(&self) -> &Fuse {
+    pub fn fuse(&self) -> &Fuse {
         &self.fuse
     }
 
@@ -115,7 +115,7 @@ impl Applier {
     }
 
     /// Runs a task, and names the place of a failure. A batch that has failed before is applied entry by entry.
-    pub(crate) fn run_named(&mut self, task: Task) -> Result<Done, ApplyError> {
+    pub fn run_named(&mut self, task: Task) -> Result<Done, ApplyError> {
         let suspect = self.note.as_ref().and_then(|it| Some(*it.suspects.as_ref()?.start()));
         let done = match task {
             Task::Apply { first, entries }
@@ -173,7 +173,7 @@ impl Applier {
     }
 
     /// Applies a log up to the index `end`, whether it is committed or not. The state has reached the log's snapshot.
-    pub(crate) fn apply_up_to(&mut self, log: &Log, end: Index) -> Result<(), ApplyError> {
+    pub fn apply_up_to(&mut self, log: &Log, end: Index) -> Result<(), ApplyError> {
         let place =
             |index: Index| usize::try_from(index.since(log.base().index)).unwrap_or(usize::MAX);
         let rest = place(self.applied())..place(end);
@@ -221,11 +221,11 @@ impl Applier {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.snapshot()?)))
     }
 
-    pub(crate) fn prepare_view(&self) -> Option<Preparation> {
+    pub fn prepare_view(&self) -> Option<Preparation> {
         self.fuse.pass(|| self.machine.prepare_snapshot()).ok()?
     }
 
-    pub(crate) fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
+    pub fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.view_for_digest()?)))
     }
 

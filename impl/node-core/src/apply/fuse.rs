@@ -18,11 +18,11 @@ const PART: usize = 256 << 10;
 /// The error in the place of a call that was not made, or whose result does not count.
 #[derive(Debug, thiserror::Error)]
 #[error("the state machine is no longer in use: it has failed, or the node is stopping")]
-pub(crate) struct Blown;
+pub struct Blown;
 
 /// Lets calls pass until one has failed. Clones share their state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Fuse(Arc<AtomicBool>);
+pub struct Fuse(Arc<AtomicBool>);
 
 /// Blows the fuse if a panic drops it.
 struct InProgress<'f>(Option<&'f Fuse>);
@@ -36,7 +36,7 @@ impl Drop for InProgress<'_> {
 }
 
 impl Fuse {
-    pub(crate) fn blow(&self) {
+    pub fn blow(&self) {
         self.0.store(true, Ordering::SeqCst);
     }
 
@@ -54,7 +54,7 @@ impl Fuse {
     }
 
     /// Returns the view behind this fuse. An error of a view blows nothing: it has only read, and is dropped.
-    pub(crate) fn guard(&self, view: Box<dyn SnapshotView>) -> Box<dyn SnapshotView> {
+    pub fn guard(&self, view: Box<dyn SnapshotView>) -> Box<dyn SnapshotView> {
         Box::new(GuardedView { index: view.index(), view, fuse: self.clone() })
     }
 }

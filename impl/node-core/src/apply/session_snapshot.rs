@@ -68,7 +68,7 @@ pub(super) fn open_inner(open: Reopen<'_>) -> io::Result<Box<dyn Read>> {
 }
 
 /// Returns a view of a state that no client has written to yet.
-pub(crate) fn with_empty_sessions(inner: Box<dyn SnapshotView>) -> io::Result<impl SnapshotView> {
+pub fn with_empty_sessions(inner: Box<dyn SnapshotView>) -> io::Result<impl SnapshotView> {
     View::new(&Table::default(), inner)
 }
 

@@ -4,15 +4,12 @@
 //! this very code.
 
 mod adaptive_window;
-#[doc(hidden)]
 pub mod follower_batching;
 pub(crate) mod key_table;
-#[doc(hidden)]
 pub mod lifecycle;
-#[doc(hidden)]
 pub mod monitor;
 pub mod node_stepper;
-pub(crate) mod replica;
+pub mod replica;
 pub mod router;
 pub(crate) mod session_table;
-pub(crate) mod task;
+pub mod task;

@@ -16,7 +16,7 @@ const FORMAT_WITH_RETENTION: u8 = 2;
 
 /// Whose commands a session has.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Client {
+pub enum Client {
     /// The commands without an idempotency key at one server, from its start to its end. The number is random.
     Server(u64),
     /// Those of a client in a [`Name`](crate::Name).
@@ -25,9 +25,9 @@ pub(crate) enum Client {
 
 /// What tells a command from its repetitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Envelope {
-    pub(crate) client: Client,
-    pub(crate) serial: u64,
+pub struct Envelope {
+    pub client: Client,
+    pub serial: u64,
     /// The lowest live sequence number: the client waits for no command with a lower one.
     pub(crate) floor: u64,
     /// An index that was committed before the command was first sent. So every copy has a later one.
@@ -91,7 +91,7 @@ impl Envelope {
     }
 
     /// Returns the envelope and the command of an entry.
-    pub(crate) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
+    pub fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
         let (format, body) = entry.split_first()?;
         let (envelope, rest): (Envelope, _) = postcard::take_from_bytes(body).ok()?;
         let is_strict = matches!(body[..body.len() - rest.len()], [.., CONTINUED..=u8::MAX, 0]);
@@ -191,7 +191,7 @@ pub(crate) fn unwrap_answer(wrapped: Bytes) -> Result<Bytes, CallError> {
 }
 
 /// Returns the envelope and the command of an entry, if it has a command.
-pub(crate) fn open_entry(
+pub fn open_entry(
     index: Index,
     entry: &Entry,
 ) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {

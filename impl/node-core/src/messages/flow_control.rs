@@ -121,7 +121,7 @@ impl Outbox {
     }
 
     /// Forgets everything, for the next connection.
-    pub(crate) fn reset(&mut self) {
+    pub fn reset(&mut self) {
         *self = Outbox::with_limit(self.limit);
     }
 
@@ -131,7 +131,7 @@ impl Outbox {
     }
 
     /// Queues a frame of Raft, and returns whether there was room.
-    pub(crate) fn try_push_frame(&mut self, frame: Frame) -> bool {
+    pub fn try_push_frame(&mut self, frame: Frame) -> bool {
         let bytes = entry_bytes(&frame);
         self.has_gap &= self.entry_bytes > 0;
         if self.frames.len() >= FRAMES || bytes > 0 && self.has_gap {
@@ -167,7 +167,7 @@ impl Outbox {
     }
 
     /// Appends a ping that takes no room in the window.
-    pub(crate) fn keepalive(&mut self, out: &mut Vec<u8>) {
+    pub fn keepalive(&mut self, out: &mut Vec<u8>) {
         self.window.counts.push_back(false);
         wire::encode(&Frame::Ping, out);
     }

@@ -16,7 +16,7 @@ use super::wire::{self, WireError};
 use crate::types::{MAX_ADDRESS, MAX_VOTERS, Order};
 
 /// The time between two reports, and the time for which a report is valid.
-pub(crate) const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+pub const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) const REPORT_LIFETIME: Duration = Duration::from_secs(3);
 
 /// Indexes, each with a time that has passed since it was committed, at least.
@@ -32,19 +32,19 @@ pub struct HealthReport {
     pub(crate) start: u64,
     /// The last index of its log at that start.
     pub(crate) started_with: Index,
-    pub(crate) applied: Index,
+    pub applied: Index,
     pub(crate) restores: bool,
     /// Its part in the latest consistency check. A leader begins one by naming it here.
     pub(crate) digest: Option<(ComparisonId, Digest)>,
     /// Where clients reach it, by its own configuration.
-    pub(crate) client_address: Option<String>,
+    pub client_address: Option<String>,
     /// The members that it reaches at another address than the one in the log.
     pub(crate) reached: BTreeMap<NodeId, String>,
     // These fields travel in the `Tail`.
     #[serde(skip)]
     pub(crate) health: Option<ServerHealth>,
     #[serde(skip)]
-    pub(crate) release: Option<Release>,
+    pub release: Option<Release>,
     /// What its digest leaves out.
     #[serde(skip)]
     pub(crate) order: Order,
@@ -53,11 +53,11 @@ pub struct HealthReport {
     pub(crate) copied_from: Option<NodeId>,
     /// The schema of its commands. Only the first report with a `release` on each connection has it.
     #[serde(skip)]
-    pub(crate) schema: Option<Bytes>,
+    pub schema: Option<Bytes>,
     // The other fields travel behind the `Tail`. Release 0.7.0 does not send them.
     /// They date the idempotency keys at a server that has restarted.
     #[serde(skip)]
-    pub(crate) commit_ages: CommitAges,
+    pub commit_ages: CommitAges,
     /// Whether it answers nothing until a consistency check has confirmed its state.
     #[serde(skip)]
     pub(crate) awaits_check: bool,
@@ -94,7 +94,7 @@ impl HealthReport {
     }
 
     /// Appends the health report to `out`, as a frame.
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+    pub fn encode(&self, out: &mut Vec<u8>) {
         let mut first = self.clone();
         let unordered = match &mut first.digest {
             Some((_, digest @ Digest::Known { .. })) if self.order != Order::InDigest => {
@@ -121,7 +121,7 @@ impl HealthReport {
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8]) -> Result<HealthReport, WireError> {
+    pub fn decode(body: &[u8]) -> Result<HealthReport, WireError> {
         let body = body.strip_prefix(&[tag::HEALTH_REPORT]).ok_or(WireError::Body)?;
         let (first, rest) = postcard::take_from_bytes(body).or(Err(WireError::Body))?;
         let (tail, rest) = postcard::take_from_bytes(rest).or(Err(WireError::OldRelease))?;

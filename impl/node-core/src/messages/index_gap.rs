@@ -26,7 +26,7 @@ pub(crate) fn is_foreign(message: &Message, log: &Log, backup: Option<SnapshotNa
 }
 
 /// Returns whether there is a gap between two logs that end at these indexes. An empty log belongs to no history yet.
-pub(crate) fn separates(one: Index, other: Index) -> bool {
+pub fn separates(one: Index, other: Index) -> bool {
     one.min(other) > Index::ZERO && one.0.abs_diff(other.0) > GAP / 2
 }
 

@@ -11,16 +11,16 @@ use serde::{Deserialize, Serialize};
 
 /// The digest of a state at index 0. It is stored and sent, so fields keep their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct InitialState {
+pub struct InitialState {
     /// The schema version. Digests of different versions cannot be compared.
-    pub(crate) version: u32,
-    pub(crate) length: u64,
-    pub(crate) checksum: u32,
+    pub version: u32,
+    pub length: u64,
+    pub checksum: u32,
 }
 
 /// How far a log is from the initial state. Variants keep their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum LogStage {
+pub enum LogStage {
     Empty,
     FromFirstEntry,
     FromSnapshot,
@@ -28,19 +28,19 @@ pub(crate) enum LogStage {
 
 /// What a server tells its peers about the basis of its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Basis {
-    pub(crate) state: InitialState,
-    pub(crate) stage: LogStage,
+pub struct Basis {
+    pub state: InitialState,
+    pub stage: LogStage,
 }
 
 impl InitialState {
-    pub(crate) fn contradicts(self, other: InitialState) -> bool {
+    pub fn contradicts(self, other: InitialState) -> bool {
         self.version == other.version && self != other
     }
 }
 
 impl LogStage {
-    pub(crate) fn of(log: &Log) -> LogStage {
+    pub fn of(log: &Log) -> LogStage {
         match (log.base().index, log.last_index()) {
             (_, Index::ZERO) => LogStage::Empty,
             (Index::ZERO, _) => LogStage::FromFirstEntry,
@@ -51,7 +51,7 @@ impl LogStage {
 
 impl Basis {
     /// Returns why server `own` must not send messages to server `peer`.
-    pub(crate) fn objection(self, own: NodeId, peer: NodeId, other: Basis) -> Option<String> {
+    pub fn objection(self, own: NodeId, peer: NodeId, other: Basis) -> Option<String> {
         let larger = match self.state.length.cmp(&other.state.length) {
             Ordering::Greater => format!(", and {own} has more data"),
             Ordering::Less => format!(", and {peer} has more data"),

@@ -16,7 +16,7 @@ pub use crate::types::Addresses;
 use crate::types::MAX_ADDRESS;
 
 /// The maximum length of the body of an answer, in bytes. It has up to three lists of addresses, and some seeds.
-pub(crate) const MAX_ANSWER: usize = 32 << 10;
+pub const MAX_ANSWER: usize = 32 << 10;
 
 /// The number of its seeds that a server names. More may not fit into an answer.
 pub(crate) const NAMED_SEEDS: usize = 8;
@@ -29,16 +29,16 @@ pub type Disks = BTreeMap<NodeId, u64>;
 
 /// Asks a server of the cluster of this name for its [`Answer`].
 #[derive(Clone, Debug)]
-pub(crate) struct Inquiry {
-    pub(crate) cluster: String,
-    pub(crate) sender: Sender,
+pub struct Inquiry {
+    pub cluster: String,
+    pub sender: Sender,
     /// The address that was dialled.
-    pub(crate) to: String,
+    pub to: String,
 }
 
 /// Who sends an inquiry.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) enum Sender {
+pub enum Sender {
     /// An empty server, or an offline operation.
     #[default]
     Anonymous,
@@ -86,10 +86,10 @@ pub struct Report {
     #[serde(skip)]
     pub(crate) founders: Addresses,
     /// The members in its log, including the learners. Until it is one of them, also its contacts.
-    pub(crate) members: Addresses,
+    pub members: Addresses,
     pub(crate) learners: BTreeSet<NodeId>,
     /// The listener adds it, if the server compares initial states.
-    pub(crate) basis: Option<Basis>,
+    pub basis: Option<Basis>,
     /// Whether its cluster has removed the sender of the inquiry for good. It travels at the end of the frame.
     #[serde(skip)]
     pub(crate) has_removed_asker: bool,
@@ -105,10 +105,10 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Profile {
     #[serde(with = "as_some")]
-    pub(crate) id: NodeId,
-    pub(crate) disk: u64,
+    pub id: NodeId,
+    pub disk: u64,
     /// Its address, by its own configuration.
-    pub(crate) address: String,
+    pub address: String,
     pub(crate) founders: BTreeSet<NodeId>,
     /// The recoveries that led to its cluster. Unknown until its own log has it as a member.
     pub(crate) recoveries: Option<BTreeSet<u64>>,
@@ -255,12 +255,12 @@ enum Summary {
 }
 
 impl Inquiry {
-    pub(crate) fn new(cluster: &str, sender: Sender) -> Inquiry {
+    pub fn new(cluster: &str, sender: Sender) -> Inquiry {
         Inquiry { cluster: cluster.to_owned(), sender, to: String::new() }
     }
 
     /// Appends the inquiry for an address to `out`, as a frame.
-    pub(crate) fn encode(&self, to: &str, out: &mut Vec<u8>) {
+    pub fn encode(&self, to: &str, out: &mut Vec<u8>) {
         let (disks, aliases) = match &self.sender {
             Sender::Member(it) | Sender::Peer(it) => (&it.founder_disks, Some(&it.aliases)),
             _ => (&Disks::new(), None),
@@ -269,7 +269,7 @@ impl Inquiry {
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8]) -> Result<Inquiry, WireError> {
+    pub fn decode(body: &[u8]) -> Result<Inquiry, WireError> {
         let (cluster, rest) = head(body)?;
         let (sender, disks, to, aliases): (_, _, _, Option<_>) =
             postcard::from_bytes(rest).or(Err(WireError::OldRelease))?;
@@ -299,13 +299,13 @@ impl Answer {
     }
 
     /// Returns the servers with data to which an empty server refers.
-    pub(crate) fn callers(&self) -> impl Iterator<Item = &String> {
+    pub fn callers(&self) -> impl Iterator<Item = &String> {
         let empty = if let Answer::Empty(empty) = self { Some(empty) } else { None };
         empty.into_iter().flat_map(|empty| &empty.callers)
     }
 
     /// Appends the answer to `out`, as a frame.
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+    pub fn encode(&self, out: &mut Vec<u8>) {
         let summary = match self.clone() {
             Answer::Silent(_) | Answer::Unknown(_) => return,
             Answer::Empty(EmptyServer { id, address, seeds, .. }) => {
@@ -326,7 +326,7 @@ impl Answer {
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
-    pub(crate) fn decode(body: &[u8]) -> Result<Answer, WireError> {
+    pub fn decode(body: &[u8]) -> Result<Answer, WireError> {
         let (summary, rest) = head(body)?;
         let (answer, disks, has_removed_asker, seeds, aliases) =
             postcard::from_bytes(rest).or(Err(WireError::OldRelease))?;
@@ -357,7 +357,7 @@ pub(crate) fn named_aliases(aliases: &Addresses) -> BTreeSet<String> {
 }
 
 /// Returns whether text from another server can be stored and printed as an address.
-pub(crate) fn is_address(text: &str) -> bool {
+pub fn is_address(text: &str) -> bool {
     text.len() <= MAX_ADDRESS && !text.contains(char::is_control)
 }
 

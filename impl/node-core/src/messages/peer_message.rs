@@ -41,7 +41,7 @@ impl PeerMessage {
 
 /// What has arrived from another server, and that server.
 #[derive(Debug)]
-pub(crate) enum FromPeer {
+pub enum FromPeer {
     Message(NodeId, PeerMessage),
     Forwarded(NodeId, Forwarded),
 }

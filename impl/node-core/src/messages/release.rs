@@ -40,7 +40,7 @@ impl Announcement {
     /// The bytes of a schema. Those of all members fit into a small file.
     pub const MAX_SCHEMA: usize = 24 << 10;
 
-    pub(crate) fn new(version: u32, schema: Bytes) -> Announcement {
+    pub fn new(version: u32, schema: Bytes) -> Announcement {
         Announcement { version, checksum: crc32fast::hash(schema.as_slice()), schema }
     }
 }

@@ -96,7 +96,7 @@ pub struct Hello {
 
 impl Hello {
     /// Returns the handshake message of the server that others reach at `address`.
-    pub(crate) fn new(identity: &Identity, address: &str, to: NodeId, purpose: Purpose) -> Hello {
+    pub fn new(identity: &Identity, address: &str, to: NodeId, purpose: Purpose) -> Hello {
         let Identity { cluster, node: from, founders, backup, disk } = identity.clone();
         Hello { cluster, from, to, address: address.to_owned(), founders, backup, disk, purpose }
     }
@@ -165,7 +165,7 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
 }
 
 /// Appends a frame with any body to `out`.
-pub(crate) fn encode_body(frame: &impl Serialize, out: &mut Vec<u8>) {
+pub fn encode_body(frame: &impl Serialize, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER]);
     postcard::to_extend(frame, out).expect("memory takes every frame");

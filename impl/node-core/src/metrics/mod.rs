@@ -3,7 +3,7 @@
 #[cfg(feature = "metrics")]
 mod catalog;
 #[cfg_attr(not(feature = "metrics"), path = "no_recorder.rs")]
-pub(crate) mod recorder;
+pub mod recorder;
 mod service_scope;
 
 use std::collections::BTreeSet;
@@ -17,19 +17,18 @@ use crate::types::{Alarm, RestoreProgress, TransferError};
 #[cfg(feature = "metrics")]
 pub use catalog::*;
 use recorder::{Counter, Gauge};
-#[doc(hidden)]
 pub use service_scope::ServiceScope;
 #[cfg(feature = "metrics")]
 pub use {metrics as metrics_0_25, metrics_0_24};
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SnapshotOperation(&'static str);
+pub struct SnapshotOperation(&'static str);
 
 impl SnapshotOperation {
-    pub(crate) const TAKE: Self = Self("take");
-    pub(crate) const SEND: Self = Self("send");
-    pub(crate) const RECEIVE: Self = Self("receive");
+    pub const TAKE: Self = Self("take");
+    pub const SEND: Self = Self("send");
+    pub const RECEIVE: Self = Self("receive");
     pub(crate) const RESTORE: Self = Self("restore");
     const ALL: [Self; 4] = [Self::TAKE, Self::SEND, Self::RECEIVE, Self::RESTORE];
 
@@ -43,13 +42,13 @@ impl SnapshotOperation {
 
     /// Records a success of the operation, with a snapshot of `length` bytes.
     #[expect(clippy::cast_precision_loss, reason = "a histogram's values are floating point")]
-    pub(crate) fn done(self, time: Duration, length: u64) {
+    pub fn done(self, time: Duration, length: u64) {
         self.duration().record(time.as_secs_f64());
         self.size().record(length as f64);
     }
 
     /// Counts a failure of the operation.
-    pub(crate) fn failed(self) {
+    pub fn failed(self) {
         self.failures().increment(1);
     }
 
@@ -60,10 +59,10 @@ impl SnapshotOperation {
 
 /// A guard that counts a connection as open for as long as the guard exists.
 #[derive(Debug)]
-pub(crate) struct OpenConnection(Gauge);
+pub struct OpenConnection(Gauge);
 
 impl OpenConnection {
-    pub(crate) fn new(direction: &'static str) -> OpenConnection {
+    pub fn new(direction: &'static str) -> OpenConnection {
         let gauge = peer_connections(direction);
         gauge.increment(1);
         OpenConnection(gauge)
@@ -123,12 +122,12 @@ pub(crate) fn count_transfer(outcome: Option<Result<NodeId, TransferError>>) {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
-pub(crate) fn set_gauge(name: &'static str, labels: &[(&'static str, &str)], value: u64) {
+pub fn set_gauge(name: &'static str, labels: &[(&'static str, &str)], value: u64) {
     recorder::gauge(name, labels).set(value as f64);
 }
 
 /// Sets the gauge of every kind of alarm: those about the server `own`, and those about its peers.
-pub(crate) fn publish_alarms(own: NodeId, alarms: &[(NodeId, Alarm)]) {
+pub fn publish_alarms(own: NodeId, alarms: &[(NodeId, Alarm)]) {
     for (kind, is_own) in
         AlarmKind::ALL.iter().flat_map(|kind| [(kind.name(), true), (kind.name(), false)])
     {
@@ -172,18 +171,18 @@ pub(crate) fn rejected_message(rejection: Rejection) -> Counter {
 }
 
 /// Returns the counter of refused, damaged or broken input on the port for servers.
-pub(crate) fn rejected_frame(reason: &'static str) -> Counter {
+pub fn rejected_frame(reason: &'static str) -> Counter {
     recorder::counter("raft_rejected_frames_total", &[("reason", reason)])
 }
 
 /// Returns the histogram of the durations of the log's transactions.
-pub(crate) fn disk_commits() -> recorder::Histogram {
+pub fn disk_commits() -> recorder::Histogram {
     recorder::histogram("raft_disk_commit_seconds", &[])
 }
 
 /// The metrics of one node. Only the counters of frequent events keep their keys.
 #[derive(Clone)]
-pub(crate) struct NodeMetrics {
+pub struct NodeMetrics {
     proposals: Counter,
     received: Counter,
     overloaded: Counter,
@@ -215,7 +214,7 @@ impl NodeMetrics {
 
     /// Adds zero to the series that change only at an event, so that an exporter's idle timeout does not reset them. A histogram
     /// has no such update: an expired one returns empty.
-    pub(crate) fn keep_alive(&self) {
+    pub fn keep_alive(&self) {
         let rejections = [
             Rejection::OwnMessage,
             Rejection::Malformed,
@@ -300,7 +299,7 @@ impl NodeMetrics {
     }
 
     /// Resets the gauges that only a leader raises.
-    pub(crate) fn publish_stopped(&self) {
+    pub fn publish_stopped(&self) {
         self.peers.iter().for_each(|peer| publish_lag(*peer, (0, 0)));
         for name in ["raft_is_leader", "raft_unanswered_proposals", "raft_backpressure_seconds"] {
             set_gauge(name, &[], 0);

@@ -37,27 +37,27 @@ macro_rules! update {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Counter(Series);
+pub struct Counter(Series);
 
-pub(crate) fn counter(name: &'static str, labels: Labels<'_>) -> Counter {
+pub fn counter(name: &'static str, labels: Labels<'_>) -> Counter {
     Counter(Series::new(name, labels))
 }
 
 impl Counter {
-    pub(crate) fn increment(&self, by: u64) {
+    pub fn increment(&self, by: u64) {
         update!(self.0, register_counter, increment(by));
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Gauge(Series);
+pub struct Gauge(Series);
 
-pub(crate) fn gauge(name: &'static str, labels: Labels<'_>) -> Gauge {
+pub fn gauge(name: &'static str, labels: Labels<'_>) -> Gauge {
     Gauge(Series::new(name, labels))
 }
 
 impl Gauge {
-    pub(crate) fn set(&self, value: f64) {
+    pub fn set(&self, value: f64) {
         update!(self.0, register_gauge, set(value));
     }
 
@@ -67,14 +67,14 @@ impl Gauge {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Histogram(Series);
+pub struct Histogram(Series);
 
 pub(crate) fn histogram(name: &'static str, labels: Labels<'_>) -> Histogram {
     Histogram(Series::new(name, labels))
 }
 
 impl Histogram {
-    pub(crate) fn record(&self, value: f64) {
+    pub fn record(&self, value: f64) {
         update!(self.0, register_histogram, record(value));
     }
 

@@ -9,14 +9,14 @@ use crate::storage::small_files::SmallFiles;
 use crate::types::{Alarm, StoredAlarms};
 
 /// The file in the data directory. Each line has a kind, the id of a server, and an index or a time.
-pub(crate) const FILE: &str = "findings";
+pub const FILE: &str = "findings";
 
 /// The kind of line that releases up to 0.2.0 ignore if its time is long ago. So the checksum has this kind, and so has
 /// [`StoredAlarms::copied_from`], with the time 0.
 const IGNORED: &str = "went-back ";
 
 impl StoredAlarms {
-    pub(crate) fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
+    pub fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
         let Some(bytes) = files.read(FILE)? else { return Ok(StoredAlarms::default()) };
         let why = "the file is corrupt. It lists the servers whose data diverged or was reverted. \
              Remove it and `expect-findings`, and run a consistency check";
@@ -29,7 +29,7 @@ impl StoredAlarms {
         Ok(alarms)
     }
 
-    pub(crate) fn write(&self, files: &SmallFiles) -> io::Result<()> {
+    pub fn write(&self, files: &SmallFiles) -> io::Result<()> {
         files.write(FILE, self.encode())
     }
 

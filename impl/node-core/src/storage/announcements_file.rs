@@ -7,10 +7,10 @@ use super::small_files::SmallFiles;
 use crate::messages::release::Announcements;
 
 /// The file with the [`Announcements`].
-pub(crate) const FILE: &str = "programs";
+pub const FILE: &str = "programs";
 
 /// The start has refused a damaged file. One in an unknown format is ignored: the members announce themselves again.
-pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
+pub fn read_announcements(files: &SmallFiles) -> Announcements {
     let decode = |bytes: Vec<u8>| checksummed::decode(&bytes, "the file is corrupt");
     let read = || files.read(FILE)?.map(decode).transpose();
     let read = read().inspect_err(|error| {
@@ -22,6 +22,6 @@ pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
     read.ok().flatten().unwrap_or_default()
 }
 
-pub(crate) fn write_announcements(files: &SmallFiles, announced: &Announcements) -> io::Result<()> {
+pub fn write_announcements(files: &SmallFiles, announced: &Announcements) -> io::Result<()> {
     files.write(FILE, checksummed::encode(announced)?)
 }

@@ -114,7 +114,7 @@ fn allocate(_: &fs::File, _: u64) -> io::Result<()> {
 }
 
 #[cfg(unix)]
-pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
+pub fn free_bytes(path: &Path) -> io::Result<u64> {
     let found = rustix::fs::statvfs(path)?;
     // Some file systems, such as ramfs, have no size.
     if found.f_blocks == 0 {

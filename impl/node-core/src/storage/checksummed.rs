@@ -10,7 +10,7 @@ use super::directory::{Directory, read_small_file, replace_file};
 
 pub(crate) const FORMAT: u8 = 1;
 
-pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+pub fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
     encode_as(FORMAT, value)
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn encode_as(format: u8, value: &impl Serialize) -> io::Result<Vec<u8
 }
 
 /// Reads one value. `if_damaged` is the text of the error if the bytes are not those of such a value.
-pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -> io::Result<T> {
+pub fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -> io::Result<T> {
     match read_body(data, if_damaged)? {
         (FORMAT, body) if let Ok(value) = postcard::from_bytes(&body) => Ok(value),
         _ => Err(io::Error::new(io::ErrorKind::InvalidData, if_damaged)),
@@ -46,7 +46,7 @@ pub(crate) fn read_body(data: &mut dyn Read, if_damaged: &str) -> io::Result<(u8
 }
 
 /// Reads the value in a small file, if the file exists.
-pub(crate) fn read_file<T: DeserializeOwned>(
+pub fn read_file<T: DeserializeOwned>(
     directory: &dyn Directory,
     name: &str,
     if_damaged: &str,
@@ -60,7 +60,7 @@ pub(crate) fn read_file<T: DeserializeOwned>(
 }
 
 /// Reads the contents of a file. An intact value of an unknown form is not damage.
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], if_damaged: &str) -> io::Result<T> {
+pub fn decode<T: DeserializeOwned>(bytes: &[u8], if_damaged: &str) -> io::Result<T> {
     read::<()>(&mut &*bytes, if_damaged)?;
     let unknown =
         "the file has a format that this release does not know; run the release that wrote it";
@@ -68,22 +68,18 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], if_damaged: &str) -> io:
 }
 
 /// Replaces the value in a file, atomically and durably.
-pub(crate) fn write_file(
-    directory: &dyn Directory,
-    name: &str,
-    value: &impl Serialize,
-) -> io::Result<()> {
+pub fn write_file(directory: &dyn Directory, name: &str, value: &impl Serialize) -> io::Result<()> {
     replace_file(directory, name, encode(value)?)
 }
 
 /// Puts a checksum before lines that end in a server's id and a number. Releases up to 0.2.0 take it for one more such
 /// line, if it begins with `kind`. When they rewrite the file they drop the plus sign, and the checksum no longer counts.
-pub(crate) fn encode_lines(kind: &str, lines: &str) -> Vec<u8> {
+pub fn encode_lines(kind: &str, lines: &str) -> Vec<u8> {
     format!("{kind}+{} {}\n{lines}", u64::MAX, crc32fast::hash(lines.as_bytes())).into_bytes()
 }
 
 /// Returns the lines of a file with or without a checksum, or none if it is damaged.
-pub(crate) fn decode_lines<'b>(kind: &str, bytes: &'b [u8]) -> Option<&'b str> {
+pub fn decode_lines<'b>(kind: &str, bytes: &'b [u8]) -> Option<&'b str> {
     let text = std::str::from_utf8(bytes).ok()?;
     if !text.contains('+') {
         return (text.is_empty() || text.ends_with('\n')).then_some(text);

@@ -11,7 +11,7 @@ use crate::messages::health_report::CommitAges;
 const FILE: &str = "commit-ages";
 
 /// `last` is the last index of the log. A file that has outlived its log must not date the entries of another.
-pub(crate) fn read(directory: &dyn Directory, last: Index) -> CommitAges {
+pub fn read(directory: &dyn Directory, last: Index) -> CommitAges {
     let ages: CommitAges = checksummed::read_file(directory, FILE, "the file is damaged")
         .unwrap_or_else(|error| {
             tracing::warn!(%error, file = FILE, "idempotency keys will be kept longer than usual");
@@ -21,7 +21,7 @@ pub(crate) fn read(directory: &dyn Directory, last: Index) -> CommitAges {
     ages.into_iter().map(|(age, index)| (age, index.min(last))).collect()
 }
 
-pub(crate) fn write(directory: &dyn Directory, ages: &CommitAges) {
+pub fn write(directory: &dyn Directory, ages: &CommitAges) {
     if let Err(error) = checksummed::write_file(directory, FILE, ages) {
         tracing::debug!(%error, file = FILE, "cannot store the ages of the idempotency keys");
     }

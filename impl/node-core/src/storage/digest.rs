@@ -12,7 +12,7 @@ pub fn digest(view: &dyn SnapshotView) -> Digest {
 }
 
 /// Reads a view within a rate limit, as long as its digest is `wanted`.
-pub(crate) fn paced_digest(
+pub fn paced_digest(
     view: &dyn SnapshotView,
     limit: RateLimit,
     wanted: &dyn Fn() -> bool,

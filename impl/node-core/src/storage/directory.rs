@@ -85,7 +85,7 @@ pub trait Directory: Debug + Send + Sync {
 
 /// Returns whether an error of reading says that a file is missing, truncated, corrupt or on a bad sector. A lack of
 /// permissions or of file descriptors says nothing about the file.
-pub(crate) fn is_damage(error: &io::Error) -> bool {
+pub fn is_damage(error: &io::Error) -> bool {
     #[cfg(unix)]
     if rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::IO) {
         return true;
@@ -200,7 +200,7 @@ fn is_not_writable(error: &io::Error) -> bool {
 }
 
 /// Returns options for opening a file. If the file is created, only the owner can access it.
-pub(crate) fn for_the_owner_alone() -> OpenOptions {
+pub fn for_the_owner_alone() -> OpenOptions {
     let mut options = OpenOptions::new();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);

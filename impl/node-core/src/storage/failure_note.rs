@@ -15,16 +15,16 @@ use super::{checksummed, shortage};
 /// Releases up to 0.2.0 ignore this file. It is not synced: if it is lost or damaged, the next failure writes it again.
 const FILE: &str = "failed-entries";
 
-pub(crate) struct FailureNote {
+pub struct FailureNote {
     directory: Arc<dyn Directory>,
     /// Stays open, because a recovery writes it before each entry.
     file: Option<File>,
     /// The entries among which one has failed, and has not been applied since.
-    pub(crate) suspects: Option<RangeInclusive<Index>>,
+    pub suspects: Option<RangeInclusive<Index>>,
 }
 
 impl FailureNote {
-    pub(crate) fn open(directory: &Arc<dyn Directory>) -> FailureNote {
+    pub fn open(directory: &Arc<dyn Directory>) -> FailureNote {
         let bytes = read_small_file(&**directory, FILE).unwrap_or_default();
         let suspects = checksummed::read(&mut &*bytes, "damaged").ok();
         FailureNote { directory: directory.clone(), file: None, suspects }

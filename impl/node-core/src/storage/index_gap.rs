@@ -44,7 +44,7 @@ pub fn first_index_at(last: Index, now: SystemTime) -> Index {
 }
 
 /// The same bytes at another index. This suits a state machine that takes its index from the call of `restore`.
-pub(crate) struct Renumbered(pub(crate) Box<dyn SnapshotView>, pub(crate) Index);
+pub struct Renumbered(pub Box<dyn SnapshotView>, pub Index);
 
 impl SnapshotView for Renumbered {
     fn index(&self) -> Index {
@@ -57,7 +57,7 @@ impl SnapshotView for Renumbered {
 }
 
 /// Notes durably that the next start has to continue the log at this index.
-pub(crate) fn set_pending(directory: &dyn Directory, first: Index) -> io::Result<()> {
+pub fn set_pending(directory: &dyn Directory, first: Index) -> io::Result<()> {
     checksummed::write_file(directory, PENDING_FILE, &first)?;
     small_files::mark(directory, PENDING_FILE)
 }
@@ -102,19 +102,19 @@ pub(crate) fn clear_pending(directory: &dyn Directory) -> io::Result<()> {
 }
 
 /// Returns the index at which a history begins that follows index `last`. `choice` selects one of many.
-pub(crate) fn first_index(last: Index, choice: u64) -> Index {
+pub fn first_index(last: Index, choice: u64) -> Index {
     let place = last.0.div_ceil(ROUND) + GAP / ROUND + choice % PLACES;
     Index(place.saturating_mul(ROUND))
 }
 
 /// Notes durably that a new history begins in a data directory.
-pub(crate) fn mark(directory: &dyn Directory) -> io::Result<()> {
+pub fn mark(directory: &dyn Directory) -> io::Result<()> {
     directory.create(MARK_FILE).and_then(|_| directory.sync())
 }
 
 /// Renames the trace log of the former history, if there is one, to `FILE.former-1` or the next free number. No
 /// steps lead from its end to the new history, so one file with both could not be validated.
-pub(crate) fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -> io::Result<()> {
+pub fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -> io::Result<()> {
     if !directory.contains(MARK_FILE)? {
         return Ok(());
     }

@@ -1,27 +1,24 @@
 //! The data directory of a server: the log, the snapshots, and the names of their files.
 
-pub(crate) mod alarms_file;
-pub(crate) mod announcements_file;
-#[doc(hidden)]
+pub mod alarms_file;
+pub mod announcements_file;
 pub mod ballast;
-pub(crate) mod checksummed;
-pub(crate) mod commit_ages_file;
-pub(crate) mod digest;
+pub mod checksummed;
+pub mod commit_ages_file;
+pub mod digest;
 pub mod directory;
-pub(crate) mod failure_note;
-pub(crate) mod index_gap;
+pub mod failure_note;
+pub mod index_gap;
 pub mod log_store;
 mod partial_snapshots;
-pub(crate) mod rate_limit;
+pub mod rate_limit;
 pub(crate) mod restore_progress;
-#[doc(hidden)]
 pub mod set_aside;
-#[doc(hidden)]
 pub mod shortage;
-pub(crate) mod small_files;
+pub mod small_files;
 pub mod snapshot_store;
-#[cfg(test)]
-pub(crate) mod sync_audit;
+#[cfg(any(test, feature = "test-util"))]
+pub mod sync_audit;
 #[cfg(test)]
 mod sync_tests;
 #[cfg(target_os = "linux")]
@@ -39,14 +36,14 @@ pub const ACKNOWLEDGED_FILE: &str = "acknowledged";
 pub const SNAPSHOT_DIRECTORY: &str = "snapshots";
 
 /// The name of the file with the result of discovery.
-pub(crate) const IDENTITY_FILE: &str = "seat";
+pub const IDENTITY_FILE: &str = "seat";
 
 /// The name of the file that is there while the data is created from a backup.
-pub(crate) const UNFINISHED_FILE: &str = "unfinished";
+pub const UNFINISHED_FILE: &str = "unfinished";
 
 /// The name of the empty file that tells the data of a restored service from imported data.
-pub(crate) const RESTORED_FILE: &str = "restored";
+pub const RESTORED_FILE: &str = "restored";
 
 /// The name of the directory that exists until the initial members of a restored cluster have agreed on their index
 /// gap. The name of the temporary cluster in which they agree begins with it.
-pub(crate) const GAP_AGREEMENT: &str = "founding-after-restore";
+pub const GAP_AGREEMENT: &str = "founding-after-restore";

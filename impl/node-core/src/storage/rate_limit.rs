@@ -21,7 +21,7 @@ const SLACK: (Duration, Duration) = (Duration::from_millis(1), Duration::from_mi
 
 /// A limit on the rate of bytes. The first [`BURST`] bytes may pass at four times the rate.
 #[derive(Debug)]
-pub(crate) struct RateLimit {
+pub struct RateLimit {
     /// The rate, in bytes per second.
     rate: u64,
     /// The rate that the log needs at the moment. It counts if it is higher.
@@ -37,7 +37,7 @@ impl RateLimit {
         RateLimit::at_least(rate, Arc::default())
     }
 
-    pub(crate) fn at_least(rate: u64, needed: Arc<AtomicU64>) -> RateLimit {
+    pub fn at_least(rate: u64, needed: Arc<AtomicU64>) -> RateLimit {
         RateLimit { rate: rate.max(1), needed, burst: BURST, passed: 0, due: (0, Instant::now()) }
     }
 

@@ -9,7 +9,7 @@ use crate::types::RestoreProgress;
 
 /// The latest progress, for the threads that make it and the one that shows it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct SharedProgress(Arc<Mutex<RestoreProgress>>);
+pub struct SharedProgress(Arc<Mutex<RestoreProgress>>);
 
 impl SharedProgress {
     pub(crate) fn note(
@@ -23,7 +23,7 @@ impl SharedProgress {
     }
 
     /// Returns the progress, unless the state has reached the snapshot.
-    pub(crate) fn beyond(&self, applied: Index) -> Option<RestoreProgress> {
+    pub fn beyond(&self, applied: Index) -> Option<RestoreProgress> {
         Some(*self.0.locked()).filter(|progress| progress.index > applied)
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn move_between(from: &dyn Directory, to: &dyn Directory, name: &str)
 }
 
 /// Returns the prefix with the first number, from this one on, that nothing in `home` has as its name.
-pub(crate) fn unused_name(home: &Path, prefix: &str, mut number: u64) -> io::Result<String> {
+pub fn unused_name(home: &Path, prefix: &str, mut number: u64) -> io::Result<String> {
     while home.join(format!("{prefix}{number}")).try_exists()? {
         number += 1;
     }

@@ -18,7 +18,7 @@ thread_local! {
 }
 
 /// Returns whether the system has no descriptor, memory or thread for now.
-pub(crate) fn is_shortage(error: &io::Error) -> bool {
+pub fn is_shortage(error: &io::Error) -> bool {
     #[cfg(unix)]
     {
         use rustix::io::Errno;
@@ -31,7 +31,7 @@ pub(crate) fn is_shortage(error: &io::Error) -> bool {
 
 /// Restores the thread's previous condition when it is dropped.
 #[must_use]
-pub(crate) struct Waiting(Condition);
+pub struct Waiting(Condition);
 
 impl Drop for Waiting {
     fn drop(&mut self) {
@@ -40,7 +40,7 @@ impl Drop for Waiting {
 }
 
 /// Makes [`retry`] wait on this thread while a condition holds, until the result is dropped.
-pub(crate) fn wait_while(condition: impl Fn() -> bool + 'static) -> Waiting {
+pub fn wait_while(condition: impl Fn() -> bool + 'static) -> Waiting {
     Waiting(WAITS.replace(Some(Box::new(condition))))
 }
 

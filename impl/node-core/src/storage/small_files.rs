@@ -40,19 +40,19 @@ fn advice(name: &str, lost: &str) -> String {
 }
 
 #[derive(Debug)]
-pub(crate) struct SmallFiles {
-    pub(crate) directory: Arc<dyn Directory>,
+pub struct SmallFiles {
+    pub directory: Arc<dyn Directory>,
     /// Locked while a file is written or scrubbed.
     contents: Mutex<BTreeMap<&'static str, Vec<u8>>>,
 }
 
 impl SmallFiles {
-    pub(crate) fn new(directory: Arc<dyn Directory>) -> Arc<SmallFiles> {
+    pub fn new(directory: Arc<dyn Directory>) -> Arc<SmallFiles> {
         Arc::new(SmallFiles { directory, contents: Mutex::default() })
     }
 
     /// Reads a file, unless it has never been written, and scrubs it from now on. The caller has to verify it.
-    pub(crate) fn read(&self, name: &'static str) -> io::Result<Option<Vec<u8>>> {
+    pub fn read(&self, name: &'static str) -> io::Result<Option<Vec<u8>>> {
         let exists = self.directory.contains(name)?;
         let bytes = read_file(&*self.directory, name, LARGEST)?;
         if bytes.is_empty() && self.directory.contains(&marker(name))? {
@@ -71,7 +71,7 @@ impl SmallFiles {
     }
 
     /// Reads a [`checksummed`] file, and verifies its checksum.
-    pub(crate) fn read_verified(&self, name: &'static str) -> io::Result<Option<Vec<u8>>> {
+    pub fn read_verified(&self, name: &'static str) -> io::Result<Option<Vec<u8>>> {
         let Some(bytes) = self.read(name)? else { return Ok(None) };
         checksummed::read::<()>(&mut &*bytes, &advice(name, "corrupt"))?;
         Ok(Some(bytes))
@@ -85,7 +85,7 @@ impl SmallFiles {
     }
 
     /// Replaces a file atomically and durably.
-    pub(crate) fn write(&self, name: &'static str, bytes: Vec<u8>) -> io::Result<()> {
+    pub fn write(&self, name: &'static str, bytes: Vec<u8>) -> io::Result<()> {
         let mut contents = self.contents.locked();
         // After an error, the file has the old or the new contents.
         contents.remove(name);
@@ -96,7 +96,7 @@ impl SmallFiles {
     }
 
     /// Rewrites the files that have changed on the disk. Returns their names, each with the outcome.
-    pub(crate) fn scrub(&self) -> Vec<(&'static str, io::Result<()>)> {
+    pub fn scrub(&self) -> Vec<(&'static str, io::Result<()>)> {
         let differs = |name: &str, wanted: &[u8]| -> io::Result<bool> {
             let (file, mut found) = (self.directory.open_uncached(name)?, vec![0; wanted.len()]);
             file.read(0, &mut found)?;

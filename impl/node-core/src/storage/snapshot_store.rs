@@ -20,7 +20,6 @@ use super::directory::{Directory, File, is_damage};
 use super::partial_snapshots::{PARTS, Parts};
 use super::rate_limit::{RateLimit, RateLimitedFile};
 use super::restore_progress::SharedProgress;
-use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::lock::Locked as _;
 use crate::types::{Reopen, SnapshotView};
 pub use crate::types::{SnapshotError, SnapshotName};
@@ -38,7 +37,7 @@ const INCOMING: &str = "incoming-";
 
 impl SnapshotError {
     /// Returns whether a snapshot is missing or corrupt.
-    pub(crate) fn is_damage(&self) -> bool {
+    pub fn is_damage(&self) -> bool {
         matches!(self, SnapshotError::Damaged { .. })
             || matches!(self, SnapshotError::Io { error, .. } if is_damage(error))
     }
@@ -53,7 +52,7 @@ pub struct SnapshotStore {
     /// The rate at which files are written, in bytes per second, unless the log needs a higher one.
     rate: u64,
     needed_rate: Arc<AtomicU64>,
-    pub(crate) progress: SharedProgress,
+    pub progress: SharedProgress,
     parts: Arc<Mutex<Parts>>,
     /// The number of bytes that may still be written.
     allowed: Arc<AtomicU64>,
@@ -69,7 +68,7 @@ impl SnapshotStore {
     }
 
     /// Lets snapshots be written, received and restored at this rate at least, also those that are in progress.
-    pub(crate) fn set_needed_rate(&self, rate: u64) {
+    pub fn set_needed_rate(&self, rate: u64) {
         self.needed_rate.store(rate, Ordering::Relaxed);
     }
 
@@ -109,7 +108,7 @@ impl SnapshotStore {
     }
 
     /// Also returns the time that the view has taken to verify the file.
-    pub(crate) fn store_timed(
+    pub fn store_timed(
         &self,
         view: &dyn SnapshotView,
         term: Term,
@@ -246,14 +245,12 @@ impl SnapshotStore {
         })
     }
 
-    /// Removes the same files. On a Tokio runtime, another thread waits until their space is free, which takes
-    /// about half a second for a gigabyte.
-    pub(crate) fn clean_in_background(&self, keep: &[SnapshotName]) -> Result<(), SnapshotError> {
+    /// Removes the same files, and returns them open. Closing them frees their space, which takes about half a second for a
+    /// gigabyte.
+    pub(crate) fn unlink_except(&self, keep: &[SnapshotName]) -> Result<Vec<File>, SnapshotError> {
         let names = self.directory.list().map_err(self.io(""))?;
-        let files: Vec<File> =
-            names.iter().filter_map(|name| self.directory.open(name).ok()).collect();
-        let _open = BackgroundDrop::new(files);
-        self.clean_except(keep)
+        let files = names.iter().filter_map(|name| self.directory.open(name).ok()).collect();
+        self.clean_except(keep).map(|()| files)
     }
 
     fn remove_all(&self, unwanted: impl Fn(&str) -> bool) -> Result<(), SnapshotError> {
@@ -415,32 +412,18 @@ impl Incoming {
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(all(test, unix))]
 mod tests {
     use super::*;
     use crate::storage::directory::OsDirectory;
 
     #[test]
-    fn the_space_of_an_unfinished_snapshot_is_freed_by_another_thread() {
+    fn an_unfinished_snapshot_is_removed_but_left_to_the_caller_to_close() {
         let home = tempfile::tempdir().unwrap();
-        let path = home.path().canonicalize().unwrap();
-        std::fs::write(path.join(TAKING), "a part").unwrap();
-        let is_open = || {
-            let mut files = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
-            files.any(|file| file.path().read_link().is_ok_and(|it| it.starts_with(&path)))
-        };
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().unwrap();
-        let _inside = runtime.enter();
-        let (busy, until_dropped) = std::sync::mpsc::channel::<()>();
-        runtime.spawn_blocking(move || until_dropped.recv());
-
-        SnapshotStore::new(OsDirectory::at(&path).unwrap(), u64::MAX)
-            .clean_in_background(&[])
-            .unwrap();
-        assert!(!path.join(TAKING).exists() && is_open());
-        drop(busy);
-        runtime.block_on(runtime.spawn_blocking(|| ())).unwrap();
-        assert!(!is_open());
+        std::fs::write(home.path().join(TAKING), "a part").unwrap();
+        let store = SnapshotStore::new(OsDirectory::at(home.path()).unwrap(), u64::MAX);
+        let open = store.unlink_except(&[]).unwrap();
+        assert!(!home.path().join(TAKING).exists());
+        assert_eq!(open[0].len().unwrap(), 6);
     }
 }

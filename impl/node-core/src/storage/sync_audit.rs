@@ -2,16 +2,35 @@
 //!
 //! Unlike the simulated disk, it does not assume that changes of names become durable in their order.
 
+#![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use raft_core::NodeId;
 use redb::StorageBackend;
 use tempfile::TempDir;
 
 use super::directory::{Directory, File, OsDirectory};
+use super::log_store::{Files, Identity, LogStore, Sizes};
 use crate::threads::lock::Locked as _;
+
+pub(super) const SIZES: Sizes = Sizes { growth: (4096, 4096), part: 512, worthwhile: 0 };
+
+pub(super) fn identity() -> Identity {
+    let (node, cluster) = (NodeId(1), "audit".to_owned());
+    Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 }
+}
+
+/// Creates a small log.
+pub fn new_log(data: &dyn Directory) -> LogStore {
+    let [first, second, witness] =
+        ["log-a", "log-b", "acknowledged"].map(|name| data.create(name).unwrap());
+    data.sync().unwrap();
+    LogStore::open(Files { logs: [first, second], witness }, &identity(), 1, SIZES).unwrap().0
+}
 
 /// The files with unsynced contents, and the directories with unsynced names. The latter end with a slash.
 type Unsynced = BTreeSet<String>;
@@ -24,14 +43,14 @@ struct Journal {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Audit(Arc<(TempDir, Mutex<Journal>)>);
+pub struct Audit(Arc<(TempDir, Mutex<Journal>)>);
 
 /// A file or a directory, with its path.
 #[derive(Debug)]
 struct Audited<T>(T, String, Audit);
 
 impl Audit {
-    pub(crate) fn new() -> (Audit, Arc<dyn Directory>) {
+    pub fn new() -> (Audit, Arc<dyn Directory>) {
         let audit = Audit(Arc::new((TempDir::new().unwrap(), Mutex::default())));
         let root: Arc<dyn Directory> = OsDirectory::at(audit.0.0.path()).unwrap();
         (audit.clone(), Arc::new(Audited(root, "/".to_owned(), audit)))
@@ -47,12 +66,12 @@ impl Audit {
         self.0.1.locked().unsynced.remove(path)
     }
 
-    pub(crate) fn is_durable(&self) -> bool {
+    pub fn is_durable(&self) -> bool {
         self.0.1.locked().unsynced.is_empty()
     }
 
     #[track_caller]
-    pub(crate) fn assert_durable(&self) {
+    pub fn assert_durable(&self) {
         assert_eq!(self.0.1.locked().unsynced, Unsynced::new(), "unsynced at the end");
     }
 
@@ -65,13 +84,13 @@ impl Audit {
 
     /// Checks that all was durable before a change.
     #[track_caller]
-    pub(crate) fn assert_durable_before(&self, change: &str) {
+    pub fn assert_durable_before(&self, change: &str) {
         assert_eq!(self.find(change, 0).1, Unsynced::new(), "unsynced before {change}");
     }
 
     /// Checks that a change was durable before the next change.
     #[track_caller]
-    pub(crate) fn assert_durable_at_once(&self, change: &str) {
+    pub fn assert_durable_at_once(&self, change: &str) {
         let (next, unsynced) = self.find(change, 1);
         let changed = change.strip_prefix("write ").unwrap_or("/");
         assert!(!unsynced.contains(changed), "{next} can overtake {change}");

@@ -45,14 +45,14 @@ fn run_on_new_thread(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     })
 }
 
-pub(crate) fn spawn<T: Send + 'static>(
+pub fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<thread::JoinHandle<T>> {
     builder(name).spawn(marked(work))
 }
 
-pub(crate) fn spawn_scoped<'s, T: Send + 's>(
+pub fn spawn_scoped<'s, T: Send + 's>(
     scope: &'s thread::Scope<'s, '_>,
     name: &str,
     work: impl FnOnce() -> T + Send + 's,

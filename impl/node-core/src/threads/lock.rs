@@ -10,12 +10,28 @@ pub trait Locked<T: ?Sized> {
 
 impl<T: ?Sized> Locked<T> for Mutex<T> {
     fn locked(&self) -> MutexGuard<'_, T> {
-        #[cfg(test)]
-        if super::explored::is_on() {
-            return super::explored::lock(self);
+        #[cfg(feature = "test-util")]
+        if let Some(wait) = WAIT.get() {
+            // No other thread of the system runs between the end of the wait and the lock.
+            wait(&|| !matches!(self.try_lock(), Err(std::sync::TryLockError::WouldBlock)));
         }
         self.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns once a condition holds.
+#[cfg(feature = "test-util")]
+pub type Wait = fn(&dyn Fn() -> bool);
+
+#[cfg(feature = "test-util")]
+thread_local! {
+    static WAIT: std::cell::Cell<Option<Wait>> = const { std::cell::Cell::new(None) };
+}
+
+/// For a test that schedules all its threads on this thread of the system: lets it run the others before each lock.
+#[cfg(feature = "test-util")]
+pub fn wait_with(wait: Wait) {
+    WAIT.set(Some(wait));
 }
 
 #[cfg(test)]

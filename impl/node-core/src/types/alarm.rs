@@ -100,7 +100,7 @@ pub enum Alarm {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredAlarms {
     /// The servers whose state has differed, and was not found equal since.
-    pub(crate) differing: BTreeMap<NodeId, Alarm>,
+    pub differing: BTreeMap<NodeId, Alarm>,
     /// The servers that have lost entries, each with the time at which that was noticed, in seconds since 1970.
     pub(crate) went_back: BTreeMap<NodeId, u64>,
     /// The server whose snapshot this one has installed, until all voters were found to agree.

@@ -217,7 +217,8 @@ pub enum CallError {
 
 impl CallError {
     /// Returns what may be said in the place of this error, if an earlier attempt or step may have had an effect.
-    pub(crate) fn after_doubt(self) -> CallError {
+    #[doc(hidden)]
+    pub fn after_doubt(self) -> CallError {
         match self {
             // Nothing is left of that server, and nothing can bring it back.
             CallError::Members(MemberChangeError::WasRemoved(_)) => self,

@@ -17,7 +17,7 @@ pub const MAX_VOTERS: usize = 32;
 pub const MAX_ADDRESS: usize = 260;
 
 /// Returns the approximate memory that the entries take, in bytes.
-pub(crate) fn log_bytes(entries: &[Entry]) -> u64 {
+pub fn log_bytes(entries: &[Entry]) -> u64 {
     let size = |entry: &Entry| match &entry.payload {
         Payload::Noop => 64,
         Payload::Command(command) => 64 + command.as_slice().len() as u64,

@@ -22,4 +22,4 @@ pub use self::{
     request_errors::*, restore_changes::*, scratch::*, snapshot_name::*, space::*,
     state_machine::*, status::*,
 };
-pub(crate) use queue_map::QueueMap;
+pub use queue_map::QueueMap;

@@ -34,7 +34,7 @@ pub struct RestoreProgress {
 /// The reason why an election timeout has started no election.
 ///
 /// The last five reasons leave the election to better candidates, for at most
-/// [`MAX_SKIPPED_ELECTIONS`](crate::internal::MAX_SKIPPED_ELECTIONS) timeouts in a row. A learner that knows its whole
+/// [`MAX_SKIPPED_ELECTIONS`](crate::decisions::replica::MAX_SKIPPED_ELECTIONS) timeouts in a row. A learner that knows its whole
 /// log to be committed skips every election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -98,7 +98,8 @@ pub struct Overview {
 }
 
 impl Overview {
-    pub(crate) fn of(node: &Node) -> Overview {
+    #[doc(hidden)]
+    pub fn of(node: &Node) -> Overview {
         let role = match node.role {
             raft_core::Role::Follower { .. } => Role::Follower,
             raft_core::Role::PreCandidate { .. } | raft_core::Role::Candidate { .. } => {

@@ -7,7 +7,7 @@ use std::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 #[derive(Clone, Debug)]
-pub(crate) struct QueueMap<V> {
+pub struct QueueMap<V> {
     /// Sorted by key. A removal leaves a gap. At most half of the slots are gaps, and never the first or the last.
     slots: VecDeque<(u64, Option<V>)>,
     len: usize,

@@ -56,24 +56,24 @@ pub struct NoSpace {
 
 /// The space that further commands may take on a server, after those that are in the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Headroom {
+pub struct Headroom {
     pub(crate) bytes: u64,
     pub(crate) server: NodeId,
-    pub(crate) space: Space,
+    pub space: Space,
 }
 
 impl Headroom {
     /// Returns all room on the disk of a server.
-    pub(crate) fn of(server: NodeId, space: Space) -> Headroom {
+    pub fn of(server: NodeId, space: Space) -> Headroom {
         Headroom { bytes: space.room(), server, space }
     }
 
-    pub(crate) fn refusal(self) -> NoSpace {
+    pub fn refusal(self) -> NoSpace {
         NoSpace { server: self.server, free: self.space.free, reserve: self.space.reserve }
     }
 
     /// Takes the space for a command of this length.
-    pub(crate) fn claim(&mut self, length: usize) -> Result<(), NoSpace> {
+    pub fn claim(&mut self, length: usize) -> Result<(), NoSpace> {
         let left = self.bytes.checked_sub(COST.saturating_mul(length as u64));
         self.bytes = left.ok_or(self.refusal())?;
         Ok(())

@@ -4,7 +4,7 @@ use raft_core::{
     Bytes, Entry, Index, LogWrite, NodeId, Payload, PersistentState, Snapshot, Term, TermAt,
     VoteRecord, Write,
 };
-use raft_node::internal::storage::log_store::{Files, Identity, LogStore, LogStoreError, Sizes};
+use raft_node_core::storage::log_store::{Files, Identity, LogStore, LogStoreError, Sizes};
 use rand::RngExt;
 use rand::rngs::StdRng;
 

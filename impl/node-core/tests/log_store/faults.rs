@@ -4,9 +4,9 @@
 //! `raftgate model log` explores short runs exhaustively. These are long, and have other file sizes and full disks.
 
 use raft_core::PersistentState;
-use raft_node::internal::startup;
-use raft_node::internal::storage::directory::OsDirectory;
-use raft_node::internal::storage::log_store::{LogStore, Sizes};
+use raft_node_core::startup;
+use raft_node_core::storage::directory::OsDirectory;
+use raft_node_core::storage::log_store::{LogStore, Sizes};
 use raft_testing::size;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

@@ -4,7 +4,7 @@
 //! released program wrote.
 
 use raft_core::{LogWrite, NodeId, PersistentState, Snapshot, VoteRecord, Write};
-use raft_node::internal::storage::log_store::{
+use raft_node_core::storage::log_store::{
     Identity, LogStore, LogStoreError, Sizes, check_identity,
 };
 use rand::rngs::StdRng;

@@ -9,7 +9,7 @@ use disk::Disk;
 use disks::{Disks, append, compact, identity, some_write};
 use proptest::prelude::*;
 use raft_core::{Bytes, Entry, LogWrite, NodeId, Payload, PersistentState, Term, Write};
-use raft_node::internal::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
+use raft_node_core::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
 use raft_testing::size;
 use rand::SeedableRng;
 use rand::rngs::StdRng;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, LogPosition, Message, RequestVoteReply, Term};
-use raft_node::internal::replica::effect::ReplicaEffect;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
-use raft_node::{ProposeError, ReadError};
+use raft_node_core::decisions::replica::effect::ReplicaEffect;
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::{ProposeError, ReadError};
 
 use super::{IDLE, SECOND, Server, THREE, TWO};
 

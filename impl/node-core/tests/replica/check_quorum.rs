@@ -5,9 +5,9 @@ use std::time::Duration;
 use raft_core::{
     AppendEntries, Index, LeaderStability, LogPosition, Message, PreVote, ReadRound, Term,
 };
-use raft_node::Bounds;
-use raft_node::internal::ServerHealth;
-use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node_core::Bounds;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::messages::server_health::ServerHealth;
 
 use super::{SECOND, Server, THREE, TWO};
 

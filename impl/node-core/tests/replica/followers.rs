@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core::{
     AppendEntriesReply, AppendOutcome, Bytes, Index, LogPosition, Message, PreVote, ReadRound, Term,
 };
-use raft_node::Replication;
+use raft_node_core::Replication;
 
 use super::{SECOND, Server, TWO};
 
@@ -65,7 +65,7 @@ fn a_follower_that_is_far_behind_applies_without_a_pause() {
         Term,
     };
 
-    let mut server = Server::starts(LeaderStability::off(), raft_node::Bounds::default());
+    let mut server = Server::starts(LeaderStability::off(), raft_node_core::Bounds::default());
     for after in [0, 1024, 2048] {
         let request = AppendEntries {
             term: Term(1),

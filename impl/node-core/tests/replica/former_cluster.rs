@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use raft_core::{Index, LeaderStability, LogPosition, Message, RequestVote, Term};
-use raft_node::Bounds;
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::replica::Replica;
-use raft_node::internal::replica::timers::Timing;
+use raft_node_core::Bounds;
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::peer_message::PeerMessage;
 
 use crate::support::{TWO, one_of_three};
 

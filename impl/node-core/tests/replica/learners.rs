@@ -7,9 +7,9 @@ use raft_core::{
     AppendEntries, Entry, Index, LeaderStability, LogPosition, Membership, Message, Payload,
     ReadRound, Term,
 };
-use raft_node::internal::MAX_SKIPPED_ELECTIONS;
-use raft_node::internal::replica::timers::Timing;
-use raft_node::{Bounds, SkippedElection};
+use raft_node_core::decisions::replica::MAX_SKIPPED_ELECTIONS;
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::{Bounds, SkippedElection};
 
 use super::{ONE, Server, THREE, TWO};
 

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Message, NodeId, PreVote, RequestVoteReply, Term};
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::replica::effect::{MemberChangeId, ReplicaEffect};
-use raft_node::internal::replica::pending_requests::Waiting;
-use raft_node::internal::replica::timers::Timing;
-use raft_node::{Address, MemberChange, MemberChangeError};
+use raft_node_core::decisions::replica::effect::{MemberChangeId, ReplicaEffect};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::{Address, MemberChange, MemberChangeError};
 
 use super::{ONE, SECOND, Server, THREE, TWO};
 
@@ -168,11 +167,9 @@ fn a_change_that_has_not_begun_is_sent_to_the_next_leader() {
 /// It could undo what the operator has asked for since.
 #[test]
 fn a_change_whose_operator_has_gone_does_not_begin() {
-    let (mut server, mut waiting) = (Server::leads(), Waiting::default());
-    let (answer, operator) = tokio::sync::oneshot::channel();
-    waiting.change_member(&mut server.replica, ASKED, remove(THREE), answer);
-    drop(operator);
-    waiting.forget_abandoned_changes(&mut server.replica);
+    let mut server = Server::leads();
+    server.replica.change_member(ASKED, remove(THREE));
+    server.replica.retain_queued_changes(|_| false);
     server.acknowledge(ASKED + MS, 1, 0);
     server.advance(ASKED + MS);
     assert!(!has_appended(&server));

@@ -19,14 +19,14 @@ use raft_core::{
     AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, Message, NodeId,
     PreVoteReply, ReadRound, RequestVoteReply, Term,
 };
-use raft_node::Bounds;
-use raft_node::internal::applier::Done;
-use raft_node::internal::node_stepper::Task;
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::replica::Replica;
-use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::internal::replica::timers::Timing;
-use raft_node::internal::storage::log_store::{Files, Identity, LogStore, Sizes};
+use raft_node_core::Bounds;
+use raft_node_core::apply::applier::Done;
+use raft_node_core::decisions::node_stepper::Task;
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::storage::log_store::{Files, Identity, LogStore, Sizes};
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 

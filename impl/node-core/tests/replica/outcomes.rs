@@ -4,8 +4,8 @@ use raft_core::{
     AppendEntries, Entry, Index, LogPosition, Message, NodeId, Payload, ReadRound,
     RequestVoteReply, Term,
 };
-use raft_node::internal::replica::effect::ReplicaEffect;
-use raft_node::{Address, MemberChange, MemberChangeError};
+use raft_node_core::decisions::replica::effect::ReplicaEffect;
+use raft_node_core::{Address, MemberChange, MemberChangeError};
 
 use super::{ONE, SECOND, Server, THREE, TWO};
 

@@ -6,18 +6,16 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot,
     LeaderStability, LogPosition, Message, Payload, ReadRound, Snapshot, Term,
 };
-use raft_node::internal::MAX_SKIPPED_ELECTIONS;
-use raft_node::internal::applier::Done;
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::protocol::wire::Frame;
-use raft_node::internal::replica::HOUSEKEEPING;
-use raft_node::internal::replica::effect::ReplicaEffect;
-use raft_node::internal::replica::timers::Timer;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
-use raft_node::{Bounds, StateMachine as _};
+use raft_node_core::apply::applier::Done;
+use raft_node_core::decisions::replica::effect::ReplicaEffect;
+use raft_node_core::decisions::replica::timers::Timer;
+use raft_node_core::decisions::replica::{HOUSEKEEPING, MAX_SKIPPED_ELECTIONS};
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::messages::wire::Frame;
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::{Bounds, SnapshotView, StateMachineError};
 
 use super::{IDLE, SECOND, Server, THREE};
-use crate::embedded::bank::Bank;
 
 /// Returns a leader that has applied two entries and stored a snapshot after the first.
 fn leader_with_a_snapshot() -> Server {
@@ -102,13 +100,24 @@ fn an_offer_of_a_snapshot_counts_only_on_the_connection_that_brings_its_file() {
     assert!(PeerMessage::of(Frame::Raft(offer(Term(1)))).is_none());
 }
 
+struct ViewAt(Index);
+
+impl SnapshotView for ViewAt {
+    fn index(&self) -> Index {
+        self.0
+    }
+
+    fn write_to(&self, _: &mut dyn std::io::Write) -> Result<(), StateMachineError> {
+        Ok(())
+    }
+}
+
 #[test]
 fn a_view_that_an_installed_snapshot_has_overtaken_is_dropped_and_blocks_no_later_one() {
-    let (mut server, bank) = (Server::leads(), Bank::default());
-    bank.lock().memory.applied = Index(1);
+    let mut server = Server::leads();
     assert!(takes_one(&mut server, SECOND));
     server.receive(SECOND, offer(Term(2)));
-    assert!(server.replica.view(bank.snapshot().unwrap()).is_none());
+    assert!(server.replica.view(Box::new(ViewAt(Index(1)))).is_none());
     server.work(SECOND);
     server.replica.applied(SECOND, Done { index: Index(100_000), answers: Vec::new() });
     let request = AppendEntries {

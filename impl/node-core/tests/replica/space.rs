@@ -1,8 +1,8 @@
 //! A leader whose disk is nearly full.
 
 use raft_core::{AppendEntriesReply, AppendOutcome, Index, Message, ReadRound, Term};
-use raft_node::Space;
-use raft_node::internal::protocol::peer_message::PeerMessage;
+use raft_node_core::Space;
+use raft_node_core::messages::peer_message::PeerMessage;
 
 use super::{SECOND, Server};
 use crate::support::{THREE, TWO};

@@ -6,11 +6,11 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, LogPosition,
     Message, NodeId, ReadRound, RequestVote, Term,
 };
-use raft_node::internal::MAX_SKIPPED_ELECTIONS;
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::replica::effect::{IdleWorkers, ReplicaEffect};
-use raft_node::internal::replica::timers::Timing;
-use raft_node::{Bounds, ProposeError, ReadError, TransferError};
+use raft_node_core::decisions::replica::MAX_SKIPPED_ELECTIONS;
+use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::{Bounds, ProposeError, ReadError, TransferError};
 
 use super::{IDLE, ONE, SECOND, Server, THREE, TWO};
 

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId, Variant};
+use raft_node_core::decisions::lifecycle::{
+    Member, MemberIdentity, Mode, NodeView, Record, Settings,
+};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::storage::ballast::Ballast;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::{Bounds, MAX_CLUSTER_NAME, MAX_VOTERS, RestoreChanges};
 
-use crate::decisions::lifecycle::{Member, MemberIdentity, Mode, NodeView, Record, Settings};
-use crate::decisions::replica::timers::Timing;
 use crate::net::{Connector, Naming, Security, Transport};
-use crate::storage::ballast::Ballast;
-use crate::storage::directory::Directory;
-use crate::types::{Bounds, MAX_CLUSTER_NAME, MAX_VOTERS, RestoreChanges};
 
 /// A limit on election timeouts, so that their multiples can be added to a clock.
 const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
@@ -24,12 +26,12 @@ const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
     /// The name of the cluster; servers of other clusters are refused. At most
-    /// [`MAX_CLUSTER_NAME`](crate::types::MAX_CLUSTER_NAME) bytes.
+    /// [`MAX_CLUSTER_NAME`](raft_node_core::MAX_CLUSTER_NAME) bytes.
     pub cluster: String,
     /// This server.
     pub id: NodeId,
     /// The servers that form the cluster, with the addresses where their peers reach them; at most
-    /// [`MAX_VOTERS`](crate::types::MAX_VOTERS). They vote until the members change. This server is one of
+    /// [`MAX_VOTERS`](raft_node_core::MAX_VOTERS). They vote until the members change. This server is one of
     /// them, or joins later. The ids belong to the data and never change, the addresses may.
     pub founders: BTreeMap<NodeId, String>,
     /// Where the other servers reach this one.

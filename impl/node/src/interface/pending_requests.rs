@@ -5,12 +5,11 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId};
+use raft_node_core::decisions::node_stepper::ProposalId;
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::decisions::replica::effect::{MemberChangeId, ReaderId, TransferId};
+use raft_node_core::{MemberChange, MemberChangeError, ProposeError, ReadError, TransferError};
 use tokio::sync::oneshot;
-
-use crate::decisions::node_stepper::ProposalId;
-use crate::decisions::replica::Replica;
-use crate::decisions::replica::effect::{MemberChangeId, ReaderId, TransferId};
-use crate::types::{MemberChange, MemberChangeError, ProposeError, ReadError, TransferError};
 
 /// The channel for the answer to a command.
 pub type Proposer = oneshot::Sender<Result<Bytes, ProposeError>>;
@@ -138,4 +137,46 @@ fn still_waits<Id: Eq + Hash, T>(clients: &mut HashMap<Id, oneshot::Sender<T>>, 
         clients.remove(id);
     }
     waits
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{Config, LeaderStability, Limits, Node, Paper, Variant};
+    use raft_node_core::Bounds;
+    use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
+    use raft_node_core::decisions::replica::timers::Timing;
+    use raft_node_core::storage::sync_audit::{Audit, new_log};
+
+    use super::*;
+
+    /// Returns a sole voter that leads. A change of members has to wait, because its first entry is not committed.
+    fn new_leader() -> Replica {
+        let (id, limits, stability) = (NodeId(1), Limits::default(), LeaderStability::off());
+        let variant = Variant::default();
+        let config = Config { id, voters: [id].into(), limits, stability, variant };
+        let (node, now) = (Node::boot(&Paper, config).unwrap(), Duration::ZERO);
+        let mut replica = Replica::new(node, Timing::default(), Bounds::default(), now, 1, None);
+        let (now, mut log) = (replica.timer(), new_log(&*Audit::new().1));
+        replica.advance(now, false);
+        for effect in replica.effects(now, IdleWorkers { disk: true, machine: true }) {
+            if let ReplicaEffect::Commit { mark, writes } = effect {
+                replica.durable(now, &log.commit_up_to(mark, writes).unwrap());
+            }
+        }
+        assert!(replica.leads());
+        replica
+    }
+
+    #[test]
+    fn a_change_is_forgotten_only_when_its_operator_has_gone() {
+        let (mut replica, mut waiting) = (new_leader(), Waiting::default());
+        let (answer, operator) = oneshot::channel();
+        let (now, change) = (replica.timer(), MemberChange::Remove { server: NodeId(2) });
+        waiting.change_member(&mut replica, now, change, answer);
+        waiting.forget_abandoned_changes(&mut replica);
+        assert_eq!(waiting.member_changers.len(), 1);
+        drop(operator);
+        waiting.forget_abandoned_changes(&mut replica);
+        assert_eq!(waiting.member_changers.len(), 0);
+    }
 }

@@ -1,8 +1,7 @@
 //! The channel through which a program watches its server.
 
+use raft_node_core::Overview;
 use tokio::sync::watch;
-
-use crate::types::Overview;
 
 /// A watch channel for a server's latest [`Overview`].
 ///

@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
-use crate::types::MAX_ADDRESS;
+use raft_node_core::MAX_ADDRESS;
 
 /// Why an address cannot work.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

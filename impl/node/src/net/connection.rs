@@ -1,12 +1,12 @@
 //! A stream that carries frames. Its two directions are separate, so that a blocked write does not keep it from reading.
 
+use raft_node_core::Scratch;
+use raft_node_core::messages::flow_control::Reassembly;
+use raft_node_core::messages::wire::{self, Frame, HEADER, Header, WireError};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, WriteHalf};
 
 use super::stream::Stream;
 use super::{LARGE, MAX_HANDSHAKE_FRAME, NetError};
-use crate::messages::flow_control::Reassembly;
-use crate::messages::wire::{self, Frame, HEADER, Header, WireError};
-use crate::types::Scratch;
 
 /// A single byte from the server that has accepted a connection. No frame begins with one of these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,6 +6,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use raft_core::NodeId;
+use raft_node_core::NodeError;
+use raft_node_core::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
+use raft_node_core::messages::wire::{Frame, WireError};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tracing::warn;
@@ -17,8 +20,6 @@ use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name};
 use super::transport::Transport;
 use super::{Connection, HANDSHAKE_TIMEOUT, NetError, Security, printable, within};
-use crate::messages::inquiry::{Answer, Inquiry, MAX_ANSWER};
-use crate::messages::wire::{Frame, WireError};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Connector {
@@ -204,6 +205,16 @@ pub(crate) enum ListenError {
     Io(#[from] io::Error),
     #[error("a server of {0:?} is already running on this transport")]
     Taken(String),
+}
+
+impl ListenError {
+    /// Returns the error of a node that listens on `address`.
+    pub(crate) fn at(self, address: SocketAddr) -> NodeError {
+        match self {
+            ListenError::Io(error) => NodeError::Listen { address, error },
+            ListenError::Taken(_) => NodeError::Config(self.to_string()),
+        }
+    }
 }
 
 /// Waits a second for a port that is taken. After a restart within one process, a child process that is just being started

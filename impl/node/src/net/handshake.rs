@@ -10,15 +10,16 @@
 
 use std::time::Instant;
 
+use raft_node_core::decisions::lifecycle::handshake::Mismatch;
+use raft_node_core::messages::inquiry::{Answer, Inquiry, Report, Sender};
+use raft_node_core::messages::wire::{Frame, Hello};
+
 use super::connector::ask;
 use super::refusals::Origin;
 use super::{
     By, Connection, Connector, HANDSHAKE_TIMEOUT, MAX_HANDSHAKE_FRAME, NetError, Refusals,
     SharedLifecycle, within,
 };
-use crate::decisions::lifecycle::handshake::Mismatch;
-use crate::messages::inquiry::{Answer, Inquiry, Report, Sender};
-use crate::messages::wire::{Frame, Hello};
 
 /// One attempt to connect to a server at an address.
 pub(super) struct Handshake<'h> {

@@ -4,6 +4,10 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::Mutex;
 
+use raft_node_core::messages::inquiry::{Answer, Inquiry, Sender};
+use raft_node_core::messages::wire::{Frame, Hello, WireError};
+use raft_node_core::metrics::rejected_frame;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::sync::watch;
 use tracing::{debug, warn};
 
@@ -11,10 +15,6 @@ use super::progress::Arrivals;
 use super::stream::{Naming, Peer, Stream};
 use super::tls::Certificate;
 use super::{Connection, MAX_HANDSHAKE_FRAME, NetError};
-use crate::messages::inquiry::{Answer, Inquiry, Sender};
-use crate::messages::wire::{Frame, Hello, WireError};
-use crate::metrics::rejected_frame;
-use crate::threads::lock::Locked as _;
 
 /// The maximum number of connections that may be in their handshake at once.
 pub(super) const MAX_HANDSHAKES: usize = 256;

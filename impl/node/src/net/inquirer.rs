@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft_core::NodeId;
+use raft_node_core::messages::inquiry::{Answer, Inquiry};
 use tokio::task::JoinSet;
 
 use super::{Connector, printable};
-use crate::messages::inquiry::{Answer, Inquiry};
 
 /// The time after which an unanswered inquiry is sent again on another connection. A dial to the former IP address of a
 /// pod hangs, and the pod's successor must hear of its cluster before it bootstraps another.

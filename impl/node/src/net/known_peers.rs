@@ -8,11 +8,10 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use raft_core::NodeId;
-
-use crate::messages::wire::Hello;
-use crate::storage::checksummed::{decode_lines, encode_lines};
-use crate::storage::small_files::SmallFiles;
-use crate::threads::lock::Locked as _;
+use raft_node_core::messages::wire::Hello;
+use raft_node_core::storage::checksummed::{decode_lines, encode_lines};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::threads::lock::Locked as _;
 
 /// The maximum number of servers that are remembered. Without certificates, anybody can connect under any id.
 const SERVERS: usize = 1024;

@@ -24,7 +24,6 @@ mod resolver;
 mod shared_lifecycle;
 mod shared_monitor;
 mod snapshot;
-pub mod snapshot_transfer;
 mod stream;
 #[cfg(all(test, feature = "tls"))]
 mod tests;
@@ -45,6 +44,9 @@ pub(crate) use incoming::{Incoming, Opening};
 pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT, WARNING};
 pub(crate) use known_peers::{KnownPeers, PEERS_FILE};
 pub(crate) use listen::Listener;
+use raft_node_core::decisions::lifecycle::handshake::Mismatch;
+use raft_node_core::messages::wire::WireError;
+use raft_node_core::metrics::ServiceScope;
 pub(crate) use refusals::{By, Refusals, printable};
 pub(crate) use shared_lifecycle::SharedLifecycle;
 pub(crate) use shared_monitor::SharedMonitor;
@@ -54,10 +56,6 @@ pub(crate) use stream::Naming;
 pub use stream::{Peer, certificate_name};
 pub use tls::Security;
 pub use transport::Transport;
-
-use crate::decisions::lifecycle::handshake::Mismatch;
-use crate::messages::wire::WireError;
-use crate::metrics::ServiceScope;
 
 /// The time limit for each step of a handshake: connecting, TLS, the inquiry and the hello. None takes more than two
 /// round trips. The first lookup of a host name has its own limit.
@@ -93,7 +91,7 @@ pub(crate) enum NetError {
     #[error("protocol error: the peer sent an unexpected frame")]
     OutOfTurn,
     #[error("{0}")]
-    Snapshot(#[from] crate::types::SnapshotError),
+    Snapshot(#[from] raft_node_core::SnapshotError),
 }
 
 impl NetError {

@@ -7,9 +7,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use raft_core::{Log, NodeId};
-
-use crate::messages::initial_state::{Basis, LogStage};
-use crate::threads::lock::Locked as _;
+use raft_node_core::messages::initial_state::{Basis, LogStage};
+use raft_node_core::threads::lock::Locked as _;
 
 /// The time for which a refusal counts as recent. A refused server tries again about twice a
 /// second.

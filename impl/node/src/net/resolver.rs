@@ -9,12 +9,11 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use raft_node_core::threads::lock::Locked as _;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
-
-use crate::threads::lock::Locked as _;
 
 /// The wait for the first lookup of a name. glibc spends 5 s on each name server that is down, and has up to three.
 const FIRST_LOOKUP: Duration = Duration::from_secs(20);

@@ -5,16 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
+use raft_node_core::decisions::lifecycle::handshake::Mismatch;
+use raft_node_core::decisions::lifecycle::{Member, NodeView};
+use raft_node_core::messages::inquiry::Profile;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{Alarm, Identity, MAX_VOTERS, Members, Overview};
 use tokio::sync::watch;
 
 use super::KnownPeers;
 use super::SharedMonitor;
-use crate::decisions::lifecycle::handshake::Mismatch;
-use crate::decisions::lifecycle::{Member, NodeView};
-use crate::messages::inquiry::Profile;
-use crate::threads::lock::Locked as _;
-use crate::types::Overview;
-use crate::types::{Alarm, Identity, MAX_VOTERS, Members};
 
 /// The time for which a server counts as seen. It is longer than a round of inquiries that waits for a silent address.
 const SEEN: Duration = Duration::from_secs(7);

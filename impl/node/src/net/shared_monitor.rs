@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft_core::NodeId;
-
-use crate::decisions::monitor::Monitor;
-use crate::threads::lock::Locked as _;
+use raft_node_core::decisions::monitor::Monitor;
+use raft_node_core::threads::lock::Locked as _;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedMonitor(Arc<Mutex<Monitor>>);

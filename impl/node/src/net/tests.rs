@@ -11,6 +11,14 @@ use std::time::{Duration, Instant};
 use raft_core::{
     Index, InstallSnapshot, LogPosition, Membership, NodeId, ReadRound, Snapshot, Term,
 };
+use raft_node_core::decisions::lifecycle::{NodeView, Record};
+use raft_node_core::messages::inquiry::{Inquiry, Sender};
+use raft_node_core::messages::peer_message::FromPeer;
+use raft_node_core::messages::wire::{self, Frame, Hello, Purpose, VERSION};
+use raft_node_core::storage::directory::{OsDirectory, is_damage};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::{AddressBook, Identity, Members, Overview, SnapshotName};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::WebPkiClientVerifier;
@@ -26,16 +34,8 @@ use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_HANDSHAKE_FRAME, Naming,
     NetError, Peer, Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
-use crate::decisions::lifecycle::{NodeView, Record};
 use crate::interface::options::Options;
-use crate::messages::inquiry::{Inquiry, Sender};
-use crate::messages::peer_message::FromPeer;
-use crate::messages::wire::{self, Frame, Hello, Purpose, VERSION};
-use crate::storage::directory::{OsDirectory, is_damage};
-use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
-use crate::types::{AddressBook, Identity, Members, Overview, SnapshotName};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -519,7 +519,7 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join(SNAPSHOT), "four").unwrap();
     let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
-    let mut outbound = crate::net::snapshot_transfer::Outbound::default();
+    let mut outbound = raft_node_core::snapshot_transfer::Outbound::default();
     let is_kept = |_: &u32| {
         let mut attempt = outbound.attempt(offer(2), &store, 1).unwrap();
         attempt.await_reading();

@@ -6,6 +6,8 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
+use raft_node_core::messages::wire::Frame;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -15,8 +17,6 @@ use super::incoming::{Credentials, Incoming, MAX_HANDSHAKES, Opening, Places, ru
 use super::progress::Arrivals;
 use super::stream::{Peer, Stream};
 use super::{HANDSHAKE_TIMEOUT, NetError, within};
-use crate::messages::wire::Frame;
-use crate::threads::lock::Locked as _;
 
 type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
 

@@ -3,6 +3,8 @@
 use std::io;
 use std::time::Duration;
 
+use raft_node_core::messages::inquiry::{Inquiry, Sender};
+use raft_node_core::messages::wire::MAX_BODY;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -11,8 +13,6 @@ use super::Connection;
 use super::incoming::Incoming;
 use super::stream::Stream;
 use super::transport::Transport;
-use crate::messages::inquiry::{Inquiry, Sender};
-use crate::messages::wire::MAX_BODY;
 
 /// The time for each requirement.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,19 +7,20 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use crate::decisions::replica::HOUSEKEEPING;
+use raft_node_core::Space;
+use raft_node_core::decisions::replica::HOUSEKEEPING;
+use raft_node_core::metrics::set_gauge;
+use raft_node_core::storage::announcements_file::write_announcements;
+use raft_node_core::storage::ballast::{self, Ballast, free_bytes};
+use raft_node_core::storage::commit_ages_file;
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::threads::lock::Locked as _;
+
 use crate::interface::handle::SharedHooks;
-use crate::metrics::set_gauge;
 use crate::net::SharedMonitor;
-use crate::storage::announcements_file::write_announcements;
-use crate::storage::ballast::{self, Ballast, free_bytes};
-use crate::storage::commit_ages_file;
-use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
-use crate::types::Space;
 
 /// The reserve of a server without data. Snapshots leave half of it to the log and the state machine.
 const LEAST_RESERVE: u64 = 16 << 20;

@@ -1,19 +1,18 @@
-//! Measures the [initial state](crate::messages::initial_state) at a start. A file keeps the digest, because an on-disk
+//! Measures the [initial state](raft_node_core::messages::initial_state) at a start. A file keeps the digest, because an on-disk
 //! state does not return to index 0.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use raft_core::{Index, Log};
+use raft_node_core::messages::digest::Digest;
+use raft_node_core::messages::initial_state::{Basis, InitialState, LogStage};
+use raft_node_core::storage::digest::digest;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::{RESTORED_FILE, checksummed};
+use raft_node_core::{Identity, NodeError, StateMachine};
 
-use super::error::NodeError;
 use crate::interface::options::InitialStateCheck;
-use crate::messages::digest::Digest;
-use crate::messages::initial_state::{Basis, InitialState, LogStage};
-use crate::storage::digest::digest;
-use crate::storage::directory::Directory;
-use crate::storage::small_files::SmallFiles;
-use crate::storage::{RESTORED_FILE, checksummed};
-use crate::types::{Identity, StateMachine};
 
 /// Releases up to 0.2.0 ignore this file. A server that has never written it is not compared.
 pub(super) const FILE: &str = "initial-state";

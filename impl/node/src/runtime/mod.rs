@@ -1,9 +1,7 @@
 //! The threads that run a replica in production: the event loop, and the workers that wait for the disk.
 
-pub(crate) mod apply;
 mod busy_poll;
 mod disk_maintenance;
-pub(crate) mod error;
 mod event_loop;
 pub(crate) mod initial_state_check;
 mod inquiries;
@@ -15,7 +13,6 @@ pub(crate) mod running_node;
 mod schedules;
 mod scrubber;
 mod standby;
-pub mod startup;
 #[cfg_attr(not(feature = "trace-log"), path = "no_trace_log.rs")]
 mod trace_log;
 mod workers;

@@ -4,8 +4,7 @@ use std::io;
 use std::path::Path;
 
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
-
-use crate::decisions::node_stepper::Observe;
+use raft_node_core::decisions::node_stepper::Observe;
 
 pub(crate) enum TraceLog {}
 

@@ -6,12 +6,12 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Mutex, Once};
 use std::time::Duration;
 
+use raft_node_core::NodeError;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::threads::panics::describe;
 use tokio::sync::mpsc;
 
-use super::error::NodeError;
 use crate::interface::handle::Request;
-use crate::threads::lock::Locked as _;
-use crate::threads::panic_supervisor::describe;
 use crate::threads::system::{self, Thread};
 
 const NAME: &str = "raft-event-loop";

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use raft_core::NodeId;
+use raft_node_core::Addresses;
+use raft_node_core::decisions::lifecycle::Participation;
+use raft_node_core::decisions::monitor::{self, Links, Refused};
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::decisions::replica::consensus::Consensus as _;
+use raft_node_core::messages::wire::Purpose;
+use raft_node_core::threads::lock::Locked as _;
 
-use crate::decisions::lifecycle::Participation;
-use crate::decisions::monitor::{self, Links, Refused};
-use crate::decisions::replica::Replica;
-use crate::decisions::replica::consensus::Consensus as _;
-use crate::messages::wire::Purpose;
 use crate::net::{By, DialContext, Dialler, Link, SharedLifecycle, SnapshotLink};
-use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
-use crate::types::Addresses;
 
 /// The connections to another server, for messages and for snapshots.
 pub(super) struct Peer {

@@ -1,9 +1,9 @@
 //! The file with the lifecycle's [`Record`].
 
-use super::error::NodeError;
-use crate::decisions::lifecycle::{KnownCluster, Record};
-use crate::storage::checksummed;
-use crate::storage::small_files::SmallFiles;
+use raft_node_core::NodeError;
+use raft_node_core::decisions::lifecycle::{KnownCluster, Record};
+use raft_node_core::storage::checksummed;
+use raft_node_core::storage::small_files::SmallFiles;
 
 const FILE: &str = "lifecycle";
 
@@ -40,9 +40,9 @@ pub(crate) fn write(files: &SmallFiles, record: &Record) -> Result<(), NodeError
 #[cfg(test)]
 mod tests {
     use raft_core::NodeId;
+    use raft_node_core::storage::directory::OsDirectory;
 
     use super::*;
-    use crate::storage::directory::OsDirectory;
 
     #[test]
     fn the_file_of_an_earlier_release_lacks_only_what_that_did_not_know() {
@@ -57,7 +57,7 @@ mod tests {
         assert_eq!(read(&files).unwrap().as_ref(), Some(&record));
 
         // Release 0.6.0 reads and writes three parts.
-        let rolled_back: (Record, KnownCluster, crate::types::Addresses) =
+        let rolled_back: (Record, KnownCluster, raft_node_core::Addresses) =
             checksummed::decode(&files.read(FILE).unwrap().unwrap(), "").unwrap();
         files.write(FILE, checksummed::encode(&rolled_back).unwrap()).unwrap();
         record.awaits_bootstrap = false;

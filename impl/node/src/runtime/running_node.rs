@@ -7,13 +7,28 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, UNIX_EPOCH};
 
 use raft_core::{Config, Node};
+use raft_node_core::apply::applier::Applier;
+use raft_node_core::apply::sessions::REMEMBERED;
+use raft_node_core::decisions::lifecycle::{NodeView, Record};
+use raft_node_core::decisions::monitor::Monitor;
+use raft_node_core::messages::initial_state::Basis;
+use raft_node_core::startup::{self, Started, Startup};
+use raft_node_core::storage::announcements_file::{self, read_announcements};
+use raft_node_core::storage::directory::{Directory, OsDirectory};
+use raft_node_core::storage::failure_note::FailureNote;
+use raft_node_core::storage::log_store::{LogStore, Sizes};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{IDENTITY_FILE, alarms_file, commit_ages_file, index_gap};
+use raft_node_core::threads::large_stack;
+use raft_node_core::threads::panics::describe;
+use raft_node_core::{
+    Headroom, Identity, Members, NodeError, Overview, StateMachine, StoredAlarms,
+};
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 
-use super::apply::applier::Applier;
-use super::apply::sessions::REMEMBERED;
 use super::disk_maintenance::{self, DiskMaintenance};
-use super::error::NodeError;
 use super::event_loop::{EventLoop, Inboxes, Outboxes, Workers};
 use super::initial_state_check::{self, refuse_foreign_index};
 use super::inquiries::Inquiries;
@@ -21,29 +36,15 @@ use super::node_thread::{FailureLog, NodeThread};
 use super::peers::Peers;
 use super::record_file;
 use super::scrubber::Scrubber;
-use super::startup::{self, Started, Startup};
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine, WorkerEvent};
-use crate::decisions::lifecycle::{NodeView, Record};
-use crate::decisions::monitor::Monitor;
 use crate::interface::handle::{NodeHandle, Routing, SharedHooks};
 use crate::interface::options::Options;
 use crate::interface::watch::Watch;
-use crate::messages::initial_state::Basis;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
 use crate::net::{PEERS_FILE, SharedMonitor};
-use crate::storage::alarms_file;
-use crate::storage::announcements_file::{self, read_announcements};
-use crate::storage::directory::{Directory, OsDirectory};
-use crate::storage::failure_note::FailureNote;
-use crate::storage::log_store::{LogStore, Sizes};
-use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{IDENTITY_FILE, commit_ages_file, index_gap};
-use crate::threads::large_stack;
-use crate::threads::panic_supervisor::{Supervisor, describe};
-use crate::types::StoredAlarms;
-use crate::types::{Headroom, Identity, Members, Overview, StateMachine};
+use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::panic_supervisor::Supervisor;
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
 const INBOX: usize = 128;
@@ -163,7 +164,8 @@ impl RunningNode {
         basis: Option<Basis>,
     ) -> Result<RunningNode, NodeError> {
         check_listener(&options)?;
-        let Started { node, mut log, snapshots, applier, state } = started;
+        let Started { removed, node, mut log, snapshots, applier, state } = started;
+        drop(BackgroundDrop::new(removed));
         log.set_strict(options.strict_durability);
         let files = SmallFiles::new(directory.clone());
         let (known_peers, stored, stored_alarms) = read_small_files(&files)?;
@@ -177,7 +179,7 @@ impl RunningNode {
         let connector = options.connector();
         let (port, address) = connector
             .listen(&options.cluster, options.listen)
-            .map_err(NodeError::listen(options.listen))?;
+            .map_err(|error| error.at(options.listen))?;
 
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
@@ -290,7 +292,7 @@ fn first_monitor(
     options: &Options,
 ) -> Monitor {
     #[cfg(feature = "metrics")]
-    crate::metrics::describe(crate::metrics::METRICS);
+    raft_node_core::metrics::describe(raft_node_core::metrics::METRICS);
     let mut monitor =
         Monitor::new(node, rand::random(), UNIX_EPOCH.elapsed().unwrap_or_default(), alarms);
     monitor.alarms.tolerate_divergence(options.tolerates_divergence);

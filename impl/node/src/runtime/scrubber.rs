@@ -5,15 +5,15 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use raft_node_core::NodeError;
+use raft_node_core::decisions::replica::scrub::pause_after;
+use raft_node_core::storage::log_store::{LogStore, LogStoreError};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::sync::mpsc;
 
-use super::error::NodeError;
 use super::workers::WorkerEvent;
-use crate::decisions::replica::scrub::pause_after;
 use crate::net::SharedMonitor;
-use crate::storage::log_store::{LogStore, LogStoreError};
-use crate::storage::small_files::SmallFiles;
-use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
 
@@ -109,9 +109,10 @@ fn scrub(
 
 #[cfg(test)]
 mod tests {
+    use raft_node_core::storage::sync_audit::Audit;
+    use raft_node_core::storage::sync_audit::new_log;
+
     use super::*;
-    use crate::storage::log_store::sync_tests::new_log;
-    use crate::storage::sync_audit::Audit;
 
     #[test]
     fn the_acknowledged_number_becomes_durable_without_a_further_transaction() {

@@ -10,7 +10,8 @@ use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
-use crate::threads::lock::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
+
 use crate::threads::system;
 
 /// The time between two checks of the standby thread. The event loop stalls for at most 1.5 times as long.

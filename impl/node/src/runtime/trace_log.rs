@@ -8,10 +8,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
+use raft_node_core::decisions::node_stepper::Observe;
+use raft_node_core::storage::directory::for_the_owner_alone;
 use raft_trace::{NodeDigest, NodeRecord};
-
-use crate::decisions::node_stepper::Observe;
-use crate::storage::directory::for_the_owner_alone;
 
 /// The time for which the node waits for a write. After that the file lags behind, until the disk has caught up.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);

@@ -4,9 +4,8 @@ use std::io::Write;
 use std::ops::{Deref, DerefMut};
 
 use raft_core::Index;
+use raft_node_core::{Order, Reopen, SnapshotView, StateMachineError};
 use tokio::runtime::Handle;
-
-use crate::types::{Order, Reopen, SnapshotView, StateMachineError};
 
 /// A value with open files. If a task drops it, another thread closes them.
 pub(crate) struct BackgroundDrop<T: Send + 'static>(Option<T>);
@@ -66,5 +65,28 @@ impl SnapshotView for BackgroundDrop<Box<dyn SnapshotView>> {
 
     fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
         (**self).verify_stored(open)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn on_a_runtime_another_thread_drops_the_value() {
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().unwrap();
+        let _inside = runtime.enter();
+        let (busy, until_dropped) = std::sync::mpsc::channel::<()>();
+        runtime.spawn_blocking(move || until_dropped.recv());
+
+        let value = Arc::new(());
+        drop(BackgroundDrop::new(value.clone()));
+        assert_eq!(Arc::strong_count(&value), 2);
+        drop(busy);
+        runtime.block_on(runtime.spawn_blocking(|| ())).unwrap();
+        assert_eq!(Arc::strong_count(&value), 1);
     }
 }

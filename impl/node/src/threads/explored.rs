@@ -7,9 +7,11 @@ use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::pin;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError};
-use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
+
+use raft_node_core::threads::lock;
 
 thread_local! {
     /// The virtual time, and what one wait adds to it. All threads of a schedule share one thread of the system.
@@ -19,6 +21,7 @@ thread_local! {
 /// Makes this thread of the system explore from now on, with a clock that adds `tick` at each wait.
 pub(crate) fn begin(tick: Duration) {
     CLOCK.set(Some((Instant::now(), tick)));
+    lock::wait_with(|is_free| until(|| is_free().then_some(())));
 }
 
 pub(crate) fn is_on() -> bool {
@@ -58,14 +61,6 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     until(|| match work.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(value) => Some(value),
         Poll::Pending => None,
-    })
-}
-
-pub(crate) fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    until(|| match mutex.try_lock() {
-        Ok(guard) => Some(guard),
-        Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
-        Err(TryLockError::WouldBlock) => None,
     })
 }
 

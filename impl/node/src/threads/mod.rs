@@ -3,8 +3,5 @@
 pub(crate) mod background_drop;
 #[cfg(test)]
 pub(crate) mod explored;
-#[doc(hidden)]
-pub mod large_stack;
-pub(crate) mod lock;
 pub(crate) mod panic_supervisor;
 pub(crate) mod system;

@@ -3,13 +3,14 @@
 
 use std::any::Any;
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::threads::panics::describe;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
-use super::lock::Locked as _;
 use super::system::Thread;
 
 /// Starts threads and tasks, and reports those that panic.
@@ -92,24 +93,6 @@ impl Supervisor {
         // If the channel is full, an earlier report already stops the node.
         let _ = self.panics.try_send(describe(name, panic));
     }
-}
-
-/// A panic, and the work during which it has happened.
-struct During(Box<dyn Any + Send>, String);
-
-/// Continues a panic. Its report says during `what` it has happened.
-pub(crate) fn resume_during(panic: Box<dyn Any + Send>, what: String) -> ! {
-    resume_unwind(Box::new(During(panic, what)))
-}
-
-/// Describes a panic, with the name of the thread or task and the panic message.
-pub(crate) fn describe(name: &str, panic: &(dyn Any + Send)) -> String {
-    if let Some(During(panic, what)) = panic.downcast_ref() {
-        return format!("{} {what}", describe(name, &**panic));
-    }
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    format!("{name} panicked ({})", text.unwrap_or("without a message"))
 }
 
 #[cfg(test)]

@@ -10,13 +10,13 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use raft_node_core::threads::large_stack;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 
 #[cfg(test)]
 use super::explored;
-use super::large_stack;
 
 /// Returns from the function with this value if schedules are being explored.
 macro_rules! if_explored {

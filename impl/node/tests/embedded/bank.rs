@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::internal::Locked as _;
 use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node_core::threads::lock::Locked as _;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Accounts {

@@ -11,7 +11,7 @@ use raft_core::{
     Config, Effect, Entry, Index, Input, LogPosition, Mark, Membership, Message, Node, NodeId,
     Payload, PersistentState, RequestVoteReply, Term,
 };
-use raft_node::internal::node_stepper::Observe;
+use raft_node_core::decisions::node_stepper::Observe;
 use raft_trace::{Action, Envelope, NodeDigest, NodeRecord};
 use raft_view::monitor::{self, Monitor};
 use raft_view::{LogView, Role, View};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::internal::protocol::flow_control::{Outbox, Reassembly};
-use raft_node::internal::protocol::forwarded::Forwarded;
-use raft_node::internal::protocol::wire::{HEADER, Header};
+use raft_node_core::messages::flow_control::{Outbox, Reassembly};
+use raft_node_core::messages::forwarded::Forwarded;
+use raft_node_core::messages::wire::{HEADER, Header};
 
 use super::Cluster;
 use super::event::{ConnectionId, Event};
@@ -106,7 +106,7 @@ impl<A: Application> Cluster<A> {
         let whole = if Reassembly::is_fragment(&frame[HEADER..]) {
             connection.fragments.add(&frame[HEADER..])?.map(|(_, whole)| whole)
         } else if frames(frame)
-            .is_ok_and(|frames| frames == [raft_node::internal::protocol::wire::Frame::Ping])
+            .is_ok_and(|frames| frames == [raft_node_core::messages::wire::Frame::Ping])
         {
             self.events.push(self.now + connection.latency, Event::Pong(id));
             None

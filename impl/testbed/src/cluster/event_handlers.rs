@@ -4,10 +4,10 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use raft_core::{Message, NodeId};
-use raft_node::internal::node_stepper::Task;
-use raft_node::internal::protocol::peer_message::PeerMessage;
-use raft_node::internal::protocol::wire::Frame;
-use raft_node::internal::storage::snapshot_store::SnapshotError;
+use raft_node_core::decisions::node_stepper::Task;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::messages::wire::Frame;
+use raft_node_core::storage::snapshot_store::SnapshotError;
 use raft_trace::Action;
 use rand::RngExt;
 

@@ -2,8 +2,8 @@
 //! server by itself after all faults have ended.
 
 use raft_core::NodeId;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
-use raft_node::internal::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use rand::RngExt;
 use rand::seq::IndexedRandom as _;
 

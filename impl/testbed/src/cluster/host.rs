@@ -5,8 +5,8 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload, PersistentState, Term, TermAt, Write};
-use raft_node::internal::node_stepper::ProposalId;
-use raft_node::internal::replica::Observer;
+use raft_node_core::decisions::node_stepper::ProposalId;
+use raft_node_core::decisions::replica::Observer;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 

@@ -22,12 +22,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft_core::{Bytes, LeaderStability, Limits, Membership, NodeId};
-use raft_node::internal::node_stepper::{Observe, ProposalId};
-use raft_node::internal::protocol::wire::BATCH_BYTES;
-use raft_node::internal::replica::Observer;
-use raft_node::internal::replica::timers::Timing;
-use raft_node::internal::storage::log_store::Sizes;
-use raft_node::{Bounds, ProposeError};
+use raft_node_core::decisions::node_stepper::{Observe, ProposalId};
+use raft_node_core::decisions::replica::Observer;
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::messages::wire::BATCH_BYTES;
+use raft_node_core::storage::log_store::Sizes;
+use raft_node_core::{Bounds, ProposeError};
 use raft_trace::Action;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::{Index, NodeId};
-use raft_node::internal::Digest;
-use raft_node::internal::lifecycle::{Fence, Participation};
-use raft_node::internal::monitor::{ComparisonId, Link, Links, Monitor, MonitorEffect};
-use raft_node::{Alarm, Space};
+use raft_node_core::decisions::lifecycle::{Fence, Participation};
+use raft_node_core::decisions::monitor::{ComparisonId, Link, Links, Monitor, MonitorEffect};
+use raft_node_core::messages::digest::Digest;
+use raft_node_core::{Alarm, Space};
 
 use super::Cluster;
 use super::network::place;
@@ -55,7 +55,7 @@ impl Monitoring {
             self.monitor.digested(round, Digest::Missing, None);
         } else {
             let view = running.view()?;
-            let digest = raft_node::internal::digest(&*view);
+            let digest = raft_node_core::storage::digest::digest(&*view);
             self.monitor.digested(round, digest, Some(view.order()));
         }
         Ok(())

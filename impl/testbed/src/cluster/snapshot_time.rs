@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::internal::node_stepper::Task;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node_core::decisions::node_stepper::Task;
+use raft_node_core::storage::snapshot_store::SnapshotName;
 
 use super::Cluster;
 use super::event::Event;
@@ -17,7 +17,7 @@ const SLICES: u64 = 10;
 
 impl<A: Application> Cluster<A> {
     /// Limits the bytes of a snapshot that a server's disk takes in a second. With a limit, the server also paces its
-    /// snapshots by [`Bounds::snapshot_rate`](raft_node::Bounds::snapshot_rate), as it does very large ones in production.
+    /// snapshots by [`Bounds::snapshot_rate`](raft_node_core::Bounds::snapshot_rate), as it does very large ones in production.
     pub fn set_disk_bandwidth(&mut self, id: NodeId, bandwidth: Option<NonZeroU64>) {
         self.hosts[place(id)].troubles.disk_bandwidth = bandwidth;
     }

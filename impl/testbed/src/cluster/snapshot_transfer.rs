@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::{InstallSnapshot, Message, NodeId, Term};
-use raft_node::internal::protocol::snapshot_transfer::{Attempt, Outbound, Receiving};
-use raft_node::internal::protocol::wire::Frame;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
+use raft_node_core::messages::wire::Frame;
+use raft_node_core::snapshot_transfer::{Attempt, Outbound, Receiving};
+use raft_node_core::storage::snapshot_store::SnapshotName;
 use rand::RngExt;
 
 use super::Cluster;

@@ -1,7 +1,7 @@
 //! Servers with speeds of their own, and the memory that piles up between a fast part and a slow one.
 
 use raft_core::{Entry, NodeId, Payload};
-use raft_node::internal::node_stepper::Task;
+use raft_node_core::decisions::node_stepper::Task;
 
 use super::Cluster;
 use super::host::Speeds;

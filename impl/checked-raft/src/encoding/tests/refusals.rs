@@ -176,7 +176,7 @@ fn a_deep_command_is_not_read_back_on_the_callers_stack() {
     struct Heavy;
     impl<'de> Deserialize<'de> for Heavy {
         fn deserialize<D: serde::Deserializer<'de>>(input: D) -> Result<Heavy, D::Error> {
-            assert!(raft_node::internal::large_stack::is_current());
+            assert!(raft_node_core::threads::large_stack::is_current());
             serde::de::IgnoredAny::deserialize(input).map(|_| Heavy)
         }
     }

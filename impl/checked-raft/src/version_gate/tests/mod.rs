@@ -5,7 +5,8 @@ mod write_only;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use raft_node::internal::{Announcement, large_stack};
+use raft_node_core::messages::release::Announcement;
+use raft_node_core::threads::large_stack;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 

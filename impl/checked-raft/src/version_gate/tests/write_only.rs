@@ -1,6 +1,7 @@
 //! Every way in which a type writes more than it reads, within every kind of container.
 
-use raft_node::internal::{Announcement, large_stack};
+use raft_node_core::messages::release::Announcement;
+use raft_node_core::threads::large_stack;
 use serde::de::DeserializeOwned;
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};

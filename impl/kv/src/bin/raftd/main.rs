@@ -19,7 +19,8 @@ use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError, Settings};
 use raft_kv::server::{self, Server, ServerError};
 use raft_node::Recovery;
-use raft_node::internal::{AddressBook, HostPort};
+use raft_node::internal::HostPort;
+use raft_node_core::AddressBook;
 
 /// A replicated key-value server that runs the same Raft code that `raftcheck` model-checks.
 ///

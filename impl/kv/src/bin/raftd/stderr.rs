@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 
 /// The bytes that wait for the reader at most. Further lines are dropped, and counted.
 const WAITING: usize = 1 << 20;

@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
-use raft_node::internal::storage::{LOG_FILES, SNAPSHOT_DIRECTORY, ballast};
 use raft_node::{NodeHandle, NodeStatus, Space};
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::storage::{LOG_FILES, SNAPSHOT_DIRECTORY, ballast};
+use raft_node_core::threads::lock::Locked as _;
 
 use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;

@@ -8,8 +8,8 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::directory::File;
+use raft_node_core::storage::directory::File;
+use raft_node_core::threads::lock::Locked as _;
 use redb::StorageBackend;
 
 use super::writeback::Writeback;

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::ballast::Ballast;
-use raft_node::internal::storage::directory::{Directory, File};
-use raft_node::internal::storage::{SNAPSHOT_DIRECTORY, shortage};
+use raft_node_core::storage::ballast::Ballast;
+use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::{SNAPSHOT_DIRECTORY, shortage};
+use raft_node_core::threads::lock::Locked as _;
 use redb::StorageBackend;
 
 use super::store_file::StoreFile;

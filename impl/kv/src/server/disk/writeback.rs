@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use memmap2::MmapOptions;
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 
 /// The unit in which writes are counted, and about the number of changed bytes in a portion.
 const PORTION: u64 = 1 << 20;

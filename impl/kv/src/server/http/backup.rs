@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use raft_node::internal::Locked as _;
-use raft_node::internal::storage::SNAPSHOT_DIRECTORY;
-use raft_node::internal::storage::snapshot_store::SnapshotName;
 use raft_node::{NodeHandle, Space};
+use raft_node_core::storage::SNAPSHOT_DIRECTORY;
+use raft_node_core::storage::snapshot_store::SnapshotName;
+use raft_node_core::threads::lock::Locked as _;
 
 use crate::api::StoredSnapshot;
 

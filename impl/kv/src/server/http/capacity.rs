@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::sync::Notify;
 
 use super::pace::{Evictions, Pace};

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use hyper::body::{Body, Frame, SizeHint};
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::sync::Notify;
 
 use super::pace::{Evictions, Pace};

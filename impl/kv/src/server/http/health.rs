@@ -9,8 +9,8 @@ use axum::extract::State;
 use axum::routing::{MethodRouter, get};
 use hyper::header::CONTENT_TYPE;
 use metrics_exporter_prometheus::PrometheusHandle;
-use raft_node::internal::Locked as _;
 use raft_node::{NodeHandle, NodeStatus};
+use raft_node_core::threads::lock::Locked as _;
 
 use super::reply::Refusal;
 use crate::config::Config;

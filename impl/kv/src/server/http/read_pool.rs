@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper::StatusCode;
-use raft_node::internal::Locked as _;
+use raft_node_core::threads::lock::Locked as _;
 use tokio::sync::oneshot;
 
 use super::reply::Refusal;

@@ -59,7 +59,7 @@ pub enum Mismatch {
 
 impl Mismatch {
     /// Returns a label for metrics.
-    pub(crate) fn label(&self) -> &'static str {
+    pub fn label(&self) -> &'static str {
         match self {
             Mismatch::OtherCluster { .. } => "other_cluster",
             Mismatch::WrongAddress { .. } => "wrong_address",

@@ -49,7 +49,7 @@ mod settings;
 pub use joining::JoinStep;
 pub use member::{Member, NodeView, Participation};
 pub use newcomer::{Newcomer, Obstacle};
-pub(crate) use record::is_drawn;
+pub use record::is_drawn;
 pub use record::{Fence, KnownCluster, MemberIdentity, Record, drawn_id};
 pub use round::{Answers, Unasked};
 pub use settings::{Guard, Mode, Settings};

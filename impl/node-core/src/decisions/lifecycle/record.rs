@@ -18,7 +18,7 @@ pub fn drawn_id(random: u64) -> NodeId {
 }
 
 /// Returns whether an id was drawn. Such an id belongs to one disk, whereas a fixed id can be used again.
-pub(crate) fn is_drawn(id: NodeId) -> bool {
+pub fn is_drawn(id: NodeId) -> bool {
     id.0 >> 52 == 1
 }
 
@@ -146,12 +146,12 @@ impl MemberIdentity {
 
 impl Fence {
     /// Returns whether waiting cannot lift the fence.
-    pub(crate) fn is_permanent(&self) -> bool {
+    pub fn is_permanent(&self) -> bool {
         !matches!(self, Fence::Rival(_) | Fence::ContestedId(_))
     }
 
     /// Returns whether the fence means that the server's id is no longer a member.
-    pub(crate) fn is_removal(&self) -> bool {
+    pub fn is_removal(&self) -> bool {
         matches!(
             self,
             Fence::Superseded(_) | Fence::Removed(_) | Fence::ReusedId { was_removed: true, .. }
@@ -166,7 +166,7 @@ impl Fence {
 
 impl Record {
     /// Returns the record of a directory that has none yet.
-    pub(crate) fn at_first_address(identity: &MemberIdentity) -> Record {
+    pub fn at_first_address(identity: &MemberIdentity) -> Record {
         Record { address: identity.first_address.clone(), ..Record::default() }
     }
 
@@ -176,7 +176,7 @@ impl Record {
         Record { awaits_bootstrap, ..Record::at_first_address(identity) }
     }
 
-    pub(crate) fn move_to(&mut self, address: &str) {
+    pub fn move_to(&mut self, address: &str) {
         if self.address == address {
             return;
         }

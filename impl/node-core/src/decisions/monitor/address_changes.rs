@@ -13,23 +13,23 @@ use crate::messages::health_report::HealthReport;
 use crate::types::{Address, MemberChange, Members};
 
 #[derive(Debug, Default)]
-pub(crate) struct AddressChanges {
+pub struct AddressChanges {
     /// This server's address, if it stores new addresses by itself. Otherwise that is left to an operator.
     own: Option<String>,
     /// The earliest time at which it stores the next one.
     next_change: Duration,
     /// Addresses of other servers that an operator has named.
-    pub(crate) suggested: BTreeMap<NodeId, String>,
+    pub suggested: BTreeMap<NodeId, String>,
     /// The members that are elsewhere than the log says.
     moved: BTreeMap<NodeId, Address>,
 }
 
 impl AddressChanges {
-    pub(crate) fn store_automatically(&mut self, own_address: String) {
+    pub fn store_automatically(&mut self, own_address: String) {
         self.own = Some(own_address);
     }
 
-    pub(crate) fn moved(&self) -> &BTreeMap<NodeId, Address> {
+    pub fn moved(&self) -> &BTreeMap<NodeId, Address> {
         &self.moved
     }
 

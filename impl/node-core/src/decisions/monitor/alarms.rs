@@ -44,7 +44,7 @@ struct Stall {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Alarms {
+pub struct Alarms {
     /// The time from 1970 to the origin of the replica's time, and the replica's time.
     epoch: Duration,
     now: Duration,
@@ -63,7 +63,7 @@ impl Alarms {
         Alarms { epoch, stored, ..Alarms::default() }
     }
 
-    pub(crate) fn tolerate_divergence(&mut self, tolerates: bool) {
+    pub fn tolerate_divergence(&mut self, tolerates: bool) {
         self.tolerates_divergence = tolerates;
     }
 
@@ -75,7 +75,7 @@ impl Alarms {
         &self.stored
     }
 
-    pub(crate) fn note_disk_damage(&mut self, what: String) {
+    pub fn note_disk_damage(&mut self, what: String) {
         tracing::error!("{what}. Inspect the disk");
         self.disk_damage = Some((self.now, what));
     }

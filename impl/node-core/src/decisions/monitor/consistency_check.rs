@@ -93,7 +93,7 @@ impl Comparison {
 
 /// This server's part in the consistency checks.
 #[derive(Debug, Default)]
-pub(crate) struct ConsistencyCheck {
+pub struct ConsistencyCheck {
     /// Whether a consistency check was asked for and has not begun.
     is_wanted: bool,
     /// Whether this server begins consistency checks by itself while it leads, and when the next one is due.
@@ -110,7 +110,7 @@ pub(crate) struct ConsistencyCheck {
 }
 
 impl ConsistencyCheck {
-    pub(crate) fn request(&mut self) {
+    pub fn request(&mut self) {
         self.is_wanted = true;
     }
 
@@ -127,7 +127,7 @@ impl ConsistencyCheck {
     }
 
     /// Returns the latest consistency check, unless another one is about to begin.
-    pub(crate) fn latest(&self) -> Option<&Comparison> {
+    pub fn latest(&self) -> Option<&Comparison> {
         self.comparison.as_ref().filter(|_| !self.is_wanted)
     }
 
@@ -144,7 +144,7 @@ impl ConsistencyCheck {
     }
 
     /// Returns whether this server works on its digest for a consistency check.
-    pub(crate) fn awaits(&self, round: ComparisonId) -> bool {
+    pub fn awaits(&self, round: ComparisonId) -> bool {
         self.round == Some((round, Digest::Pending))
     }
 
@@ -170,7 +170,7 @@ impl ConsistencyCheck {
     }
 
     /// Ends the work on this server's digest, because the server stops.
-    pub(crate) fn cancel(&mut self) {
+    pub fn cancel(&mut self) {
         self.round = None;
     }
 

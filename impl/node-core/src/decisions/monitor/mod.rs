@@ -58,31 +58,31 @@ pub enum MonitorEffect {
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Monitor {
     /// This server's latest health report, with the news for the next one.
-    pub(crate) own: HealthReport,
+    pub own: HealthReport,
     /// Whether the next report is due at once, and when it is due otherwise.
-    pub(crate) is_urgent: bool,
+    pub is_urgent: bool,
     next_report: Duration,
-    pub(crate) peers: PeerReports,
-    pub(crate) consistency: ConsistencyCheck,
-    pub(crate) addresses: AddressChanges,
-    pub(crate) alarms: Alarms,
-    pub(crate) summary: Summary,
+    pub peers: PeerReports,
+    pub consistency: ConsistencyCheck,
+    pub addresses: AddressChanges,
+    pub alarms: Alarms,
+    pub summary: Summary,
     /// What this server has announced, if it belongs to a service, and what the others have.
-    pub(crate) program: Option<Announcement>,
-    pub(crate) announcements: Announcements,
+    pub program: Option<Announcement>,
+    pub announcements: Announcements,
     all_upgraded: bool,
     /// This server, if another one has told it that it was removed.
-    pub(crate) removed: Option<NodeId>,
+    pub removed: Option<NodeId>,
     /// The last entry of this server's log.
-    pub(crate) last_entry: LogPosition,
+    pub last_entry: LogPosition,
     /// The backups in the handshakes of members that were rejected.
-    pub(crate) refused_backups: BTreeMap<NodeId, SnapshotName>,
+    pub refused_backups: BTreeMap<NodeId, SnapshotName>,
     /// A measurement of the disk for the replica, with an index that was applied before it.
-    pub(crate) measured: Option<(Space, Index)>,
-    pub(crate) wants_sync: bool,
+    pub measured: Option<(Space, Index)>,
+    pub wants_sync: bool,
     /// Whether the latest scrub has found damage that it could not repair.
-    pub(crate) has_damaged_file: bool,
-    pub(crate) restore_changes: Option<Arc<RestoreChanges>>,
+    pub has_damaged_file: bool,
+    pub restore_changes: Option<Arc<RestoreChanges>>,
 }
 
 impl Monitor {
@@ -225,11 +225,11 @@ impl Monitor {
     }
 
     /// Returns whether a server is connected and reporting, and is not known to be at another address than its usual one.
-    pub(crate) fn is_in_contact(&self, server: NodeId) -> bool {
+    pub fn is_in_contact(&self, server: NodeId) -> bool {
         self.peers.is_reporting(server) && !self.own.reached.contains_key(&server)
     }
 
-    pub(crate) fn overview(&self, replica: &Replica, members: &Members) -> Overview {
+    pub fn overview(&self, replica: &Replica, members: &Members) -> Overview {
         let is_removed = self.removed.is_some() || members.have_removed(replica.id());
         Overview { is_removed, all_upgraded: self.all_upgraded, ..replica.overview() }
     }

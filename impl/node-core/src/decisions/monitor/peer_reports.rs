@@ -31,7 +31,7 @@ struct Peer {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct PeerReports(BTreeMap<NodeId, Peer>);
+pub struct PeerReports(BTreeMap<NodeId, Peer>);
 
 impl PeerReports {
     pub(super) fn set_connected(&mut self, from: NodeId, is_open: bool) {
@@ -99,17 +99,17 @@ impl PeerReports {
     }
 
     /// Returns the latest health report of a server, if it is fresh.
-    pub(crate) fn report(&self, server: NodeId) -> Option<&HealthReport> {
+    pub fn report(&self, server: NodeId) -> Option<&HealthReport> {
         self.connected(server).filter(|peer| peer.age != Age::Stale)?.latest.as_ref()
     }
 
     /// Returns all fresh health reports.
-    pub(crate) fn reports(&self) -> impl Iterator<Item = &HealthReport> {
+    pub fn reports(&self) -> impl Iterator<Item = &HealthReport> {
         self.0.keys().filter_map(|server| self.report(*server))
     }
 
     /// Returns the addresses at which other servers have found a server, if not at its usual one.
-    pub(crate) fn reached_by_others(&self, server: NodeId) -> impl Iterator<Item = &String> {
+    pub fn reached_by_others(&self, server: NodeId) -> impl Iterator<Item = &String> {
         self.reports().filter_map(move |it| it.reached.get(&server))
     }
 

@@ -1,7 +1,7 @@
 //! When a command is rejected, and when an accepted command enters the log.
 //!
 //! An accepted command waits outside the log until the [window](crate::decisions::adaptive_window) has room. There it can
-//! still be rejected without effect. The [router](crate::internal::router) keeps a window of its own for the calls at each server.
+//! still be rejected without effect. The [router](crate::decisions::router) keeps a window of its own for the calls at each server.
 //!
 //! # Invariants
 //!

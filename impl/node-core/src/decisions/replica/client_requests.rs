@@ -60,7 +60,7 @@ impl Replica {
     }
 
     /// Returns whether this server's own state must not be read.
-    pub(crate) fn rejects_clients(&self) -> bool {
+    pub fn rejects_clients(&self) -> bool {
         self.restrictions.rejects_clients(self.leads())
     }
 

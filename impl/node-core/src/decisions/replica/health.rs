@@ -16,16 +16,16 @@ use crate::types::{self, Headroom, NodeStatus, Overview, Space};
 
 /// What a handle answers without a request to the event loop.
 #[derive(Debug, Default)]
-pub(crate) struct Summary {
-    pub(crate) leads: bool,
-    pub(crate) has_caught_up: bool,
+pub struct Summary {
+    pub leads: bool,
+    pub has_caught_up: bool,
     /// Whether this server is short of space, and lacks entries that another one applied a while ago.
-    pub(crate) awaits_space: bool,
-    pub(crate) needed_space: u64,
+    pub awaits_space: bool,
+    pub needed_space: u64,
     /// The space of each member that has reported it lately.
-    pub(crate) spaces: BTreeMap<NodeId, Space>,
+    pub spaces: BTreeMap<NodeId, Space>,
     /// The space at the leader and at a majority that is not claimed yet.
-    pub(crate) headroom: Option<Headroom>,
+    pub headroom: Option<Headroom>,
 }
 
 impl Replica {
@@ -131,7 +131,7 @@ impl Replica {
     }
 
     /// Returns the bytes per second that a consistency check may read, if no client writes.
-    pub(crate) fn idle_rate(&self) -> Option<u64> {
+    pub fn idle_rate(&self) -> Option<u64> {
         backpressure::idle_rate(&self.cx)
     }
 
@@ -200,7 +200,7 @@ impl Replica {
         self.restrictions.verdict() == Verdict::Agrees
     }
 
-    pub(crate) fn summary(&self, now: Duration) -> Summary {
+    pub fn summary(&self, now: Duration) -> Summary {
         let (node, peers) = (self.cx.node(), &self.cx.peers);
         let space = |id| Some((id, self.health_of(now, id)?.space?.0));
         Summary {

@@ -10,7 +10,7 @@ mod backlog;
 mod backpressure;
 mod client_requests;
 mod compaction;
-pub(crate) mod consensus;
+pub mod consensus;
 mod context;
 mod disk_space;
 mod disk_speed;
@@ -29,7 +29,7 @@ mod member_changes;
 mod peer_health;
 mod requests;
 pub(crate) mod restrictions;
-pub(crate) mod scrub;
+pub mod scrub;
 pub mod timers;
 mod worker_results;
 
@@ -108,7 +108,7 @@ pub struct Replica {
     /// The server whose snapshot was installed, until the monitor has taken note.
     snapshot_sender: Option<NodeId>,
     observer: Option<Observer>,
-    pub(crate) metrics: NodeMetrics,
+    pub metrics: NodeMetrics,
 }
 
 impl Replica {

@@ -20,7 +20,7 @@ const OFFERED_FACTOR: u32 = 4;
 const OFFERED_PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns the pause after a scrub or a consistency check whose reading has taken this long.
-pub(crate) fn pause_after(reading: Duration) -> Duration {
+pub fn pause_after(reading: Duration) -> Duration {
     reading.saturating_mul(PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }
 

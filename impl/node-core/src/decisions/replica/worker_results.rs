@@ -44,11 +44,11 @@ impl Replica {
         self.input(now, Input::Applied { index: done.index });
     }
 
-    pub(crate) fn apply_time(&self) -> Duration {
+    pub fn apply_time(&self) -> Duration {
         self.applying.last_time()
     }
 
-    pub(crate) fn note_restore(&mut self, now: Duration, progress: Option<RestoreProgress>) {
+    pub fn note_restore(&mut self, now: Duration, progress: Option<RestoreProgress>) {
         self.applying.note_restore(now, progress);
     }
 
@@ -59,12 +59,12 @@ impl Replica {
     }
 
     /// Reports that the state machine will pause for a consistency check.
-    pub(crate) fn digest_requested(&mut self) {
+    pub fn digest_requested(&mut self) {
         self.applying.expect_digest();
     }
 
     /// Reports that this pause is over, or has not taken place.
-    pub(crate) fn digest_captured(&mut self, now: Duration, has_paused: bool) {
+    pub fn digest_captured(&mut self, now: Duration, has_paused: bool) {
         self.applying.end_digest(now, has_paused);
     }
 
@@ -87,7 +87,7 @@ impl Replica {
         self.compaction.note_stored(&self.cx, name);
     }
 
-    pub(crate) fn snapshot_verified_in(&mut self, now: Duration, time: Duration) {
+    pub fn snapshot_verified_in(&mut self, now: Duration, time: Duration) {
         self.compaction.note_verification(now, time);
     }
 
@@ -97,7 +97,7 @@ impl Replica {
     }
 
     /// Reports that a snapshot was not stored. Another one is taken after a pause, which grows with each failure.
-    pub(crate) fn snapshot_failed(&mut self, now: Duration, why: String) {
+    pub fn snapshot_failed(&mut self, now: Duration, why: String) {
         self.compaction.note_failure(now);
         self.compaction.note_error(why);
     }

@@ -126,12 +126,12 @@ impl<T> Router<T> {
     }
 
     /// Asks other servers from now on. Returns whether they differ from the former contacts.
-    pub(crate) fn replace_contacts(&mut self, contacts: BTreeSet<NodeId>) -> bool {
+    pub fn replace_contacts(&mut self, contacts: BTreeSet<NodeId>) -> bool {
         self.contacts.replace(contacts)
     }
 
     /// Learns the ages that other servers or a former process have known, and returns those to pass on.
-    pub(crate) fn exchange_ages<'a>(
+    pub fn exchange_ages<'a>(
         &mut self,
         replica: &Replica,
         now: Duration,
@@ -145,7 +145,7 @@ impl<T> Router<T> {
     }
 
     /// Returns the alarm about refused keys, if there is one.
-    pub(crate) fn alarm(&self, now: Duration) -> Option<Alarm> {
+    pub fn alarm(&self, now: Duration) -> Option<Alarm> {
         self.key_refusals.alarm(now)
     }
 }
@@ -175,7 +175,7 @@ impl<T, R: Consensus> Router<T, R> {
     }
 
     /// Accepts a call. Its reply comes within [`Bounds::request_timeout`](crate::Bounds::request_timeout), except that
-    /// of a snapshot. A command needs [sessions](crate::runtime::startup::start_with_sessions) on all servers.
+    /// of a snapshot. A command needs [sessions](crate::startup::start_with_sessions) on all servers.
     pub fn call(&mut self, replica: &R, now: Duration, call: Call, caller: T) {
         if let Some(error) = self.refusal(replica, &call) {
             return self.replies.push((caller, Err(error)));
@@ -544,7 +544,7 @@ impl<T, R: Consensus> Router<T, R> {
     }
 
     /// Returns whether a command waits for its reply.
-    pub(crate) fn has_commands(&self) -> bool {
+    pub fn has_commands(&self) -> bool {
         self.calls.all().values().any(OpenCall::is_command)
     }
 

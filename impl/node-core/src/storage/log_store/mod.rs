@@ -80,10 +80,10 @@ mod format_2;
 mod new_file;
 mod reclaim;
 mod record;
-pub(crate) mod salvage;
+pub mod salvage;
 mod scrub;
 #[cfg(test)]
-pub(crate) mod sync_tests;
+mod sync_tests;
 mod window;
 
 use std::collections::VecDeque;
@@ -174,7 +174,7 @@ pub(crate) fn is_unbegun(file: &dyn StorageBackend) -> bool {
     matches!(file::format(file), Ok(None))
 }
 
-pub(crate) fn is_first_layout(file: &dyn StorageBackend) -> bool {
+pub fn is_first_layout(file: &dyn StorageBackend) -> bool {
     matches!(file::format(file), Ok(Some(format_2::VERSION)))
 }
 

@@ -16,18 +16,18 @@ use crate::types::Identity;
 
 /// The records of one file up to its first damaged one. Later records are never used: the log would have a hole.
 #[derive(Debug, Default)]
-pub(crate) struct Prefix {
-    pub(crate) state: PersistentState,
+pub struct Prefix {
+    pub state: PersistentState,
     /// The number of the last transaction in the state.
-    pub(crate) number: u64,
+    pub number: u64,
     /// The highest transaction number and the highest log index in any intact record of the file.
-    pub(crate) highest_number: u64,
-    pub(crate) highest_index: raft_core::Index,
+    pub highest_number: u64,
+    pub highest_index: raft_core::Index,
 }
 
 impl Prefix {
     /// Reads a file. Its first record has no part of the state, so that may be damaged.
-    pub(crate) fn read(file: &dyn StorageBackend) -> io::Result<Prefix> {
+    pub fn read(file: &dyn StorageBackend) -> io::Result<Prefix> {
         let mut prefix = Prefix::default();
         match prefix.extend(file) {
             Err(error) if !is_damage(&error) => Err(error),
@@ -68,7 +68,7 @@ impl Prefix {
 }
 
 /// Returns the number of the last transaction that is known to have been acknowledged.
-pub(crate) fn last_acknowledged(files: &Files) -> Option<u64> {
+pub fn last_acknowledged(files: &Files) -> Option<u64> {
     acknowledged::read(&*files.witness).ok().flatten()
 }
 
@@ -94,7 +94,7 @@ pub(crate) fn culprit(directory: &dyn Directory) -> &'static str {
 impl LogStore {
     /// Replaces a damaged log by this state, as a transaction above `number`. The file `kept` stays as it is until the
     /// other has taken over. So after a crash, either this can be repeated, or it is done.
-    pub(crate) fn overwrite(
+    pub fn overwrite(
         files: Files,
         kept: usize,
         (identity, state, number): (Identity, PersistentState, u64),

@@ -19,7 +19,7 @@ pub struct Extent {
     file: usize,
     salt: u64,
     /// Their length, in bytes.
-    pub(crate) end: u64,
+    pub end: u64,
 }
 
 impl Extent {

@@ -1,25 +1,11 @@
 //! The syncs of a log whose absence only a rare combination of a power loss and damage would show.
 
-use raft_core::{NodeId, PersistentState};
+use raft_core::PersistentState;
 
 use super::file::File;
-use super::{Files, Identity, LogStore, Sizes, format_2};
+use super::format_2;
 use crate::storage::directory::Directory;
-use crate::storage::sync_audit::Audit;
-
-const SIZES: Sizes = Sizes { growth: (4096, 4096), part: 512, worthwhile: 0 };
-
-fn identity() -> Identity {
-    let (node, cluster) = (NodeId(1), "audit".to_owned());
-    Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 }
-}
-
-pub(crate) fn new_log(data: &dyn Directory) -> LogStore {
-    let [first, second, witness] =
-        ["log-a", "log-b", "acknowledged"].map(|name| data.create(name).unwrap());
-    data.sync().unwrap();
-    LogStore::open(Files { logs: [first, second], witness }, &identity(), 1, SIZES).unwrap().0
-}
+use crate::storage::sync_audit::{Audit, SIZES, identity, new_log};
 
 fn begun_file(data: &dyn Directory) -> File {
     let file = data.create("log-a").unwrap();

@@ -14,13 +14,13 @@ use crate::types::{SnapshotError, SnapshotName};
 
 impl SnapshotStore {
     /// Opens the store in a data directory.
-    pub(crate) fn inside(data: &Arc<dyn Directory>, rate: u64) -> io::Result<SnapshotStore> {
+    pub fn inside(data: &Arc<dyn Directory>, rate: u64) -> io::Result<SnapshotStore> {
         let store = SnapshotStore::new(data.directory(SNAPSHOT_DIRECTORY)?, rate);
         Ok(SnapshotStore { data: Some(data.clone()), ..store })
     }
 
     /// Returns the complete snapshots, damaged or not.
-    pub(crate) fn names(&self) -> Result<Vec<SnapshotName>, SnapshotError> {
+    pub fn names(&self) -> Result<Vec<SnapshotName>, SnapshotError> {
         Ok(self.directory.list().map_err(self.io(""))?.iter().flat_map(|it| it.parse()).collect())
     }
 

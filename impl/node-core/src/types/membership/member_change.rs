@@ -116,7 +116,8 @@ pub enum MemberChangeError {
 
 impl MemberChangeError {
     /// Returns whether the same request can succeed a little later, without an operator's help.
-    pub(crate) fn may_pass(&self) -> bool {
+    #[doc(hidden)]
+    pub fn may_pass(&self) -> bool {
         use MemberChangeError::{Behind, NotLeader, NotNow, Silent, UnderWay, Unknown};
         matches!(self, NotLeader { .. } | Behind(_) | Silent(_) | UnderWay | NotNow | Unknown)
     }

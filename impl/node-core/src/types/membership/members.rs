@@ -36,7 +36,8 @@ impl Members {
     }
 
     /// Returns whether a node knows the same members.
-    pub(crate) fn are_those_of(&self, node: &Node) -> bool {
+    #[doc(hidden)]
+    pub fn are_those_of(&self, node: &Node) -> bool {
         // A configuration that is complete stays complete. So this looks through the log only meanwhile.
         self.membership == node.membership && (!self.are_changing || node.is_changing_members())
     }

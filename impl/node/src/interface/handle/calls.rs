@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Entry, Index, NodeId};
+use raft_node_core::decisions::lifecycle::Member;
+use raft_node_core::messages::health_report::REPORT_INTERVAL;
+use raft_node_core::{Call, CallError, MemberChange, Name, Overview, ProposeError, Reply, Role};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::NodeHandle;
-use crate::decisions::lifecycle::Member;
 use crate::interface::watch::Watch;
-use crate::messages::health_report::REPORT_INTERVAL;
-use crate::types::{Call, CallError, MemberChange, Name, Overview, ProposeError, Reply, Role};
 
 /// The channel for the reply to a call.
 pub(crate) type Caller = oneshot::Sender<Result<Reply, CallError>>;
@@ -245,9 +245,10 @@ impl NodeHandle {
 
 #[cfg(test)]
 mod tests {
+    use raft_node_core::{MAX_COMMAND, Members};
+
     use super::*;
     use crate::interface::handle::Request;
-    use crate::types::{MAX_COMMAND, Members};
 
     /// A leader with sessions, whose calls the test answers.
     struct Leader {

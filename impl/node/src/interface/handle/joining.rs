@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
+use raft_node_core::decisions::lifecycle::{Fence, JoinStep, Member};
+use raft_node_core::{Address, Call, CallError, MemberChange, MemberChangeError};
 
 use super::NodeHandle;
-use crate::decisions::lifecycle::{Fence, JoinStep, Member};
-use crate::types::{Address, Call, CallError, MemberChange, MemberChangeError};
 
 /// The time that a join waits for the state even with a timeout of zero: enough for an election.
 const SHORTEST_JOIN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,13 +1,13 @@
 //! Reading applied commands back from the log, for a change feed.
 
 use raft_core::{Bytes, Entry, Index, Log};
+use raft_node_core::log_bytes;
+use raft_node_core::messages::envelope::open_entry;
 use tokio::sync::{mpsc, oneshot};
 
 use super::NodeHandle;
 use super::calls::LogRead;
 use crate::interface::watch::Watch;
-use crate::messages::envelope::open_entry;
-use crate::types::log_bytes;
 
 /// The bytes of entries that a subscriber reads from the log at a time.
 const READ_AT_ONCE: u64 = 4 << 20;

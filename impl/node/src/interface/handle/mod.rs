@@ -11,17 +11,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId};
+use raft_node_core::decisions::monitor::Comparison;
+use raft_node_core::decisions::replica::Replica;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{
+    Address, Alarm, Headroom, MAX_COMMAND, MemberChange, MemberChangeError, Members, NoSpace,
+    NodeStatus, ProposeError, ReadError, Space, TransferError,
+};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::decisions::monitor::Comparison;
-use crate::decisions::replica::Replica;
 use crate::net::SharedMonitor;
-use crate::threads::lock::Locked as _;
-use crate::types::{
-    Address, Alarm, Headroom, MAX_COMMAND, MemberChange, MemberChangeError, Members, NoSpace, Space,
-};
-use crate::types::{NodeStatus, ProposeError, ReadError, TransferError};
 pub(crate) use calls::{Caller, LogRead, PendingCall, Refusal, Routing};
 pub use log_reader::LogReader;
 pub(crate) use log_reader::batch_after;
@@ -63,14 +63,6 @@ impl Debug for Hooks {
     }
 }
 
-impl Replica {
-    /// Brings up to date what a handle answers without a request: [`NodeHandle::has_caught_up`],
-    /// [`NodeHandle::awaits_space`], [`NodeHandle::space`] and [`NodeHandle::claim_space`].
-    pub fn inform(&self, now: Duration, handle: &NodeHandle) {
-        handle.monitor.lock().summary = self.summary(now);
-    }
-}
-
 /// A handle for using a running node. Cheap to clone. The node stops when its last handle and its
 /// [`RunningNode`](crate::RunningNode) are dropped.
 #[derive(Clone, Debug)]
@@ -90,6 +82,13 @@ impl NodeHandle {
     pub fn new(requests: mpsc::Sender<Request>, members: watch::Receiver<Members>) -> NodeHandle {
         let (monitor, hooks, routing) = Default::default();
         NodeHandle { requests, members, monitor, hooks, routing, owner: None }
+    }
+
+    /// Brings up to date what the handle answers without a request: [`NodeHandle::has_caught_up`],
+    /// [`NodeHandle::awaits_space`], [`NodeHandle::space`] and [`NodeHandle::claim_space`].
+    #[doc(hidden)]
+    pub fn update_from(&self, replica: &Replica, now: Duration) {
+        self.monitor.lock().summary = replica.summary(now);
     }
 
     /// Returns the members of the cluster, as the latest configuration in the log of this server says.
@@ -341,10 +340,10 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use raft_core::Membership;
+    use raft_node_core::messages::health_report::HealthReport;
+    use raft_node_core::messages::release::Release;
 
     use super::*;
-    use crate::messages::health_report::HealthReport;
-    use crate::messages::release::Release;
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {
@@ -375,7 +374,7 @@ mod tests {
             HealthReport { release, ..HealthReport::default() }.encode(&mut frame);
             handle.monitor.lock().receive_report(
                 id,
-                HealthReport::decode(&frame[crate::messages::wire::HEADER..]).unwrap(),
+                HealthReport::decode(&frame[raft_node_core::messages::wire::HEADER..]).unwrap(),
             );
             connection
         };

@@ -1,9 +1,9 @@
 //! What a handle knows of the programs that the members run, for a version gate.
 
 use raft_core::{Bytes, NodeId};
+use raft_node_core::messages::release::{Announcement, Release};
 
 use super::NodeHandle;
-use crate::messages::release::{Announcement, Release};
 
 impl NodeHandle {
     /// Tells the other servers which release this one runs.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use raft_node_core::storage::directory::absolute;
 use rustls::RootCertStore;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
@@ -19,7 +20,6 @@ use rustls::sign::CertifiedKey;
 
 use super::expiry::Validity;
 use super::{expiry, pem};
-use crate::storage::directory::absolute;
 
 /// The size limit of a file, in bytes, in case a path names a database or a device.
 const LARGEST: u64 = 1 << 20;

@@ -6,10 +6,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode as _, SliceReader, Tag, Tagged as _};
+use raft_node_core::Alarm;
 use rustls::pki_types::CertificateDer;
 
 use crate::net::Security;
-use crate::types::Alarm;
 
 /// The alarm begins in the last tenth of a certificate's lifetime, and at most this long before it expires. Automatic
 /// issuers renew earlier, usually after two thirds.

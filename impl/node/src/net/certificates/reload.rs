@@ -8,6 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::{Duration, Instant};
 
+use raft_node_core::Alarm;
+use raft_node_core::metrics::{ServiceScope, recorder};
+use raft_node_core::threads::lock::Locked as _;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -21,10 +24,7 @@ use tracing::{info, warn};
 
 use super::credentials::{Credentials, crypto_provider};
 use super::expiry;
-use crate::metrics::{ServiceScope, recorder};
 use crate::net::Security;
-use crate::threads::lock::Locked as _;
-use crate::types::Alarm;
 
 /// The time between two looks at the files.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
+use raft_node_core::messages::peer_message::PeerMessage;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, duplex, split};
 
 use super::*;
-use crate::messages::peer_message::PeerMessage;
 use crate::net::{Link, SnapshotLink};
 
 /// So small that a writer soon blocks, unless its bytes are swallowed.

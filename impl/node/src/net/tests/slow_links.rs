@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use raft_core::{AppendEntries, Entry, Message, Payload};
+use raft_node_core::messages::peer_message::PeerMessage;
 use tokio::io::{AsyncRead, AsyncWrite, duplex, split};
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::messages::peer_message::PeerMessage;
 use crate::net::{Link, SnapshotLink};
 
 const SECOND: Duration = Duration::from_secs(1);

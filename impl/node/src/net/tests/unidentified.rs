@@ -1,7 +1,8 @@
 //! Handshakes with a server that begins with its hello, or does not answer an inquiry.
 
+use raft_node_core::messages::wire::WireError;
+
 use super::*;
-use crate::messages::wire::WireError;
 use crate::net::{Incoming, Opening, handshake_unidentified};
 
 /// Returns the way to a server that answers inquiries. Its cluster began with the disk `origin`.

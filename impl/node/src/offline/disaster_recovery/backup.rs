@@ -8,20 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Index, NUMBER_LIMIT, Term};
+use raft_node_core::apply::fuse::Fuse;
+use raft_node_core::apply::session_snapshot::with_empty_sessions;
+use raft_node_core::decisions::lifecycle::MemberIdentity;
+use raft_node_core::startup::{self, Startup};
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::index_gap::{self, Renumbered};
+use raft_node_core::storage::snapshot_store::{SnapshotReader, SnapshotStore};
+use raft_node_core::storage::{RESTORED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, checksummed};
+use raft_node_core::{NodeError, SnapshotError, SnapshotName, SnapshotView};
 use serde::{Deserialize, Serialize};
 
 use super::restore::{Stored, begin_log};
-use crate::decisions::lifecycle::MemberIdentity;
 use crate::offline::discovery::identity_file;
-use crate::runtime::apply::fuse::Fuse;
-use crate::runtime::apply::session_snapshot::with_empty_sessions;
-use crate::runtime::error::NodeError;
-use crate::runtime::startup::{self, Startup};
-use crate::storage::directory::Directory;
-use crate::storage::index_gap::{self, Renumbered};
-use crate::storage::snapshot_store::{SnapshotReader, SnapshotStore};
-use crate::storage::{RESTORED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, checksummed};
-use crate::types::{SnapshotError, SnapshotName, SnapshotView};
 
 const MAGIC: &[u8] = b"checked-raft backup 1\n";
 

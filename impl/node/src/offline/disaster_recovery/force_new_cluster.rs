@@ -16,17 +16,15 @@ use raft_core::{
     Config, Entry, Index, Log, LogPosition, LogWrite, Membership, Payload, PersistentState,
     Snapshot, VoteRecord, Write,
 };
-
-use crate::decisions::lifecycle::offline::recovered_membership;
-use crate::runtime::apply::applier::Applier;
-use crate::runtime::error::NodeError;
-use crate::runtime::startup::{self, open_log};
-use crate::storage::directory::Directory;
-use crate::storage::index_gap::{self, Renumber};
-use crate::storage::log_store::{LogStore, Sizes};
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
-use crate::types::{Identity, SnapshotName, SnapshotView, StateMachine};
+use raft_node_core::apply::applier::Applier;
+use raft_node_core::decisions::lifecycle::offline::recovered_membership;
+use raft_node_core::startup::{self, open_log};
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::index_gap::{self, Renumber};
+use raft_node_core::storage::log_store::{LogStore, Sizes};
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
+use raft_node_core::{Identity, NodeError, SnapshotName, SnapshotView, StateMachine};
 
 /// What a recovery does.
 #[non_exhaustive]
@@ -143,10 +141,10 @@ fn state_after(log: &Log, applier: &mut Applier) -> Result<Box<dyn SnapshotView>
 #[cfg(test)]
 mod tests {
     use raft_core::{LeaderStability, Limits, NodeId, Term};
+    use raft_node_core::AddressBook;
+    use raft_node_core::storage::directory::OsDirectory;
 
     use super::*;
-    use crate::storage::directory::OsDirectory;
-    use crate::types::AddressBook;
 
     /// The others would refuse it, and so would every server that joins it.
     #[test]

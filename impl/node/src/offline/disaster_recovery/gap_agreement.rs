@@ -9,25 +9,25 @@ use std::io::{self, Read, Write};
 use std::sync::{Arc, OnceLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
+use raft_node_core::messages::digest::Digest;
+use raft_node_core::messages::wire::{Hello, Purpose};
+use raft_node_core::storage::digest::digest;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::index_gap::{self, Renumber};
+use raft_node_core::storage::log_store::Sizes;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{
+    ACKNOWLEDGED_FILE, GAP_AGREEMENT, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE,
+};
+use raft_node_core::{
+    Identity, NodeError, SnapshotName, SnapshotView, StateMachine, StateMachineError, startup,
+};
 
 use super::restore::{self, Stored};
 use crate::interface::handle::NodeHandle;
 use crate::interface::options::Options;
-use crate::messages::digest::Digest;
-use crate::messages::wire::{Hello, Purpose};
 use crate::net::{Connector, Naming, handshake_unidentified};
-use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{self, RunningNode};
-use crate::runtime::startup;
-use crate::storage::digest::digest;
-use crate::storage::directory::Directory;
-use crate::storage::index_gap::{self, Renumber};
-use crate::storage::log_store::Sizes;
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{
-    ACKNOWLEDGED_FILE, GAP_AGREEMENT, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE,
-};
-use crate::types::{Identity, SnapshotName, SnapshotView, StateMachine, StateMachineError};
 
 /// The file in [`GAP_AGREEMENT`] that names the agreed snapshot and this server's disk, while the log is made anew.
 const AGREED: &str = "agreed";

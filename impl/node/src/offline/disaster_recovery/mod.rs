@@ -14,14 +14,14 @@ use std::path::Path;
 
 use crate::interface::options::Options;
 use crate::offline::discovery::{LifecycleError, operations};
-use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{
     RunningNode, check, checked_startup, directory, existing_directory, identity,
 };
-use crate::storage::index_gap::Renumber;
-pub use crate::storage::index_gap::first_index_at;
-use crate::storage::set_aside;
 pub use force_new_cluster::{Recovery, RecoveryMode, recover as force_new_cluster};
+use raft_node_core::NodeError;
+use raft_node_core::storage::index_gap::Renumber;
+pub use raft_node_core::storage::index_gap::first_index_at;
+use raft_node_core::storage::set_aside;
 pub use restore::CheckSnapshot;
 use salvage::Remains;
 pub use salvage::Salvage;

@@ -5,14 +5,14 @@
 //! result as a snapshot.
 
 use raft_core::{Bytes, Entry, Index, Log, Payload};
+use raft_node_core::decisions::lifecycle::offline::Refusal;
+use raft_node_core::messages::envelope::Envelope;
+use raft_node_core::storage::failure_note::FailureNote;
 
 use super::force_new_cluster::{self, Recovery, RecoveryMode};
-use crate::decisions::lifecycle::offline::Refusal;
 use crate::interface::options::Options;
-use crate::messages::envelope::Envelope;
 use crate::offline::discovery::{LifecycleError, operations};
 use crate::runtime::running_node::{checked_startup, existing_directory};
-use crate::storage::failure_note::FailureNote;
 
 /// Returns the command at an index of a stopped server's log, without its envelope.
 ///

@@ -9,14 +9,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_core::{Index, LogPosition, LogWrite, Snapshot, Term, VoteRecord, Write};
-
-use crate::runtime::error::NodeError;
-use crate::runtime::startup;
-use crate::storage::directory::Directory;
-use crate::storage::index_gap::{self, Renumber};
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{GAP_AGREEMENT, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
-use crate::types::{Identity, SnapshotError, SnapshotName, SnapshotView, StateMachineError};
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::index_gap::{self, Renumber};
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{GAP_AGREEMENT, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
+use raft_node_core::{
+    Identity, NodeError, SnapshotError, SnapshotName, SnapshotView, StateMachineError, startup,
+};
 
 /// The number of bytes that are copied at a time.
 const CHUNK: usize = 256 << 10;
@@ -184,10 +183,10 @@ fn copy(mut source: File, directory: &dyn Directory, name: &str) -> io::Result<(
 #[cfg(test)]
 mod tests {
     use raft_core::NodeId;
+    use raft_node_core::storage::directory::OsDirectory;
+    use raft_node_core::storage::log_store::Sizes;
 
     use super::*;
-    use crate::storage::directory::OsDirectory;
-    use crate::storage::log_store::Sizes;
 
     /// Tries each of some files as the backup with the contents `ok`, and then opens the log. `None` cannot be read.
     fn open_after(attempts: &[Option<&str>]) -> Result<(), NodeError> {

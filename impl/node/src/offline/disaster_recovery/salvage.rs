@@ -12,21 +12,20 @@ use std::sync::Arc;
 use raft_core::{
     Index, LogPosition, LogWrite, Membership, PersistentState, Snapshot, TermAt, Write,
 };
-
-use super::force_new_cluster::{self, RecoveryMode};
-use crate::messages::index_gap::separates;
-use crate::runtime::error::NodeError;
-use crate::runtime::record_file;
-use crate::runtime::startup::{self, Startup};
-use crate::storage::directory::{Directory, is_damage};
-use crate::storage::log_store::salvage::{Prefix, last_acknowledged};
-use crate::storage::log_store::{Files, LogStore, LogStoreError, is_first_layout};
-use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::storage::{
+use raft_node_core::messages::index_gap::separates;
+use raft_node_core::startup::{self, Startup};
+use raft_node_core::storage::directory::{Directory, is_damage};
+use raft_node_core::storage::log_store::salvage::{Prefix, last_acknowledged};
+use raft_node_core::storage::log_store::{Files, LogStore, LogStoreError, is_first_layout};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{
     ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, set_aside,
 };
-use crate::types::{Identity, SnapshotName};
+use raft_node_core::{Identity, NodeError, SnapshotName};
+
+use super::force_new_cluster::{self, RecoveryMode};
+use crate::runtime::record_file;
 
 /// The number of bytes that are copied at a time.
 const CHUNK: usize = 64 << 10;

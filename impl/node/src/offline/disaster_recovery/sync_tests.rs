@@ -3,13 +3,13 @@
 use std::io::Write;
 
 use raft_core::{Index, NodeId, Term, VoteRecord};
+use raft_node_core::startup::Startup;
+use raft_node_core::storage::sync_audit::Audit;
+use raft_node_core::storage::{GAP_AGREEMENT, SNAPSHOT_DIRECTORY};
+use raft_node_core::{SnapshotView, StateMachineError};
 
 use super::{backup, gap_agreement, restore, salvage};
 use crate::interface::options::Options;
-use crate::runtime::startup::Startup;
-use crate::storage::sync_audit::Audit;
-use crate::storage::{GAP_AGREEMENT, SNAPSHOT_DIRECTORY};
-use crate::types::{SnapshotView, StateMachineError};
 
 fn startup() -> Startup {
     let (address, id) = ("127.0.0.1:1", NodeId(1));
@@ -78,7 +78,7 @@ fn an_agreement_is_durable_before_the_log_is_touched_and_ends_in_one_step() {
 #[test]
 fn the_files_that_a_salvage_keeps_are_durable_before_it_overwrites_the_log() {
     let ((audit, data), Startup { identity, .. }) = (Audit::new(), startup());
-    drop(crate::runtime::startup::create_log(&data, &identity, 1).unwrap());
+    drop(raft_node_core::startup::create_log(&data, &identity, 1).unwrap());
     data.directory(SNAPSHOT_DIRECTORY).unwrap();
     salvage::keep_files(&*data, "kept").unwrap();
     audit.assert_durable();
@@ -87,7 +87,7 @@ fn the_files_that_a_salvage_keeps_are_durable_before_it_overwrites_the_log() {
 #[test]
 fn a_log_that_is_closed_has_nothing_unsynced() {
     let (audit, data) = Audit::new();
-    let (mut log, _) = crate::runtime::startup::create_log(&data, &startup().identity, 1).unwrap();
+    let (mut log, _) = raft_node_core::startup::create_log(&data, &startup().identity, 1).unwrap();
     let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
     log.commit(vec![raft_core::Write { vote, log: None }]).unwrap();
     log.close().unwrap();

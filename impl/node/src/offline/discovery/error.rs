@@ -1,8 +1,8 @@
 //! The error of a search or of an offline operation.
 
-use crate::decisions::lifecycle::Obstacle;
-use crate::decisions::lifecycle::offline::Refusal;
-use crate::runtime::error::NodeError;
+use raft_node_core::NodeError;
+use raft_node_core::decisions::lifecycle::Obstacle;
+use raft_node_core::decisions::lifecycle::offline::Refusal;
 
 /// The reason why a search or an operation has failed.
 #[derive(Debug, thiserror::Error)]

@@ -4,14 +4,11 @@ use std::io;
 use std::sync::Arc;
 
 use raft_core::NodeId;
+use raft_node_core::decisions::lifecycle::{MemberIdentity, drawn_id, is_drawn};
+use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::{IDENTITY_FILE as FILE, checksummed};
+use raft_node_core::{Identity, NodeError, startup};
 use serde::{Deserialize, Serialize};
-
-use crate::decisions::lifecycle::{MemberIdentity, drawn_id, is_drawn};
-use crate::runtime::error::NodeError;
-use crate::runtime::startup;
-use crate::storage::directory::{Directory, File};
-use crate::storage::{IDENTITY_FILE as FILE, checksummed};
-use crate::types::Identity;
 
 /// The file that a process locks until the log exists, which has a lock of its own.
 const LOCK_FILE: &str = "seat-lock";
@@ -114,7 +111,7 @@ pub(crate) fn lock(directory: &dyn Directory) -> Result<File, NodeError> {
 }
 
 fn missing_identity(directory: &dyn Directory) -> NodeError {
-    if directory.contains(crate::storage::UNFINISHED_FILE).unwrap_or(false) {
+    if directory.contains(raft_node_core::storage::UNFINISHED_FILE).unwrap_or(false) {
         return NodeError::UnfinishedData { path: directory.path("") };
     }
     let identity = startup::stored_identity(directory).ok().flatten();

@@ -1,4 +1,4 @@
-//! Executes the [lifecycle](crate::decisions::lifecycle) where no node runs: the search of a server with an empty disk for its
+//! Executes the [lifecycle](raft_node_core::decisions::lifecycle) where no node runs: the search of a server with an empty disk for its
 //! cluster, and the offline operations.
 
 mod error;

@@ -1,4 +1,4 @@
-//! Executes the [offline operations](crate::decisions::lifecycle::offline). Each blocks while it asks the other servers.
+//! Executes the [offline operations](raft_node_core::decisions::lifecycle::offline). Each blocks while it asks the other servers.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,31 +6,28 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft_core::{Log, Membership, NodeId};
+use raft_node_core::decisions::lifecycle::offline::{self, Refusal};
+use raft_node_core::decisions::lifecycle::{
+    Answers, Member, MemberIdentity, Mode, NodeView, Obstacle, Record,
+};
+use raft_node_core::messages::inquiry::{Answer, Inquiry, Sender};
+use raft_node_core::storage::log_store::{Files, LogStore};
+use raft_node_core::storage::small_files::SmallFiles;
+use raft_node_core::storage::snapshot_store::SnapshotStore;
+use raft_node_core::storage::{SNAPSHOT_DIRECTORY, alarms_file};
+use raft_node_core::threads::large_stack;
+use raft_node_core::{Alarm, Identity, Members, NodeError, StoredAlarms, startup};
 use tokio::runtime::Runtime;
 
 use super::error::LifecycleError;
 use super::identity_file;
 use super::search::{PAUSE, runtime};
-use crate::decisions::lifecycle::offline::{self, Refusal};
-use crate::decisions::lifecycle::{
-    Answers, Member, MemberIdentity, Mode, NodeView, Obstacle, Record,
-};
 use crate::interface::options::Options;
-use crate::messages::inquiry::{Answer, Inquiry, Sender};
 use crate::net::{Connector, Inquirer};
-use crate::runtime::error::NodeError;
+use crate::runtime::record_file;
 use crate::runtime::running_node::{
     RunningNode, check, checked_startup, config, directory, existing_directory, read_small_files,
 };
-use crate::runtime::{record_file, startup};
-use crate::storage::SNAPSHOT_DIRECTORY;
-use crate::storage::alarms_file;
-use crate::storage::log_store::{Files, LogStore};
-use crate::storage::small_files::SmallFiles;
-use crate::storage::snapshot_store::SnapshotStore;
-use crate::threads::large_stack;
-use crate::types::StoredAlarms;
-use crate::types::{Alarm, Identity, Members};
 
 /// Creates the data of a server with a fixed id that has found none. An initial member may have lost its volume, so it
 /// takes part in no election until it gets a [bootstrap] request or finds its cluster.

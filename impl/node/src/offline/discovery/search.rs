@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use raft_node_core::NodeError;
+use raft_node_core::decisions::lifecycle::{MemberIdentity, Newcomer, Obstacle};
+use raft_node_core::messages::inquiry::{Inquiry, Sender};
+use raft_node_core::threads::lock::Locked as _;
 use tokio::runtime::Runtime;
 use tracing::{info, warn};
 
 use super::error::LifecycleError;
 use super::identity_file::{self, Stored};
-use crate::decisions::lifecycle::{MemberIdentity, Newcomer, Obstacle};
 use crate::interface::options::Options;
-use crate::messages::inquiry::{Inquiry, Sender};
 use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening, WARNING};
-use crate::runtime::error::NodeError;
 use crate::runtime::running_node::{check, check_listener, directory};
-use crate::threads::lock::Locked as _;
 
 /// The pause between two rounds.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
@@ -50,7 +50,7 @@ pub fn find_identity(
     let (port, address) = search
         .connector
         .listen(&options.cluster, options.listen)
-        .map_err(NodeError::listen(options.listen))?;
+        .map_err(|error| error.at(options.listen))?;
     let identity = runtime()?.block_on(async {
         let answering = search.clone();
         let listening = port.serve(move |incoming| answering.clone().answer(incoming));

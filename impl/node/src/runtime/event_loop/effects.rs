@@ -4,17 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Mark, NodeId, Write};
+use raft_node_core::decisions::replica::effect::{MemberChangeId, ReplicaEffect};
+use raft_node_core::decisions::task::Task;
+use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::messages::wire::Purpose;
+use raft_node_core::{NodeError, Preparation};
 
 use super::{EventLoop, Workers};
-use crate::decisions::replica::effect::{MemberChangeId, ReplicaEffect};
-use crate::decisions::task::Task;
-use crate::messages::peer_message::PeerMessage;
-use crate::messages::wire::Purpose;
-use crate::runtime::error::NodeError;
 use crate::runtime::workers::{self, MachineJob, WorkerEvent};
 use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::system;
-use crate::types::Preparation;
 
 /// A write or a task runs as an inline job only if the previous one took at most this long.
 const QUICK: Duration = Duration::from_millis(2);

@@ -1,19 +1,20 @@
-//! The part of the event loop that runs the [monitor](crate::decisions::monitor), and shows the status.
+//! The part of the event loop that runs the [monitor](raft_node_core::decisions::monitor), and shows the status.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
+use raft_node_core::decisions::monitor::MonitorEffect;
+use raft_node_core::decisions::replica::consensus::Consensus as _;
+use raft_node_core::messages::digest::{ComparisonId, Digest};
+use raft_node_core::metrics::publish_alarms;
+use raft_node_core::storage::digest::paced_digest;
+use raft_node_core::storage::rate_limit::RateLimit;
+use raft_node_core::threads::lock::Locked as _;
+use raft_node_core::{NodeStatus, Role, SnapshotView};
+
 use super::EventLoop;
-use crate::decisions::monitor::MonitorEffect;
-use crate::decisions::replica::consensus::Consensus as _;
 use crate::interface::handle::Refusal;
-use crate::messages::digest::{ComparisonId, Digest};
-use crate::metrics::publish_alarms;
 use crate::net::By;
-use crate::storage::digest::paced_digest;
-use crate::storage::rate_limit::RateLimit;
-use crate::threads::lock::Locked as _;
-use crate::types::{NodeStatus, Role, SnapshotView};
 
 /// The time between two updates of the alarms' gauges, and of the series that have not changed.
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use raft_node_core::Call;
+
 use super::EventLoop;
 use crate::interface::handle::{PendingCall, Request};
-use crate::types::Call;
 
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use raft_node_core::storage::directory::{Directory, File};
 use redb::StorageBackend;
 
-use crate::storage::directory::{Directory, File};
 use crate::threads::explored;
 
 /// Its locks are never held while another thread runs.

@@ -11,19 +11,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Bytes, NodeId};
+use raft_node_core::decisions::replica::timers::Timing;
+use raft_node_core::storage::directory::Directory;
+use raft_node_core::{CallError, NodeError};
 use raft_testing::{at_night, size};
 use shuttle::rand::RngCore as _;
 use shuttle::scheduler::{PctScheduler, RandomScheduler};
 use shuttle::{Config, MaxSteps, Runner};
 
 use super::running_node::{RunningNode, identity};
-use crate::decisions::replica::timers::Timing;
 use crate::interface::handle::NodeHandle;
 use crate::interface::options::Options;
-use crate::runtime::error::NodeError;
-use crate::storage::directory::Directory;
 use crate::threads::explored::{self, Thread, block_on, until};
-use crate::types::CallError;
 use memory::Memory;
 use witness::{Call, Counts, Trouble, Witness};
 
@@ -69,7 +68,7 @@ fn options() -> Options {
 impl Server {
     fn new() -> Server {
         let server = Server { memory: Memory::default(), witness: Witness::default() };
-        crate::runtime::startup::create(&server.directory(), &identity(&options()), 1).unwrap();
+        raft_node_core::startup::create(&server.directory(), &identity(&options()), 1).unwrap();
         server
     }
 
@@ -273,7 +272,7 @@ fn the_call_for_a_snapshot_has_its_outcome() {
         let applied = server.witness.notes().memory.applied;
         assert_eq!(block_on(node.handle.snapshot()), Ok(applied));
         let files = server.memory.make_directory("snapshots").unwrap().list().unwrap();
-        assert!(files.iter().any(|name| name.parse::<crate::types::SnapshotName>().is_ok()));
+        assert!(files.iter().any(|name| name.parse::<raft_node_core::SnapshotName>().is_ok()));
     });
 }
 

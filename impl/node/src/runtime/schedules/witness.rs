@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft_core::{Bytes, Entry, Index, Payload};
+use raft_node_core::{SnapshotView, StateMachine, StateMachineError};
 
 use crate::threads::explored;
-use crate::types::{SnapshotView, StateMachine, StateMachineError};
 
 /// A call of the two traits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

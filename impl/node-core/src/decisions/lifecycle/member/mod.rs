@@ -49,7 +49,7 @@ impl NodeView {
     }
 
     /// Returns whether an empty server has the id of a member that this node has met with another disk.
-    pub(crate) fn is_wiped_member(&self, other: &Profile) -> bool {
+    pub fn is_wiped_member(&self, other: &Profile) -> bool {
         other.has_empty_log() && self.member_disk(other).is_some_and(|it| it != other.disk)
     }
 
@@ -150,7 +150,7 @@ impl Member {
         member
     }
 
-    pub(crate) fn identity(&self) -> &MemberIdentity {
+    pub fn identity(&self) -> &MemberIdentity {
         &self.identity
     }
 
@@ -506,7 +506,7 @@ impl Member {
     }
 
     /// Returns the id of the server that is expected at an address. With fixed ids, its certificate has to name that id.
-    pub(crate) fn expected_at(&self, node: &NodeView, address: &str) -> Option<NodeId> {
+    pub fn expected_at(&self, node: &NodeView, address: &str) -> Option<NodeId> {
         let own = [(self.identity.id, self.record.address.clone())];
         let referred = reports(&self.round.answers).flat_map(|(_, it)| it.members.clone());
         let in_files =
