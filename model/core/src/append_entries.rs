@@ -4,11 +4,11 @@ use crate::effect::Effect;
 use crate::log::{LogPosition, TermAt};
 use crate::message::{AppendEntries, AppendEntriesReply, AppendOutcome, Message};
 use crate::node::Role;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Entry, Index, NodeId};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Handles AppendEntries (Figure 2, AppendEntries RPC, "Receiver implementation").
     pub(crate) fn append_entries(&mut self, leader: NodeId, request: AppendEntries) {
         let AppendEntries { term, prev_log, entries, leader_commit, read_round } = request;

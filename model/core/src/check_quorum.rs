@@ -10,11 +10,11 @@
 
 use crate::message::RequestVote;
 use crate::node::Role;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::NodeId;
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Records that the leader was silent for the minimum election timeout.
     pub(crate) fn leader_silent(&mut self) {
         if let Role::Follower { in_contact, .. } = &mut self.node.role {

@@ -2,11 +2,11 @@
 
 use crate::effect::{Effect, HaltReason};
 use crate::log::TermAt;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Index, Mark};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Advances a leader's commit index. Figure 2, Leaders: "If there exists an N such that N >
     /// commitIndex, a majority of matchIndex[i] >= N, and log[N].term == currentTerm: set
     /// commitIndex = N".

@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::effect::Effect;
 use crate::message::{Message, RequestVote, RequestVoteReply};
 use crate::node::{Leadership, Progress, Role};
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Entry, Index, NodeId, Payload, ReadRound};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Handles an election timeout. Figure 2, Followers and Candidates: "If election timeout elapses ..
     /// start election". With pre-vote, the server first asks whether it would win.
     pub(crate) fn election_timeout(&mut self) {

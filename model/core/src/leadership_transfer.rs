@@ -21,11 +21,11 @@
 use crate::effect::{Effect, TransferRefusal};
 use crate::message::{Message, TimeoutNow};
 use crate::node::Role;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::NodeId;
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Begins to hand over the leadership.
     pub(crate) fn transfer_leadership(&mut self, to: NodeId) {
         if let Err(reason) = self.begin_transfer(to) {

@@ -35,7 +35,7 @@ use std::sync::Arc;
 use crate::effect::{Effect, MembershipRefusal};
 use crate::log::TermAt;
 use crate::node::{Leadership, Node, Pace, Progress, Role};
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Entry, Index, Membership, NodeId, Payload};
 
@@ -64,7 +64,7 @@ impl Node {
     }
 }
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Begins to replace the members of the cluster.
     pub(crate) fn change_members(&mut self, wanted: Membership) {
         match self.next_membership(wanted) {

@@ -260,8 +260,8 @@ impl Node {
     ///
     /// A [`HaltReason`] if the configuration cannot be used, or if the disk and the state machine
     /// contradict themselves or each other. The server must not start then.
-    pub fn restart<R: Rules>(
-        rules: &R,
+    pub fn restart(
+        rules: &dyn Rules,
         config: Config,
         disk: PersistentState,
         applied: Index,
@@ -303,7 +303,7 @@ impl Node {
     /// # Errors
     ///
     /// [`HaltReason::BadConfig`] if there are voters and the server is not among them, or a limit is 0.
-    pub fn boot<R: Rules>(rules: &R, config: Config) -> Result<Node, HaltReason> {
+    pub fn boot(rules: &dyn Rules, config: Config) -> Result<Node, HaltReason> {
         Node::restart(rules, config, PersistentState::default(), Index::ZERO)
     }
 

@@ -18,11 +18,11 @@ use std::collections::BTreeSet;
 use crate::effect::Effect;
 use crate::message::{Message, PreVote, PreVoteReply};
 use crate::node::Role;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::NodeId;
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Becomes a pre-candidate and asks all other servers for their pre-votes.
     pub(crate) fn ask_for_pre_votes(&mut self) {
         let pre_votes = BTreeSet::from([self.node.id()]);

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::node::Role;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Index, Membership, NodeId};
 use crate::variant::Variant;
@@ -67,7 +67,7 @@ impl Membership {
     }
 }
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Decides whether votes, or pre-votes, suffice. `number` is the rule that prescribes their number.
     pub(crate) fn are_enough_votes(&self, number: Rule, votes: &BTreeSet<NodeId>) -> bool {
         let enough = |voters: &BTreeSet<NodeId>| {

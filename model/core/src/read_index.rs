@@ -9,11 +9,11 @@
 use crate::effect::{Effect, ReadRefusal};
 use crate::log::TermAt;
 use crate::node::{PendingRead, Role};
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{ReadId, ReadRound};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Handles a client's read.
     pub(crate) fn read(&mut self, id: ReadId) {
         match self.register_read(id) {

@@ -15,11 +15,11 @@ use crate::message::{
     InstallSnapshotReply, Message,
 };
 use crate::node::{Leadership, Pace, Progress, Role};
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Bytes, Entry, Index, NodeId, Payload, ReadRound, Term};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Handles a proposal. Figure 2, Leaders: "If command received from client: append entry to
     /// local log".
     pub(crate) fn propose(&mut self, commands: Vec<Bytes>) {

@@ -3,7 +3,7 @@
 //!
 //! At the place where a sentence is enforced, the code calls [`Rules::holds`] with the sentence's
 //! condition, or [`Rules::value`] with the number that the sentence prescribes. [`Paper`], which
-//! production uses, returns that argument unchanged; it has no size and costs nothing. Other
+//! production uses, returns that argument unchanged. Other
 //! implementations count the answers, or change them to test whether the change is detected.
 
 use serde::{Deserialize, Serialize};
@@ -23,12 +23,10 @@ pub trait Rules {
 pub struct Paper;
 
 impl Rules for Paper {
-    #[inline]
     fn holds(&self, _: Rule, answer: bool) -> bool {
         answer
     }
 
-    #[inline]
     fn value(&self, _: Rule, value: u64) -> u64 {
         value
     }

@@ -7,11 +7,11 @@ use crate::effect::{Effect, HaltReason, LogWrite};
 use crate::log::{Snapshot, TermAt};
 use crate::message::{InstallOutcome, InstallSnapshot, InstallSnapshotReply, Message};
 use crate::node::Unsynced;
-use crate::rules::{Rule, Rules};
+use crate::rules::Rule;
 use crate::step::Step;
 use crate::types::{Bytes, Index, NodeId};
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     /// Compacts the log up to a snapshot that the runtime has stored of its own state machine.
     pub(crate) fn snapshot_taken(&mut self, index: Index, handle: Bytes) {
         let overtaken = index <= self.node.log.base().index;

@@ -13,7 +13,7 @@ use crate::types::{Entry, Mark, Membership, NodeId, Term};
 /// The function is total and deterministic. It returns for every node and every input, it never
 /// panics on data from a peer, a client or a disk, and it depends on nothing but its arguments. A
 /// wrong message has the single effect [`Effect::Rejected`] and changes nothing.
-pub fn step<R: Rules>(rules: &R, node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
+pub fn step(rules: &dyn Rules, node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
     let mut step = Step { rules, node, first_effect: effects.len(), effects, write: None };
     match input {
         Input::ElectionTimeout => step.election_timeout(),
@@ -37,8 +37,8 @@ pub fn step<R: Rules>(rules: &R, node: &mut Node, input: Input, effects: &mut Ve
 }
 
 /// A step in progress.
-pub(crate) struct Step<'a, R: Rules> {
-    pub(crate) rules: &'a R,
+pub(crate) struct Step<'a> {
+    pub(crate) rules: &'a dyn Rules,
     pub(crate) node: &'a mut Node,
     effects: &'a mut Vec<Effect>,
     /// The place in `effects` where this step's effects begin.
@@ -47,7 +47,7 @@ pub(crate) struct Step<'a, R: Rules> {
     write: Option<Write>,
 }
 
-impl<R: Rules> Step<'_, R> {
+impl Step<'_> {
     pub(crate) fn holds(&self, rule: Rule, answer: bool) -> bool {
         self.rules.holds(rule, answer)
     }

@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raft_core::{
-    Config, Effect, HaltReason, Index, Input, Node, NodeId, PersistentState, Rule, Rules,
-};
+use raft_core::{Config, Effect, HaltReason, Index, Input, Node, NodeId, PersistentState, Rules};
 
 /// The two entry points of raft-core.
 pub trait Protocol {
@@ -44,24 +42,6 @@ pub fn are_equal(one: (&Node, &Memory), other: (&Node, &Memory)) -> bool {
 
 impl<R: Rules> Protocol for R {
     fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
-        DynRules(self).step(node, input, effects);
-    }
-
-    fn restart(
-        &self,
-        config: Config,
-        disk: PersistentState,
-        applied: Index,
-    ) -> Result<Node, HaltReason> {
-        DynRules(self).restart(config, disk, applied)
-    }
-}
-
-/// Any rules, as one type. So the transition functions are compiled once, and not for each kind of rules.
-struct DynRules<'r>(&'r dyn Rules);
-
-impl DynRules<'_> {
-    fn step(&self, node: &mut Node, input: Input, effects: &mut Vec<Effect>) {
         raft_core::step(self, node, input, effects);
     }
 
@@ -72,15 +52,5 @@ impl DynRules<'_> {
         applied: Index,
     ) -> Result<Node, HaltReason> {
         Node::restart(self, config, disk, applied)
-    }
-}
-
-impl Rules for DynRules<'_> {
-    fn holds(&self, rule: Rule, answer: bool) -> bool {
-        self.0.holds(rule, answer)
-    }
-
-    fn value(&self, rule: Rule, value: u64) -> u64 {
-        self.0.value(rule, value)
     }
 }
