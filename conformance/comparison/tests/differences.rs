@@ -108,7 +108,7 @@ fn a_log_shrinks_to_the_threshold() {
 }
 
 #[test]
-#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
+#[ignore = "merge: it needs the Lean model to follow the Rust"]
 fn the_function_that_sets_the_field_is_named() {
     let difference = COMMITS_IN_A_LONG_LOG.smallest();
     let now = Functions::read(&repository("")).unwrap();
@@ -118,7 +118,7 @@ fn the_function_that_sets_the_field_is_named() {
 }
 
 #[test]
-#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
+#[ignore = "merge: it needs the Lean model to follow the Rust"]
 fn a_changed_function_comes_first_if_the_step_can_use_it() {
     let (difference, now) =
         (VOTES_BY_ONE_BYTE.smallest(), Functions::read(&repository("")).unwrap());

@@ -17,7 +17,7 @@ fn functions() -> Functions {
 }
 
 #[test]
-#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
+#[ignore = "merge: it needs the Lean model to follow the Rust"]
 fn every_function_that_a_step_or_a_restart_uses_has_a_twin_in_the_model() {
     let functions = functions();
     let compared = functions.compared();
@@ -29,7 +29,7 @@ fn every_function_that_a_step_or_a_restart_uses_has_a_twin_in_the_model() {
 }
 
 #[test]
-#[ignore = "merge tier: it needs the Lean model to follow the Rust"]
+#[ignore = "merge: it needs the Lean model to follow the Rust"]
 fn a_twin_is_looked_for_in_the_file_of_the_same_topic_first() {
     let functions = functions();
     let appends = functions.rust.iter().filter(|it| it.name == "append");

@@ -297,10 +297,10 @@ mod tests {
     #[test]
     fn no_run_of_a_cluster_is_refuted() {
         let configs = [config("election-2"), config("snapshot-late-3"), with_learner()];
-        for config in configs.into_iter().take(raft_testing::size(1, 3)) {
+        for config in configs.into_iter().take(raft_testing::by_tier([1, 3])) {
             let (graph, model) = (explored(&config), StaterightModel::new(config.clone()));
             let mut steps = 0;
-            for seed in 0..raft_testing::size(10, 100) {
+            for seed in 0..raft_testing::by_tier([10, 100]) {
                 let actions = [script(&config), random(&model, seed)].concat();
                 for id in graph.first_starts.keys().copied() {
                     let own = actions.iter().filter(|action| action.server() == Some(id));

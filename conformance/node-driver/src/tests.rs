@@ -11,7 +11,7 @@ use super::ProductionNode;
 fn a_hunt_uses_all_features_of_the_node_and_finds_nothing() {
     let mut options = Options::default();
     (options.method, options.threads, options.most_steps) =
-        (Method::LongRuns, 1, Some(raft_testing::size(15_000, 50_000)));
+        (Method::LongRuns, 1, Some(raft_testing::by_tier([15_000, 50_000])));
     let report = hunt_with(&ProductionNode, &options, &Control::default(), &|_| {}).unwrap();
     assert!(report.found_nothing(), "{report}");
 

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use checked_raft::proptest::prelude::*;
 use checked_raft::{Cause, Check, Checkable, Coverage, Finding, State};
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use serde::{Deserialize, Serialize};
 
 use crate::mistakes::on_disk::{self, Ledger};
@@ -15,7 +15,7 @@ fn clusters<S: Checkable<Command = u64, Query = ()>>(runs: usize) -> Check<S> {
 }
 
 fn sweep<S: Checkable<Command = u64, Query = ()>>() -> Result<Coverage, Finding> {
-    clusters::<S>(size(40, at_night(300, 5000))).seed(1 + raft_testing::seed()).run()
+    clusters::<S>(by_tier([40, 300, 5000])).seed(1 + raft_testing::seed()).run()
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use checked_raft::{CallError, Config, NodeId, Peer, Service, State, Transport, block_on};
-use raft_testing::{WAIT_TIMEOUT, repository, size, wait_for};
+use raft_testing::{WAIT_TIMEOUT, by_tier, repository, wait_for};
 use tokio::runtime::Runtime;
 
 use crate::support::Site;
@@ -32,7 +32,7 @@ const SINCE_0_4: &[&str] = RELEASES.split_at(3).1;
 
 /// Plain `cargo test` opens only the data of the oldest of these releases.
 fn sweep<'a>(releases: &'a [&'a str]) -> &'a [&'a str] {
-    size(&releases[..1], releases)
+    by_tier([&releases[..1], releases])
 }
 
 /// Returns a site whose directory has the files that a release wrote for one kind of service.

@@ -98,8 +98,8 @@ fn hash_maps_caches_odd_numbers_and_the_attributes_of_serde_are_not_accused() {
     Check::<Shop>::new(commands, Just(()))
         .regressions(None)
         .seed(1)
-        .runs_alone(raft_testing::size(40, 3000))
-        .cluster_runs(raft_testing::size(1, 5))
+        .runs_alone(raft_testing::by_tier([40, 3000]))
+        .cluster_runs(raft_testing::by_tier([1, 5]))
         .run()
         .unwrap();
 }

@@ -1,5 +1,4 @@
-//! The production server contains nothing of the checker: neither mutants nor coverage, and not even
-//! the rules' names, because the questions to [`raft_core::Paper`] are compiled away.
+//! The production server contains nothing of the checker: neither mutants nor coverage, and not even the names of the rules.
 
 #[test]
 fn raftd_has_no_trace_of_mutants_or_coverage() {

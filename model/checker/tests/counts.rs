@@ -251,19 +251,19 @@ fn is_the_plain_model(text: &str) {
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn elections_are_those_of_the_plain_model() {
     is_the_plain_model(ELECTION);
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "merge: a search without reductions"]
 fn lost_writes_are_those_of_the_plain_model() {
     is_the_plain_model(QUEUED);
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn snapshots_and_reads_are_those_of_the_plain_model() {
     is_the_plain_model(SNAPSHOTS);
 }

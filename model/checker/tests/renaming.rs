@@ -8,7 +8,7 @@ use raft_checker::cluster::server::Server;
 use raft_checker::runs::generator::settings;
 use raft_checker::runs::lenient::Test;
 use raft_core::Paper;
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_trace::{Action, Envelope, Settings};
 
 #[test]
@@ -31,7 +31,7 @@ fn a_server_acts_alike_under_every_name() {
     }
     QuickCheck::new()
         .rng(Gen::new(80))
-        .tests(at_night(20, 400))
+        .tests(by_tier([20, 20, 400]))
         .quickcheck(law as fn(_, _, _) -> _);
 }
 

@@ -63,7 +63,7 @@ fn answering_before_the_disk_is_found_out() {
 }
 
 #[test]
-#[ignore = "sweep: many schedules until one finds it"]
+#[ignore = "nightly: many schedules until one finds it"]
 fn voting_for_an_outdated_log_is_found_out() {
     let wrong = Wrong { rule: Rule::CandidateUpToDate, answer: true };
     is_found_out(&wrong, 40);

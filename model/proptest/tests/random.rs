@@ -8,7 +8,7 @@ use raft_checker::runs::lenient::Test;
 use raft_core::Paper;
 use raft_proptest::shrink::shrink;
 use raft_proptest::{random_runs, report};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::properties::Witness;
 
 use crate::mixed_schedules;
@@ -19,7 +19,7 @@ use crate::mixed_schedules;
 #[test]
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config::default();
-    config.cases = raft_testing::size(config.cases.div_ceil(4), config.cases * at_night(1, 8));
+    config.cases = raft_testing::by_tier([config.cases.div_ceil(4), config.cases, config.cases * 8]);
     if let Err(run) = random_runs::run(config, &mixed_schedules(), Test::of(&Paper)) {
         panic!("{}", report::describe(&shrink(*run, &|_| true)));
     }

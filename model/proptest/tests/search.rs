@@ -95,7 +95,7 @@ fn a_search_in_which_a_requested_action_never_happens_fails() {
 }
 
 #[test]
-#[ignore = "sweep: a violation that takes 17 steps"]
+#[ignore = "merge: a violation that takes 17 steps"]
 fn a_stale_leader_that_lacks_a_committed_entry_is_found() {
     let file = raft_testing::repository("specs/invariants/false/stale-leader-lacks-entry.toml");
     let property = Property::of_states(leaders_have_committed_entries).regressions(None);

@@ -40,7 +40,7 @@ fn two_leaders_are_shown_in_at_most_twenty_steps() {
 }
 
 #[test]
-#[ignore = "sweep: ten tests"]
+#[ignore = "merge: ten tests"]
 fn nine_of_ten_seeds_find_a_stale_leader_that_lacks_a_committed_entry() {
     let found: Vec<_> = (0..10).map(|seed| steps(seed, leaders_have_committed_entries)).collect();
     assert!(found.iter().flatten().count() >= 9, "{found:?}");

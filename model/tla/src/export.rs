@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "sweep: all local transitions of two configurations"]
+    #[ignore = "merge: all local transitions of two configurations"]
     fn values_lose_nothing_of_servers_and_inputs() {
         for (settings, rows) in export(&["everything-2", "transfer-2"]).groups {
             for (server, inputs) in &rows {

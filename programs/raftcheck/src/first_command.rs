@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "merge tier: updating the record needs Lean"]
+    #[ignore = "merge: updating the record needs Lean"]
     fn the_proof_is_on_record_for_the_sources_of_this_clone() {
         let embedded: Sources = SOURCES.iter().collect();
         for sources in [embedded, Sources::read(&repository("")).unwrap()] {

@@ -6,6 +6,7 @@ mod changed;
 mod content_key;
 mod counterexample;
 mod crates;
+mod findings;
 mod job;
 mod junit;
 mod markdown;
@@ -62,7 +63,7 @@ pub(crate) struct Args {
     /// tests that the change can affect, and adds the nightly checks for the changed directories
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
-    /// Seed for the randomized checks of the nightly and deep tiers [default: a new seed, which is printed]
+    /// Seed for the randomized checks [default: 0; a new one in the tier explore]
     #[arg(long, value_name = "N")]
     seed: Option<u32>,
     /// Also run checks that passed before, or that the change since --since cannot affect
@@ -112,7 +113,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let change = args.since.as_ref().map(|since| changed::since(&root, since)).transpose()?;
     let state = target(&root).join("raftgate");
     let cache = Cache::new(state.join("passed"));
-    let seed = args.seed.unwrap_or_else(rand::random);
+    let explores = args.tier == Tier::Explore;
+    let seed = args.seed.unwrap_or_else(|| if explores { rand::random() } else { 0 });
     let Selection { planned, unaffected, key } =
         select(args, &plan, &root, &cache, change.as_ref(), seed)?;
     let mut out = Output::stdout();
@@ -134,7 +136,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     if let Some(change) = &change {
         print_change(&mut out, change);
     }
-    if plan.of_tier(args.tier).iter().any(|check| seed::is_in(&check.command)) {
+    if explores {
         writeln!(out, "Random seed: {seed}. Reproduce this run with `--seed {seed}`.\n");
     }
     let deadline = plan.budget(args.tier).map(|budget| Instant::now() + budget);
@@ -161,6 +163,10 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     print_names(&mut out, UNAFFECTED, &unaffected);
     if args.tier == Tier::Merge && args.shard.is_none() {
         print_left_out(&mut out, &plan, &results);
+    }
+    if explores {
+        let stored = findings::store(&root, &results.checks, seed)?;
+        print_names(&mut out, &format!("Added to {PLAN}; commit each with its fix"), &stored);
     }
     writeln!(out, "The report is in {}.", args.report.display());
     writeln!(out, "{}", wrap(&results.headline(), ""));
@@ -329,12 +335,18 @@ fn print_change(out: &mut Output, change: &Change) {
     writeln!(out);
 }
 
-/// Names the checks that a change of other folders would have added to the merge tier.
+/// Names the checks that the merge tier has left to later tiers.
 fn print_left_out(out: &mut Output, plan: &Plan, results: &Results) {
-    let optional = plan.checks.iter().filter(|check| !check.merge_if_changed.is_empty());
-    let is_left_out = |name: &String| results.checks.iter().all(|it| it.name != *name);
-    let names: Vec<_> = optional.map(|check| check.name.clone()).filter(is_left_out).collect();
-    print_names(out, "Nightly only, unless --since finds a change in their directories", &names);
+    let has_run = |check: &Check| results.checks.iter().any(|it| it.name == check.name);
+    let later = plan.checks.iter().filter(|it| !has_run(it) && !it.tiers.contains(&Tier::Merge));
+    let names = |is_meant: fn(&Check) -> bool| {
+        later.clone().filter(|it| is_meant(it)).map(|it| it.name.clone()).collect::<Vec<_>>()
+    };
+    let nightly = names(|it| it.merge_if_changed.is_empty() && it.tiers.contains(&Tier::Nightly));
+    print_names(out, "Left to the night", &nightly);
+    let optional = names(|it| !it.merge_if_changed.is_empty());
+    print_names(out, "Nightly only, unless --since finds a change in their directories", &optional);
+    print_names(out, "Left to the deep tier", &names(|it| it.tiers == [Tier::Deep]));
 }
 
 fn print_names(out: &mut Output, label: &str, names: &[String]) {

@@ -8,7 +8,7 @@ use raft_conform::{Progress, trace_replay::replay};
 use raft_simulation::simulate::{Length, run};
 
 #[test]
-#[ignore = "sweep: every step of a run, on failing disks"]
+#[ignore = "merge: every step of a run, on failing disks"]
 fn what_each_server_does_in_a_run_is_what_the_model_does() {
     for seed in 0..3 {
         let length = Length { chaos: Duration::from_secs(3), ..Length::default() };

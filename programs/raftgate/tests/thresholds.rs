@@ -49,14 +49,14 @@ fn not_crossed(
 }
 
 #[test]
-#[ignore = "sweep: the whole sample of far states"]
+#[ignore = "merge: the whole sample of far states"]
 fn the_sample_crosses_the_highest_value_of_every_unit() {
     let values = UNITS.iter().map(|it| (it.name, it.in_sample)).collect();
     assert_eq!(not_crossed(Source::Far.parts(Amount::Sample).into_iter(), values), []);
 }
 
 #[test]
-#[ignore = "sweep: states of production size"]
+#[ignore = "merge: states of production size"]
 fn the_states_of_production_size_cross_twice_the_higher_values() {
     let higher = UNITS.iter().filter(|it| it.in_production > it.in_sample);
     let values = higher.map(|it| (it.name, 2 * it.in_production - 1)).collect();

@@ -13,19 +13,16 @@ pub use process::{
     send_signal, stderr, stdout, wait_for,
 };
 
-/// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored
-/// tests, as that of `.ci/run` does.
-pub fn size<T>(small: T, full: T) -> T {
-    let is_full = std::env::args().any(|word| word == "--include-ignored" || word == "--ignored");
-    if is_full { full } else { small }
+/// Chooses the size of a test. The sizes are for plain `cargo test`, before a merge, and at night; without a third, the
+/// night has the second. A run with the ignored tests has the size of a merge, and one with `NIGHTLY=1` that of the night.
+pub fn by_tier<T, const N: usize>(sizes: [T; N]) -> T {
+    const { assert!(N == 2 || N == 3) };
+    let has_ignored = std::env::args().any(|it| it == "--include-ignored" || it == "--ignored");
+    let tier = if std::env::var_os("NIGHTLY").is_some() { N - 1 } else { usize::from(has_ignored) };
+    sizes.into_iter().nth(tier).expect("every tier has a size")
 }
 
-/// Chooses the part of a sweep that is too long for every merge: `night` with `NIGHTLY=1`, and else `merge`.
-pub fn at_night<T>(merge: T, night: T) -> T {
-    if std::env::var_os("NIGHTLY").is_some() { night } else { merge }
-}
-
-/// Returns the first seed of a sweep: the number in `SEED`, which is new every night, and else 0.
+/// Returns the first seed of a sweep: the number in `SEED`, which the exploration sets, and else 0.
 pub fn seed() -> u64 {
     let Ok(text) = std::env::var("SEED") else { return 0 };
     // The harness shows this line if the test fails.

@@ -46,19 +46,19 @@ fn one_election_among_two_conforms() {
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn elections_among_two_conform_with_the_pinned_counts() {
     conforms_with_pinned_counts(&config("election-2"));
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn servers_that_recover_with_snapshots_conform_with_the_pinned_counts() {
     conforms_with_pinned_counts(&config("recover-2-snapshot"));
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn servers_with_a_queued_disk_conform_with_the_pinned_counts() {
     let mut config = config("persistence-2");
     config.bounds.crashes = 0;
@@ -66,7 +66,7 @@ fn servers_with_a_queued_disk_conform_with_the_pinned_counts() {
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn what_an_earlier_configuration_with_the_same_settings_has_tried_is_not_repeated() {
     let tried = CompletedTests::default();
     let run = |config: &BoundedConfig| {

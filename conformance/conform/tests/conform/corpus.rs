@@ -2,14 +2,14 @@
 
 use raft_checker::runs::corpus::{Counterexample, FOLDER, paths};
 use raft_core::Paper;
-use raft_testing::{corpus, repository, size};
+use raft_testing::{by_tier, corpus, repository};
 use raft_trace::ClusterTrace;
 
 use crate::support::conforms;
 
 #[test]
 fn every_trace_of_the_corpus_conforms() {
-    let paths = size(vec![repository("specs/corpus/vote-survives-a-crash.jsonl")], corpus());
+    let paths = by_tier([vec![repository("specs/corpus/vote-survives-a-crash.jsonl")], corpus()]);
     assert!(!paths.is_empty());
     for path in paths {
         let bytes = std::fs::read(&path).expect("the trace is there");

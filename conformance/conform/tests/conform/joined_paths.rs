@@ -20,7 +20,7 @@ fn left_out_of(config: &BoundedConfig) -> LeftOut {
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn a_transition_that_contradicts_its_shortest_path_is_tried_after_another() {
     let mut config = config("learner-3");
     config.bounds.crashes = 0;
@@ -28,7 +28,7 @@ fn a_transition_that_contradicts_its_shortest_path_is_tried_after_another() {
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn a_pair_that_cannot_be_a_batch_is_tried_step_by_step() {
     let mut config = config("everything-2");
     (config.bounds.crashes, config.bounds.reads, config.bounds.snapshots) = (0, 0, 0);

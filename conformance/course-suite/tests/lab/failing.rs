@@ -72,7 +72,7 @@ fn a_service_without_a_quorum_serves_nobody() {
 }
 
 #[test]
-#[ignore = "sweep: two simulated minutes"]
+#[ignore = "merge: two simulated minutes"]
 fn a_test_that_never_ends_is_ended() {
     fn forever(tester: &mut Tester) -> Result<(), Stop> {
         loop {

@@ -1,13 +1,13 @@
 //! The same seed gives the same run.
 
 use raft_lab::{run, select};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 #[test]
 fn the_same_seed_comes_to_the_same_and_another_to_something_else() {
     let names =
         ["Figure8", "UnreliableChurn", "SnapshotInstallUnCrash", "PersistPartitionUnreliable"];
-    for name in size(vec!["Persist3"], names.to_vec()) {
+    for name in by_tier([vec!["Persist3"], names.to_vec()]) {
         let tests = select(&[name.to_owned()]).expect("a test of the suite");
         let [first, again, other] = [7, 7, 8].map(|seed| run(tests[0], seed, false));
         assert_eq!(first.hash, again.hash, "{name}");

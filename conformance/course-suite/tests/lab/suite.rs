@@ -1,7 +1,7 @@
 //! Every test of the suite, with one seed, or with three in the full sweep.
 
 use raft_lab::{ALL, run, select};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 /// Runs a test with a few seeds.
 fn passes(name: &str) {
@@ -51,41 +51,41 @@ suite! {
     persist_1 "Persist1"
     persist_2 "Persist2"
     persist_3 "Persist3"
-    #[ignore = "sweep: a long scenario"] figure_8 "Figure8"
-    #[ignore = "sweep: a long scenario"] unreliable_agree "UnreliableAgree"
+    #[ignore = "merge: a long scenario"] figure_8 "Figure8"
+    #[ignore = "merge: a long scenario"] unreliable_agree "UnreliableAgree"
     figure_8_unreliable "Figure8Unreliable"
-    #[ignore = "sweep: a long scenario"] reliable_churn "ReliableChurn"
-    #[ignore = "sweep: a long scenario"] unreliable_churn "UnreliableChurn"
+    #[ignore = "merge: a long scenario"] reliable_churn "ReliableChurn"
+    #[ignore = "merge: a long scenario"] unreliable_churn "UnreliableChurn"
     snapshot_basic "SnapshotBasic"
     snapshot_install "SnapshotInstall"
-    #[ignore = "sweep: a long scenario"] snapshot_install_unreliable "SnapshotInstallUnreliable"
-    #[ignore = "sweep: a long scenario"] snapshot_install_crash "SnapshotInstallCrash"
-    #[ignore = "sweep: a long scenario"] snapshot_install_un_crash "SnapshotInstallUnCrash"
+    #[ignore = "merge: a long scenario"] snapshot_install_unreliable "SnapshotInstallUnreliable"
+    #[ignore = "merge: a long scenario"] snapshot_install_crash "SnapshotInstallCrash"
+    #[ignore = "merge: a long scenario"] snapshot_install_un_crash "SnapshotInstallUnCrash"
     snapshot_all_crash "SnapshotAllCrash"
     snapshot_init "SnapshotInit"
     basic "Basic"
-    #[ignore = "sweep: a long scenario"] speed "Speed"
-    #[ignore = "sweep: a long scenario"] concurrent "Concurrent"
-    #[ignore = "sweep: a long scenario"] unreliable "Unreliable"
-    #[ignore = "sweep: a long scenario"] unreliable_one_key "UnreliableOneKey"
-    #[ignore = "sweep: a long scenario"] one_partition "OnePartition"
-    #[ignore = "sweep: a long scenario"] many_partitions_one_client "ManyPartitionsOneClient"
-    #[ignore = "sweep: a long scenario"] many_partitions_many_clients "ManyPartitionsManyClients"
-    #[ignore = "sweep: a long scenario"] persist_one_client "PersistOneClient"
-    #[ignore = "sweep: a long scenario"] persist_concurrent "PersistConcurrent"
-    #[ignore = "sweep: a long scenario"] persist_concurrent_unreliable "PersistConcurrentUnreliable"
-    #[ignore = "sweep: a long scenario"] persist_partition "PersistPartition"
-    #[ignore = "sweep: a long scenario"] persist_partition_unreliable "PersistPartitionUnreliable"
-    #[ignore = "sweep: a long scenario"] persist_partition_unreliable_linearizable "PersistPartitionUnreliableLinearizable"
+    #[ignore = "merge: a long scenario"] speed "Speed"
+    #[ignore = "merge: a long scenario"] concurrent "Concurrent"
+    #[ignore = "merge: a long scenario"] unreliable "Unreliable"
+    #[ignore = "merge: a long scenario"] unreliable_one_key "UnreliableOneKey"
+    #[ignore = "merge: a long scenario"] one_partition "OnePartition"
+    #[ignore = "merge: a long scenario"] many_partitions_one_client "ManyPartitionsOneClient"
+    #[ignore = "merge: a long scenario"] many_partitions_many_clients "ManyPartitionsManyClients"
+    #[ignore = "merge: a long scenario"] persist_one_client "PersistOneClient"
+    #[ignore = "merge: a long scenario"] persist_concurrent "PersistConcurrent"
+    #[ignore = "merge: a long scenario"] persist_concurrent_unreliable "PersistConcurrentUnreliable"
+    #[ignore = "merge: a long scenario"] persist_partition "PersistPartition"
+    #[ignore = "merge: a long scenario"] persist_partition_unreliable "PersistPartitionUnreliable"
+    #[ignore = "merge: a long scenario"] persist_partition_unreliable_linearizable "PersistPartitionUnreliableLinearizable"
     snapshot_rpc "SnapshotRPC"
-    #[ignore = "sweep: a long scenario"] snapshot_size "SnapshotSize"
-    #[ignore = "sweep: a long scenario"] snapshot_speed "SnapshotSpeed"
-    #[ignore = "sweep: a long scenario"] snapshot_recover "SnapshotRecover"
-    #[ignore = "sweep: a long scenario"] snapshot_recover_many_clients "SnapshotRecoverManyClients"
-    #[ignore = "sweep: a long scenario"] snapshot_unreliable "SnapshotUnreliable"
-    #[ignore = "sweep: a long scenario"] snapshot_unreliable_recover "SnapshotUnreliableRecover"
-    #[ignore = "sweep: a long scenario"]
+    #[ignore = "merge: a long scenario"] snapshot_size "SnapshotSize"
+    #[ignore = "merge: a long scenario"] snapshot_speed "SnapshotSpeed"
+    #[ignore = "merge: a long scenario"] snapshot_recover "SnapshotRecover"
+    #[ignore = "merge: a long scenario"] snapshot_recover_many_clients "SnapshotRecoverManyClients"
+    #[ignore = "merge: a long scenario"] snapshot_unreliable "SnapshotUnreliable"
+    #[ignore = "merge: a long scenario"] snapshot_unreliable_recover "SnapshotUnreliableRecover"
+    #[ignore = "merge: a long scenario"]
     snapshot_unreliable_recover_concurrent_partition "SnapshotUnreliableRecoverConcurrentPartition"
-    #[ignore = "sweep: a long scenario"]
+    #[ignore = "merge: a long scenario"]
     snapshot_unreliable_recover_concurrent_partition_linearizable "SnapshotUnreliableRecoverConcurrentPartitionLinearizable"
 }

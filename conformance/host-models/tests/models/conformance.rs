@@ -178,12 +178,12 @@ fn each_kind_of_action_occurs_in_a_trace() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_servers_follow_the_stored_traces() {
-    let chosen = traces().into_iter().step_by(raft_testing::size(16, 1));
+    let chosen = traces().into_iter().step_by(raft_testing::by_tier([16, 1]));
     assert_all_conform(chosen.map(|it| (it.name, it.configuration, it.actions))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "sweep: a random run of each configuration, on real servers"]
+#[ignore = "nightly: a random run of each configuration, on real servers"]
 async fn real_servers_follow_random_runs() {
     let mut random = SmallRng::seed_from_u64(raft_testing::seed());
     let mut walk = |model: &Configuration| {

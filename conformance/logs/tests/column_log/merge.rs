@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use proptest::prelude::*;
 use raft_core::{Input, Message, NodeId};
 use raft_logs::column_log::{Flag, Merge, Merged, Next};
-use raft_testing::size;
+use raft_testing::by_tier;
 use raft_trace::NodeRecord;
 
 use super::cluster::Cluster;
@@ -131,7 +131,7 @@ fn assert_nothing_is_missing(logs: &[Vec<NodeRecord>], all: &[Merged]) {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: size(16, 128), failure_persistence: None, ..ProptestConfig::default()
+        cases: by_tier([16, 128]), failure_persistence: None, ..ProptestConfig::default()
     })]
 
     #[test]

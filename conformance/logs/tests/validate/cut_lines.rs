@@ -1,7 +1,7 @@
 //! A kill may cut the last line of an incarnation short.
 
 use raft_logs::validate::{Options, ReadError, validate};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use super::cluster::Cluster;
 use super::logs::Logs;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use raft_logs::validate::{Options, validate};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use super::cluster::{Cluster, Dice};
 
@@ -55,5 +55,5 @@ fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
             fs::write(path, intact).expect("there is room for files");
         }
     }
-    assert!(unreadable > size(10, 100) && refused > size(10, 100), "{unreadable} {refused}");
+    assert!(unreadable > by_tier([10, 100]) && refused > by_tier([10, 100]), "{unreadable} {refused}");
 }

@@ -11,7 +11,7 @@ fn explained(cluster: &Cluster) -> ValidationReport {
 }
 
 #[test]
-#[ignore = "sweep: 60 clusters"]
+#[ignore = "merge: 60 clusters"]
 fn healthy_logs_with_kills_are_explained() {
     let reports: Vec<ValidationReport> =
         (0..60).map(|seed| explained(&Cluster::ran(seed, 3000))).collect();

@@ -2,7 +2,7 @@
 
 use raft_core::{Node, Paper, step};
 use raft_logs::validate::Refusal;
-use raft_testing::size;
+use raft_testing::by_tier;
 use raft_trace::{NodeDigest, NodeRecord};
 
 use super::cluster::{Cluster, Dice};
@@ -84,5 +84,5 @@ fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of
             tried += 1;
         }
     }
-    assert!(tried > size(2, 200), "{tried}");
+    assert!(tried > by_tier([2, 200]), "{tried}");
 }

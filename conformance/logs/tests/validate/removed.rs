@@ -4,7 +4,7 @@
 //! kill could have removed it.
 
 use raft_logs::validate::{ReadError, Refusal};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use super::cluster::{Cluster, Dice};
 
@@ -28,7 +28,7 @@ fn a_step_that_is_missing_inside_an_incarnation_is_noticed_at_the_next_one() {
             tried += 1;
         }
     }
-    assert!(tried > size(10, 200), "{tried}");
+    assert!(tried > by_tier([10, 200]), "{tried}");
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_start_that_is_missing_is_noticed_at_the_step_after_it() {
             }
         }
     }
-    assert!(tried > size(0, 50), "{tried}");
+    assert!(tried > by_tier([0, 50]), "{tried}");
 }
 
 #[test]
@@ -105,5 +105,5 @@ fn the_last_step_of_an_incarnation_is_missed_only_by_who_has_seen_it() {
             }
         }
     }
-    assert!(noticed > size(0, 20) && unseen > size(0, 20), "{noticed} {unseen}");
+    assert!(noticed > by_tier([0, 20]) && unseen > by_tier([0, 20]), "{noticed} {unseen}");
 }

@@ -2,7 +2,7 @@
 
 use raft_core::{Entry, Index, Log, NodeId, Payload, PersistentState, Snapshot, Term};
 use raft_logs::validate::{EnvironmentRule, Options, Refusal};
-use raft_testing::size;
+use raft_testing::by_tier;
 use raft_trace::NodeRecord;
 use raft_view::properties::Property;
 

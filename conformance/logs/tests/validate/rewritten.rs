@@ -1,7 +1,7 @@
 //! Tests with one changed value in one line.
 
 use raft_logs::validate::{EnvironmentRule, Refusal};
-use raft_testing::size;
+use raft_testing::by_tier;
 use raft_trace::NodeRecord;
 use serde_json::{Value, json};
 
@@ -66,7 +66,7 @@ fn at_many_places(part: &str, seed: u64, check: impl Fn(&Logs, &Logs, usize, usi
             tried += usize::from(check(&logs, &changed, server, line));
         }
     }
-    assert!(tried > size(5, 150), "{tried}");
+    assert!(tried > by_tier([5, 150]), "{tried}");
 }
 
 fn details(refusal: &Refusal) -> String {
@@ -202,7 +202,7 @@ fn a_restart_from_another_disk_is_noticed_at_the_start() {
             }
         }
     }
-    assert!(tried > size(0, 50), "{tried}");
+    assert!(tried > by_tier([0, 50]), "{tried}");
 }
 
 #[test]

@@ -14,7 +14,7 @@ mod support;
 use std::time::Duration;
 
 use raft_simulation::simulate::{Length, run};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 fn short() -> Length {
     Length { chaos: Duration::from_secs(8), ..Length::default() }
@@ -37,7 +37,7 @@ fn a_majority_that_commits_behind_a_long_backlog_has_recovered() {
 }
 
 #[test]
-#[ignore = "sweep: 20 clusters"]
+#[ignore = "merge: 20 clusters"]
 fn nothing_is_found_in_clusters_of_three_and_five() {
     let (mut crashes, mut snapshots, mut elections, mut answered) = (0, 0, 0, 0);
     let mut member_changes = 0;

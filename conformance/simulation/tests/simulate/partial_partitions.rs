@@ -8,7 +8,7 @@ use itertools::Itertools;
 use raft_core::quorum::majority;
 use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::{Cluster, Options};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use crate::support::{SECOND, done, propose, put};
 
@@ -101,7 +101,7 @@ fn there_are_4_11_and_34_graphs_of_3_4_and_5_servers() {
 }
 
 #[test]
-#[ignore = "sweep: every graph"]
+#[ignore = "merge: every graph"]
 fn a_connected_majority_gets_answers_and_keeps_its_leader_on_every_graph() {
     let mut tried = Vec::new();
     for servers in 3..=5 {

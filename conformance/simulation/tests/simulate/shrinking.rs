@@ -6,7 +6,7 @@ use raft_simulation::simulate::shrink::shrink;
 use raft_simulation::simulate::{Length, run, run_variant};
 
 #[test]
-#[ignore = "sweep: many runs of five servers"]
+#[ignore = "merge: many runs of five servers"]
 fn what_does_not_matter_to_a_failure_is_left_out() {
     // No majority can commit anything within a recovery time of zero, so every run fails.
     let length = Length {

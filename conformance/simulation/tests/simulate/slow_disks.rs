@@ -6,7 +6,7 @@ use itertools::Itertools;
 use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::{Cluster, Options, Span};
 use raft_simulation::simulate::{Length, run};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use crate::support::{done, elected, propose, put};
 
@@ -25,7 +25,7 @@ pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) -> usize {
 
 /// A write takes longer than an election timeout, and there is always another one.
 #[test]
-#[ignore = "sweep: many simulated seconds"]
+#[ignore = "merge: many simulated seconds"]
 fn slow_disks_neither_prevent_an_election_nor_depose_a_leader() {
     let stabilities = [LeaderStability::default(), LeaderStability::off()];
     for (seed, (servers, stability)) in

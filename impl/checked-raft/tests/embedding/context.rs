@@ -72,7 +72,7 @@ fn a_start_without_the_context_says_which_call_takes_one() {
     assert!(error.to_string().contains("Service::open_with"), "{error}");
 }
 
-#[ignore = "sweep: a check of the default size"]
+#[ignore = "merge: a check of the default size"]
 #[test]
 fn the_registry_is_the_same_on_every_server() {
     checked_raft::check_with::<InMemory<Registry>>(

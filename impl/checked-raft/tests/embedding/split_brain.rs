@@ -55,7 +55,7 @@ async fn of_servers_that_all_restore_a_backup_and_start_at_once_at_most_one_take
 }
 
 #[tokio::test]
-#[ignore = "sweep: several replacements of real servers"]
+#[ignore = "merge: several replacements of real servers"]
 async fn a_member_rejoins_after_all_others_were_replaced_while_it_was_down() {
     let pipes = Pipes::new();
     let mut servers = Vec::from(pipes.start_all().await);

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use checked_raft::Check;
 use checked_raft::proptest::prelude::*;
-use raft_testing::{WAIT_TIMEOUT, size, wait_for};
+use raft_testing::{WAIT_TIMEOUT, by_tier, wait_for};
 use serde_json::{Value, json};
 
 use super::example::state::{Command, Notes, Query};
@@ -41,7 +41,7 @@ fn the_notes_are_the_same_on_every_server() {
         Check::<Notes>::with_context(|_, directory| directory.path("notes"), commands, queries);
     check
         .seed(1)
-        .runs_alone(size(4, 30))
+        .runs_alone(by_tier([4, 30]))
         .longest_run(40)
         .cluster_runs(2)
         .regressions(None)
@@ -128,7 +128,7 @@ impl Servers {
 }
 
 #[test]
-#[ignore = "sweep: three disasters of real servers"]
+#[ignore = "merge: three disasters of real servers"]
 fn three_processes_outlive_a_lost_disk_a_lost_majority_and_the_loss_of_all() {
     if let Ok(arguments) = std::env::var(ARGUMENTS) {
         // It must not outlive the test.

@@ -59,13 +59,13 @@ fn a_clock_that_counts_milliseconds_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: each attempt to shrink waits for the real clock"]
+#[ignore = "merge: each attempt to shrink waits for the real clock"]
 fn a_clock_that_counts_seconds_is_found() {
     assert_told(jobs::<{ in_memory::SECONDS }>(), Cause::NotDeterministic, ".since` is");
 }
 
 #[test]
-#[ignore = "sweep: each attempt to shrink waits for the real clock"]
+#[ignore = "merge: each attempt to shrink waits for the real clock"]
 fn a_timeout_on_the_real_clock_is_found() {
     assert_told(jobs::<{ in_memory::TIMEOUT }>(), Cause::NotDeterministic, "depends on a clock");
 }
@@ -193,7 +193,7 @@ fn the_same_states_without_their_bugs_are_not_accused() {
         check
             .regressions(None)
             .seed(1)
-            .runs_alone(raft_testing::size(40, 200))
+            .runs_alone(raft_testing::by_tier([40, 200]))
             .longest_run(300)
             .cluster_runs(3)
             .run()

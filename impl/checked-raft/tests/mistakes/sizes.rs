@@ -39,7 +39,7 @@ fn cache() -> Check<Cache> {
 }
 
 #[test]
-#[ignore = "sweep: finds and shrinks a run of hundreds of commands"]
+#[ignore = "merge: finds and shrinks a run of hundreds of commands"]
 fn a_bug_of_a_full_cache_gets_a_short_report_although_half_of_the_commands_clear_it() {
     let finding = cache().run().unwrap_err();
     assert!(finding.commands > 100 && finding.to_string().lines().count() < 40, "{finding}");

@@ -7,7 +7,7 @@ use checked_raft::{Alarm, NodeId};
 use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 
 use super::{BALLAST, MS, Run, SECOND, command};
@@ -80,7 +80,7 @@ impl Scene {
 
 #[test]
 fn a_follower_whose_link_and_disk_are_much_faster_than_the_load_catches_up_by_one_snapshot() {
-    for seed in raft_testing::seeds(size(1, at_night(9, 120))) {
+    for seed in raft_testing::seeds(by_tier([1, 9, 120])) {
         let mut scene = Scene::with_state_of([600, 1200, 2400][(seed % 3) as usize], seed);
         let [link, disk] = [(); 2].map(|()| 8 << scene.run.random.random_range(0..3));
         scene.limit(link, disk);
@@ -100,7 +100,7 @@ fn with_fast_links_and_disks_a_follower_catches_up_soon_and_no_client_is_slowed_
 }
 
 #[test]
-#[ignore = "sweep: a long simulation with large commands or snapshots"]
+#[ignore = "merge: a long simulation with large commands or snapshots"]
 fn clients_are_slowed_down_and_not_refused_if_the_snapshots_of_all_servers_are_too_slow() {
     let mut scene = Scene::with_state_of(2400, 1);
     scene.limit(50, 2);
@@ -120,7 +120,7 @@ fn a_follower_that_has_stalled_is_given_up_and_slows_no_client_down() {
 }
 
 #[test]
-#[ignore = "sweep: a long simulation with large commands or snapshots"]
+#[ignore = "merge: a long simulation with large commands or snapshots"]
 fn a_transfer_that_is_too_slow_to_end_delays_no_command_and_raises_an_alarm() {
     let mut scene = Scene::with_state_of(600, 1);
     scene.run.cluster.set_disk_bandwidth(scene.follower, (LOAD / 40).try_into().ok());

@@ -3,13 +3,13 @@
 use checked_raft::node::internal::discovery::identity_file::{self, Stored};
 use raft_node_core::decisions::lifecycle::MemberIdentity;
 use raft_testbed::disk::Disk;
-use raft_testing::{seeds, size};
+use raft_testing::{by_tier, seeds};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 #[test]
 fn a_power_loss_leaves_a_new_server_its_id_and_all_of_its_seat_or_nothing() {
-    for seed in seeds(size(5, 50)) {
+    for seed in seeds(by_tier([5, 50])) {
         let (disk, mut random) = (Disk::default(), SmallRng::seed_from_u64(seed));
         let Ok(Stored::Id(id)) = identity_file::open(&disk.root(), "test", random.random()) else {
             panic!("an empty disk gets an id");

@@ -6,7 +6,7 @@ use raft_node_core::Call;
 use raft_node_core::decisions::lifecycle::{Fence, Participation};
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 
 use super::{MS, Run, SECOND, command};
@@ -65,7 +65,7 @@ fn shake(run: &mut Run, mut at_each_turn: impl FnMut(&Run)) {
 
 #[test]
 fn equal_states_raise_no_alarm_about_a_state_and_all_other_alarms_clear() {
-    for seed in raft_testing::seeds(size(2, at_night(20, 300))) {
+    for seed in raft_testing::seeds(by_tier([2, 20, 300])) {
         let mut run = comparing(seed);
         shake(&mut run, |run| {
             let mut alarms = run.cluster.ids().flat_map(|id| kinds(run, id));

@@ -11,7 +11,7 @@ use raft_node_core::startup::{Startup, check_identity, start_with_sessions};
 use raft_node_core::{Call, Reply};
 use raft_testbed::disk::Disk;
 use raft_testbed::server::startup;
-use raft_testing::{seeds, size};
+use raft_testing::{by_tier, seeds};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
@@ -71,7 +71,7 @@ fn grow(mut fleet: Fleet, disk: Disk, kept: &[u64]) {
 
 #[test]
 fn a_recovery_happens_whole_or_not_at_all_and_a_cluster_grows_from_it() {
-    for seed in seeds(size(3, 20)) {
+    for seed in seeds(by_tier([3, 20])) {
         let (mut fleet, journal) = used_fleet(seed);
         (0..10).for_each(|_| fleet.turn_with_faults());
         fleet.crash(0);
@@ -104,7 +104,7 @@ fn a_recovery_happens_whole_or_not_at_all_and_a_cluster_grows_from_it() {
 
 #[test]
 fn a_restore_is_whole_or_does_not_start_and_a_cluster_grows_from_it() {
-    for seed in seeds(size(3, 20)) {
+    for seed in seeds(by_tier([3, 20])) {
         let ((mut former, journal), mut bytes) = (used_fleet(seed), Vec::new());
         former.run.call(FIRST, &Call::Snapshot).unwrap();
         backup::write(

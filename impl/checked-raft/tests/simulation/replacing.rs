@@ -2,7 +2,7 @@
 
 use checked_raft::NodeId;
 use checked_raft::node::{Address, MemberChange};
-use raft_testing::{seeds, size};
+use raft_testing::{by_tier, seeds};
 use rand::RngExt;
 
 use super::SECOND;
@@ -10,7 +10,7 @@ use super::fleet::Fleet;
 
 #[test]
 fn a_cluster_grows_from_one_server_to_five_that_all_join_at_once() {
-    for seed in seeds(size(3, 20)) {
+    for seed in seeds(by_tier([3, 20])) {
         let mut fleet = Fleet::new(1, 5, seed);
         (0..150).for_each(|_| fleet.turn_with_faults());
         assert!(!fleet.judge().is_empty());
@@ -20,7 +20,7 @@ fn a_cluster_grows_from_one_server_to_five_that_all_join_at_once() {
 #[test]
 fn no_acknowledged_command_is_lost_while_a_minority_at_a_time_loses_its_disks() {
     // In the last run, a server is added after it was wiped.
-    for seed in seeds(size(1, 60)).chain([2_666_316_026]) {
+    for seed in seeds(by_tier([1, 60])).chain([2_666_316_026]) {
         let servers = if seed % 2 == 0 { 3 } else { 5 };
         let (mut fleet, mut first) = (Fleet::new(servers as u64, servers as u64, seed), 0);
         while !fleet.spare_ids.is_empty() {

@@ -8,7 +8,7 @@ use checked_raft::{CallError, NodeId};
 use raft_node_core::{AddressBook, Call};
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 
 use super::{MS, Run, SECOND, command};
@@ -85,7 +85,7 @@ impl Run {
 #[test]
 fn a_call_that_reported_no_effect_never_has_one() {
     let mut refused_changes = 0;
-    for seed in raft_testing::seeds(size(30, at_night(300, 5000))) {
+    for seed in raft_testing::seeds(by_tier([30, 300, 5000])) {
         let options = Options::new(NEW.0, seed);
         let mut run = Run::new(Options { founders: VOTERS, request_timeout: SECOND, ..options });
         if seed % 3 > 0 {

@@ -5,7 +5,7 @@ use checked_raft::{Alarm, CallError, NodeId};
 use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Options, Span};
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -21,7 +21,7 @@ fn on_links_of(megabits: u64, seed: u64) -> Run {
 
 #[test]
 fn large_commands_and_answers_at_any_server_depose_no_leader() {
-    for seed in raft_testing::seeds(size(2, at_night(12, 200))) {
+    for seed in raft_testing::seeds(by_tier([2, 12, 200])) {
         let megabits = [100, 20][usize::from(seed % 2 == 1)];
         let mut run = on_links_of(megabits, seed);
         let servers = run.servers::<3>();
@@ -72,7 +72,7 @@ fn a_command_whose_connection_breaks_is_forwarded_again() {
 }
 
 #[test]
-#[ignore = "sweep: a long simulation with large commands or snapshots"]
+#[ignore = "merge: a long simulation with large commands or snapshots"]
 fn under_three_times_the_load_that_a_link_carries_it_stays_useful_and_the_rest_is_refused() {
     let mut run = on_links_of(20, 1);
     let [_, follower, _] = run.servers();

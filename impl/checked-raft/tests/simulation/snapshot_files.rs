@@ -4,13 +4,13 @@ use checked_raft::NodeId;
 use raft_node_core::Call;
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 
 use super::{MS, Run, SECOND, command};
 
 fn seeds() -> std::ops::Range<u64> {
-    raft_testing::seeds(size(6, at_night(40, 1000)))
+    raft_testing::seeds(by_tier([6, 40, 1000]))
 }
 
 impl Run {

@@ -10,7 +10,7 @@ use raft_node_core::storage::log_store::Sizes;
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::{Speeds, Survives};
 use raft_testbed::cluster::{Options, Span};
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
@@ -164,14 +164,14 @@ fn assert_steady(seed: u64) {
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    raft_testing::seeds(size(1, at_night(4, 100))).for_each(assert_steady);
+    raft_testing::seeds(by_tier([1, 4, 100])).for_each(assert_steady);
 }
 
 #[test]
 fn commits_do_not_wait_for_the_apply_backlog_of_a_follower_that_is_suddenly_needed() {
     // It refuses entries when it is needed; its log fills while a restore waits; many commands are in flight.
     for (apply, clients, bytes) in
-        [(20, 20, 1000), (200, 20, 200), (100, 200, 400)].into_iter().take(size(1, 3))
+        [(20, 20, 1000), (200, 20, 200), (100, 200, 400)].into_iter().take(by_tier([1, 3]))
     {
         let mut load = Load::new(3, 1, clients, bytes);
         let [_, slow, fast] = load.run.servers();
@@ -204,7 +204,7 @@ fn assert_no_stall(seed: u64) {
 
 #[test]
 fn overload_a_slow_follower_and_outages_of_the_other_cause_no_stall() {
-    raft_testing::seeds(size(1, at_night(4, 40))).for_each(assert_no_stall);
+    raft_testing::seeds(by_tier([1, 4, 40])).for_each(assert_no_stall);
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn commits_are_not_all_late_while_a_needed_follower_is_just_above_the_limit_of_i
 fn difficult_combinations_of_speeds_settle_without_delay() {
     // These have a quorum that lags, a slow voter that is needed, a follower out of reach, a leader with a long backlog,
     // and a slower successor.
-    [4, 13, 20, 23, 26, 77, 1087].into_iter().take(size(1, 7)).for_each(assert_steady);
+    [4, 13, 20, 23, 26, 77, 1087].into_iter().take(by_tier([1, 7])).for_each(assert_steady);
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn a_leader_is_elected_and_stays_however_slow_the_disks_are() {
 
 #[test]
 fn a_leader_with_a_slow_disk_or_state_machine_transfers_leadership_once() {
-    for (fsync, apply) in [(700, 0), (0, 300), (40, 0), (0, 20)].into_iter().take(size(2, 4)) {
+    for (fsync, apply) in [(700, 0), (0, 300), (40, 0), (0, 20)].into_iter().take(by_tier([2, 4])) {
         let mut load = Load::new(3, 1, 8, 100);
         let (term, healthy) = (load.term(), load.worst_of(1));
         load.run.cluster.set_speeds(
@@ -324,7 +324,7 @@ fn a_leader_whose_fsyncs_cause_timeouts_transfers_to_a_slightly_faster_follower(
 }
 
 #[test]
-#[ignore = "sweep: 70 periods under load"]
+#[ignore = "merge: 70 periods under load"]
 fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
     let mut load = Load::new(3, 1, 1, 100);
     let mut transfers_in = |periods| {
@@ -344,7 +344,7 @@ fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
 #[test]
 fn a_slow_follower_costs_no_throughput_and_catches_up_when_it_can() {
     for (fsync, apply, link) in
-        [(0, 0, 5000), (5000, 0, 0), (0, 100, 0)].into_iter().take(size(1, 3))
+        [(0, 0, 5000), (5000, 0, 0), (0, 100, 0)].into_iter().take(by_tier([1, 3]))
     {
         let mut load = Load::new(3, 1, 8, 2000);
         let ([leader, follower, _], healthy) = (load.run.servers(), load.worst_of(1));

@@ -136,7 +136,7 @@ fn a_link_between_followers_that_works_one_way_costs_the_redundancy() {
 }
 
 #[test]
-#[ignore = "sweep: waits for two scrubs"]
+#[ignore = "merge: waits for two scrubs"]
 fn damage_fails_the_status_only_until_it_is_repaired() {
     let cluster = Cluster::started("");
     write_everywhere(&cluster, "value");

@@ -138,7 +138,7 @@ fn uploads_that_trickle_give_their_room_and_their_connections_to_others() {
 }
 
 #[test]
-#[ignore = "sweep: writes 288 MiB; only Linux has /proc"]
+#[ignore = "merge: writes 288 MiB; only Linux has /proc"]
 fn at_the_smallest_budget_the_process_needs_at_most_half_as_much_again() {
     let mut cluster = Cluster::single("memory_mib = 128");
     // A configuration that can be read only once counts too.
@@ -185,7 +185,7 @@ fn an_address_that_opens_many_connections_closes_its_own() {
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions; only on Linux is 127.0.0.2 a loopback address"]
+#[ignore = "merge: fills the table of sessions; only on Linux is 127.0.0.2 a loopback address"]
 fn an_address_that_opens_many_sessions_ends_its_own() {
     let (cluster, port) = Cluster::single("").ready();
     let mut client = cluster.client();

@@ -19,7 +19,7 @@ fn start_confined(cluster: &mut Cluster, id: u64) {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through real servers"]
+#[ignore = "merge: many megabytes through real servers"]
 fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
     let mut cluster = Cluster::single("");
     start_confined(&mut cluster, 1);
@@ -44,7 +44,7 @@ fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
 }
 
 #[test]
-#[ignore = "sweep: fills a disk"]
+#[ignore = "merge: fills a disk"]
 fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
     let mut cluster = Cluster::new(CALM);
     (1..=2).for_each(|id| cluster.start(id));
@@ -108,7 +108,7 @@ fn a_snapshot_is_not_kept_for_a_backup_while_large_writes_are_refused() {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through real servers"]
+#[ignore = "merge: many megabytes through real servers"]
 fn an_idle_server_gives_the_room_of_deleted_values_back() {
     let (cluster, _) = Cluster::single("").ready();
     let mut client = cluster.client();

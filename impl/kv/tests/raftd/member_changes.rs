@@ -111,7 +111,7 @@ fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
 
 /// The old voters cannot decide alone, and the change goes on when a majority of the new ones is back.
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn a_change_waits_for_a_majority_of_the_new_voters() {
     let mut cluster = Cluster::started("");
     let leader = cluster.leader();
@@ -147,7 +147,7 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
 }
 
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn a_server_that_works_is_not_removed_while_another_one_of_three_is_down() {
     let mut cluster = Cluster::started("");
     let leader = cluster.leader();
@@ -210,7 +210,7 @@ fn failing_recovery(config: &Path) -> String {
 
 /// A leader keeps its last snapshot as long as a server that is down needs the entries before it.
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn every_backup_has_the_latest_state_also_with_a_server_down() {
     let mut cluster = Cluster::started(CALM);
     let leader = cluster.leader();
@@ -246,7 +246,7 @@ fn begin_again(cluster: &mut Cluster, without: Option<u64>) -> String {
 }
 
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn a_founder_without_the_backup_of_the_others_is_refused() {
     let mut cluster = Cluster::started("");
     begin_again(&mut cluster, Some(1));
@@ -291,7 +291,7 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
 }
 
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn the_refusal_of_a_replacement_on_the_same_machine_shows_a_way_that_works() {
     let mut cluster = Cluster::started("");
     cluster.kill(2);

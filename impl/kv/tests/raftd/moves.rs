@@ -35,7 +35,7 @@ fn with_two_that_joined() -> (Cluster, Processes) {
 }
 
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn servers_that_have_joined_find_each_other_through_a_founder() {
     let ((mut cluster, joined), there) = (with_two_that_joined(), Cluster::new(""));
     cluster.kill(1);
@@ -54,7 +54,7 @@ fn servers_that_have_joined_find_each_other_through_a_founder() {
 }
 
 #[test]
-#[ignore = "sweep: several starts or membership changes of real servers"]
+#[ignore = "merge: several starts or membership changes of real servers"]
 fn without_a_founder_one_address_on_the_command_line_is_enough() {
     let ((mut cluster, joined), there) = (with_two_that_joined(), Cluster::new(""));
     cluster.kill(1);

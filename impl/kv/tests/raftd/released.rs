@@ -123,7 +123,7 @@ fn the_data_of_the_later_releases_opens_whole() {
         "7d1dd1ba", "b475db13", "f2ab1b5e", "02918603", "22537592", "a2401177", "fe3d2209",
         "29e1b263", "0695191",
     ];
-    for release in raft_testing::size(&newest_first[..1], &newest_first) {
+    for release in raft_testing::by_tier([&newest_first[..1], &newest_first]) {
         println!("The data of {release}:");
         opens_whole(release);
     }

@@ -67,7 +67,7 @@ fn a_renamed_backup_is_restored_beside_its_original_unless_it_is_incomplete() {
 }
 
 #[test]
-#[ignore = "sweep: several restores of real servers"]
+#[ignore = "merge: several restores of real servers"]
 fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_earlier_restore() {
     let mut cluster = Cluster::started("");
     put(&cluster, "key");
@@ -90,7 +90,7 @@ fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_
 }
 
 #[test]
-#[ignore = "sweep: several restores of real servers"]
+#[ignore = "merge: several restores of real servers"]
 fn histories_that_follow_the_same_one_have_numbers_far_from_it_and_from_each_other() {
     let mut cluster = Cluster::started("");
     let kept = put(&cluster, "kept");
@@ -131,7 +131,7 @@ fn a_recovery_keeps_snapshot_and_log_and_does_not_use_the_numbers_of_what_is_los
 }
 
 #[test]
-#[ignore = "sweep: several restores of real servers"]
+#[ignore = "merge: several restores of real servers"]
 fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() {
     let mut cluster = Cluster::started("");
     put(&cluster, "key");

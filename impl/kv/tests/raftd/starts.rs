@@ -136,7 +136,7 @@ fn damage_last_value(cluster: &Cluster) {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through real servers"]
+#[ignore = "merge: many megabytes through real servers"]
 fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
     let (mut cluster, port) = with_large_store().ready();
     wait_for("the check", || (metric(port, "raft_store_checked") == 1).then_some(()));
@@ -147,7 +147,7 @@ fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through real servers"]
+#[ignore = "merge: many megabytes through real servers"]
 fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
     let cluster = with_large_store();
     damage_last_value(&cluster);
@@ -161,7 +161,7 @@ fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
 }
 
 #[test]
-#[ignore = "sweep: a large state"]
+#[ignore = "merge: a large state"]
 fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
     let mut cluster = Cluster::single("cache_mib = 1\nsnapshots = { log_mib = 256 }");
     let log = std::fs::File::create(cluster.path("node-1.log")).unwrap();

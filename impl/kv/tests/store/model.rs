@@ -9,7 +9,7 @@ use raft_core::{Bytes, Entry, Index, Payload, Term};
 use raft_kv::command::{Answer, ClientId, Command, Operation, Owner, RequestId};
 use raft_kv::store::{KvStore, MAX_SESSIONS};
 use raft_node::StateMachine;
-use raft_testing::size;
+use raft_testing::by_tier;
 use tempfile::TempDir;
 
 use super::{command, directory, entry, open, snapshot};
@@ -334,7 +334,7 @@ impl Run {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(size(4, 32)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([4, 32])))]
 
     #[test]
     fn a_store_is_a_map_whatever_happens_to_it(steps in prop::collection::vec(any_step(), 1..25)) {
@@ -369,10 +369,10 @@ proptest! {
 
 proptest! {
     // Each case opens ten thousand sessions, which takes long.
-    #![proptest_config(ProptestConfig::with_cases(size(1, 8)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([1, 8])))]
 
     #[test]
-    #[ignore = "sweep: fills the table of sessions"]
+    #[ignore = "merge: fills the table of sessions"]
     fn of_too_many_sessions_the_one_ends_that_should(
         owners in any_owners(),
         steps in prop::collection::vec(any_step_with_sessions(), 1..10),

@@ -138,7 +138,7 @@ fn a_session_opened_in_a_session_is_opened_once() {
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions"]
+#[ignore = "merge: fills the table of sessions"]
 fn one_session_too_many_displaces_the_one_used_least_recently() {
     let dir = directory();
     let mut store = open(dir.path());
@@ -179,7 +179,7 @@ fn one_session_too_many_displaces_the_one_used_least_recently() {
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions"]
+#[ignore = "merge: fills the table of sessions"]
 fn a_restored_state_displaces_the_same_sessions() {
     let (dir, other) = (directory(), directory());
     let (mut store, mut restored) = (open(dir.path()), open(other.path()));
@@ -196,7 +196,7 @@ fn a_restored_state_displaces_the_same_sessions() {
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions"]
+#[ignore = "merge: fills the table of sessions"]
 fn who_opens_too_many_sessions_ends_its_own() {
     let dir = directory();
     let mut store = open(dir.path());
@@ -220,7 +220,7 @@ fn who_opens_too_many_sessions_ends_its_own() {
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions"]
+#[ignore = "merge: fills the table of sessions"]
 fn of_owners_with_equally_many_sessions_the_one_loses_that_used_its_own_least_recently() {
     let (dir, other) = (directory(), directory());
     let (mut store, mut restored) = (open(dir.path()), open(other.path()));
@@ -252,7 +252,7 @@ fn of_owners_with_equally_many_sessions_the_one_loses_that_used_its_own_least_re
 }
 
 #[test]
-#[ignore = "sweep: fills the table of sessions"]
+#[ignore = "merge: fills the table of sessions"]
 fn an_owner_that_has_lost_its_only_session_is_forgotten() {
     let dir = directory();
     let mut store = open(dir.path());

@@ -232,7 +232,7 @@ impl Read for Broken<'_> {
 }
 
 #[test]
-#[ignore = "sweep: a snapshot of several batches"]
+#[ignore = "merge: a snapshot of several batches"]
 fn a_transfer_that_breaks_after_the_first_batch_leaves_nothing_behind() {
     let (dir, other) = (directory(), directory());
     let mut large = open(dir.path());

@@ -331,7 +331,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(raft_testing::size(8, 256)))]
+        #![proptest_config(ProptestConfig::with_cases(raft_testing::by_tier([8, 256])))]
 
         #[test]
         fn a_batch_is_cut_into_frames_that_fit_and_together_say_the_same(

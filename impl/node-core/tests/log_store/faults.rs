@@ -7,7 +7,7 @@ use raft_core::PersistentState;
 use raft_node_core::startup;
 use raft_node_core::storage::directory::OsDirectory;
 use raft_node_core::storage::log_store::{LogStore, Sizes};
-use raft_testing::size;
+use raft_testing::by_tier;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -122,7 +122,7 @@ impl Run {
 
 #[test]
 fn failing_disks_kills_and_power_losses_take_nothing_that_anybody_relies_on() {
-    for seed in raft_testing::seeds(size(30, 1500)) {
+    for seed in raft_testing::seeds(by_tier([30, 1500])) {
         let mut run = Run::new(seed);
         for round in 0..8 {
             run.round(&format!("seed {seed}, round {round}"));

@@ -106,7 +106,7 @@ fn interrupted(former: &Disks, seed: u64) -> impl Iterator<Item = Disks> {
 }
 
 #[test]
-#[ignore = "sweep: a fault at every step"]
+#[ignore = "merge: a fault at every step"]
 fn a_conversion_survives_a_failed_sync_a_kill_and_a_power_loss_at_every_step() {
     let mut random = StdRng::seed_from_u64(1);
     for (former, state) in (0..6).flat_map(stages) {

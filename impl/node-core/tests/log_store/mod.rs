@@ -10,7 +10,7 @@ use disks::{Disks, append, compact, identity, some_write};
 use proptest::prelude::*;
 use raft_core::{Bytes, Entry, LogWrite, NodeId, Payload, PersistentState, Term, Write};
 use raft_node_core::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
-use raft_testing::size;
+use raft_testing::by_tier;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -18,7 +18,7 @@ use rand::rngs::StdRng;
 const LARGE: usize = 9000;
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(size(8, 64)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([8, 64])))]
 
     #[test]
     fn what_was_written_is_read_again(seed: u64, batches in prop::collection::vec(1..5usize, 1..30)) {
@@ -51,7 +51,7 @@ fn about_to_change_files(disks: &Disks) -> (LogStore, PersistentState) {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through a log"]
+#[ignore = "merge: many megabytes through a log"]
 fn the_files_take_turns_and_the_log_stays() {
     let disks = Disks::default();
     let (mut store, mut state) = about_to_change_files(&disks);
@@ -70,7 +70,7 @@ fn the_files_take_turns_and_the_log_stays() {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through a log"]
+#[ignore = "merge: many megabytes through a log"]
 fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
     let (part, worthwhile) = (16 << 10, 64 << 10);
     let sizes = Sizes { growth: (4 << 10, 16 << 10), part, worthwhile };
@@ -99,7 +99,7 @@ fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through a log"]
+#[ignore = "merge: many megabytes through a log"]
 fn an_idle_log_gives_its_room_back_also_after_a_start() {
     for restarts in [false, true] {
         let disks = Disks::default();

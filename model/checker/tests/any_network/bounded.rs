@@ -58,7 +58,7 @@ fn contains(config: &BoundedConfig) {
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn two_servers_in_two_terms_that_crash() {
     contains(&small(
         2,
@@ -79,7 +79,7 @@ fn two_servers_that_take_a_snapshot_and_read() {
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn three_servers_in_one_term_that_crash() {
     contains(&small(
         3,

@@ -7,7 +7,7 @@ use raft_checker::search::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::{Kept, Options, Order};
 use raft_explore::control::Control;
-use raft_testing::{at_night, repository};
+use raft_testing::{by_tier, repository};
 use raft_view::verdict::Network;
 
 /// Returns the kept states, in numbers, and the number of local transitions.
@@ -27,7 +27,7 @@ fn small_configurations_keep_as_many_states_as_in_the_baseline() {
         (Catalog::embedded().unwrap(), Baseline::read(&repository("specs/baseline.toml")).unwrap());
     // The gate compares the larger ones.
     let is_small =
-        |it: &&Entry| it.network == Network::Any && it.counts["states"] < at_night(3_000, 30_000);
+        |it: &&Entry| it.network == Network::Any && it.counts["states"] < by_tier([3_000, 3_000, 30_000]);
     let small: Vec<&Entry> = baseline.entries().iter().filter(is_small).collect();
     assert!(!small.is_empty());
     for Entry { name, counts, .. } in small {
@@ -40,7 +40,7 @@ fn small_configurations_keep_as_many_states_as_in_the_baseline() {
 #[test]
 fn neither_the_number_of_threads_nor_the_order_changes_anything() {
     let catalog = Catalog::embedded().expect("they are valid");
-    for name in at_night(vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]) {
+    for name in by_tier([vec!["election-2"], vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]]) {
         let config = catalog.find(name).expect("it is there");
         let one = explored(&config, 1, Order::Progress);
         assert_eq!(explored(&config, 4, Order::Breadth), one, "{name}");

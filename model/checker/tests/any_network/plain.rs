@@ -74,13 +74,13 @@ fn two_servers_with_a_queued_disk_that_crash() {
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn two_servers_with_a_queued_disk_in_two_terms() {
     compare(2, "queued", "at-once", "max_term = 2\nproposals = 0");
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "merge: a search without reductions"]
 fn three_servers_in_one_term() {
     compare(3, "atomic", "at-once", "max_term = 1\nproposals = 0");
 }

@@ -10,7 +10,7 @@ use raft_core::Paper;
 use raft_explore::Findings;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::verdict::Network;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
@@ -31,13 +31,10 @@ fn reached(config: &BoundedConfig, prune: bool) -> (FxHashSet<u64>, Findings, u6
 #[test]
 fn removing_messages_changes_nothing_but_the_number_of_states() {
     let catalog = Catalog::embedded().expect("they are valid");
-    let small = raft_testing::size(
-        vec!["election-2"],
-        vec!["any-graph-3", "election-2", "recover-2-snapshot"],
-    );
+    let small = raft_testing::by_tier([vec!["election-2"], vec!["any-graph-3", "election-2", "recover-2-snapshot"]]);
     let large =
         ["election-3", "persistence-2", "pre-vote-3", "remove-voter-2", "snapshot-2", "transfer-2"];
-    for name in small.into_iter().chain(at_night(vec![], large.to_vec())) {
+    for name in small.into_iter().chain(by_tier([vec![], vec![], large.to_vec()])) {
         let config = catalog.find(name).expect("it is there");
         let (with, findings, fewer) = reached(&config, true);
         let (without, all_findings, more) = reached(&config, false);

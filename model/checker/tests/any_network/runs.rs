@@ -63,14 +63,14 @@ fn of_a_leader_that_commits_entries_of_other_terms() {
 }
 
 #[test]
-#[ignore = "sweep: a large configuration"]
+#[ignore = "nightly: a large configuration"]
 fn of_a_stale_read() {
     a_run_of("RD-12", "reads-3-rounds");
 }
 
 /// The property looks at the names of servers, and the search stores states up to renaming.
 #[test]
-#[ignore = "sweep: a large configuration"]
+#[ignore = "nightly: a large configuration"]
 fn of_a_cluster_that_cannot_recover() {
     a_run_of("EL-17", "recover-3");
 }
@@ -81,7 +81,7 @@ fn of_a_cluster_in_which_no_leader_stays() {
 }
 
 #[test]
-#[ignore = "sweep: a large configuration"]
+#[ignore = "nightly: a large configuration"]
 fn of_an_assigned_match_index() {
     a_run_of("RE-07", "replication-3");
 }

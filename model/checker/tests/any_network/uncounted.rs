@@ -65,7 +65,7 @@ fn any_number_of_crashes_with_a_queued_disk_reaches_what_enough_crashes_reach() 
 }
 
 #[test]
-#[ignore = "sweep: a search for each number"]
+#[ignore = "nightly: a search for each number"]
 fn any_number_of_snapshots_reaches_what_enough_snapshots_reach() {
     reaches_the_same("snapshots", |snapshots| {
         let bounds = "max_term = 2\nproposals = 1\nheartbeats = 0\nin_flight = 2";

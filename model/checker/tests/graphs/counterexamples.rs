@@ -46,7 +46,7 @@ fn two_servers_behind_one_link_each_depose_every_leader_of_plain_raft_for_ever()
 }
 
 #[test]
-#[ignore = "sweep: every graph of five servers"]
+#[ignore = "nightly: every graph of five servers"]
 fn plain_raft_and_check_quorum_alone_do_not_settle_on_some_graphs_of_five() {
     // The graphs on which it settles in no order, and those on which it does not in some.
     let unsettled = |stability: LeaderStability| {

@@ -70,7 +70,7 @@ fn four_servers_settle_on_every_graph() {
 }
 
 #[test]
-#[ignore = "sweep: every graph of five servers"]
+#[ignore = "nightly: every graph of five servers"]
 fn five_servers_settle_on_every_graph() {
     assert_eq!(settle_on_all_graphs(5), (61_429, 7));
 }

@@ -8,7 +8,7 @@ use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::control::Control;
 use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
-use raft_testing::{at_night, seeds, size};
+use raft_testing::{by_tier, seeds};
 use raft_view::bounds::ANY;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
@@ -72,7 +72,7 @@ impl Claim {
 #[test]
 fn what_is_violated_stays_violated_with_wider_bounds_and_in_every_search() {
     let mut widened = 0;
-    for seed in seeds(size(2, at_night(4, 20))) {
+    for seed in seeds(by_tier([2, 4, 20])) {
         let random = &mut Rng::with_seed(seed);
         for query in QUERIES {
             let claim = Claim::random(query, random);

@@ -24,7 +24,7 @@ fn mutant_of(name: &str) -> Option<String> {
 }
 
 #[test]
-#[ignore = "sweep: a search for each invariant"]
+#[ignore = "merge: a search for each invariant"]
 fn each_true_invariant_fails_with_the_mutant_that_the_page_names() {
     for file in true_ones() {
         for query in &file.queries {
@@ -40,7 +40,7 @@ fn each_true_invariant_fails_with_the_mutant_that_the_page_names() {
 }
 
 #[test]
-#[ignore = "sweep: three whole searches"]
+#[ignore = "merge: three whole searches"]
 fn each_true_invariant_holds_under_settings_that_exercise_it() {
     for file in true_ones() {
         for report in check(&file, ENGINES[0]).queries {

@@ -251,7 +251,7 @@ fn untypable(report: &QueryReport) -> Option<String> {
 fn compare(servers: usize, settings: &str, bounds: &str) {
     let file = format!("servers = {servers}\n{settings}\nbounds = {{ heartbeats = 0, {bounds} }}");
     let graphs = [Network::Any, Network::Bounded].map(|it| Graph::of(&file, it));
-    let (cases, rng_seed) = (raft_testing::at_night(30, 250), RngSeed::Fixed(raft_testing::seed()));
+    let (cases, rng_seed) = (raft_testing::by_tier([30, 30, 250]), RngSeed::Fixed(raft_testing::seed()));
     let mut runner =
         TestRunner::new(Config { cases, rng_seed, failure_persistence: None, ..Config::default() });
     let (ids, outcomes) = ((0..servers).collect_vec(), Mutex::new(HashSet::new()));
@@ -291,7 +291,7 @@ fn verdicts_agree_with_any_number_of_crashes() {
 }
 
 #[test]
-#[ignore = "sweep: random invariants on every engine"]
+#[ignore = "merge: random invariants on every engine"]
 fn verdicts_agree_with_a_command_and_a_snapshot() {
     compare(2, "", "terms = 1, snapshots = 1");
 }
@@ -315,7 +315,7 @@ fn verdicts_agree_after_a_script_with_a_slow_state_machine() {
 }
 
 #[test]
-#[ignore = "sweep: a search without reductions"]
+#[ignore = "merge: a search without reductions"]
 fn verdicts_agree_with_three_servers() {
     compare(3, "", "terms = 1, commands = 0");
 }

@@ -49,7 +49,7 @@ fn false_invariant(name: &str) -> BoundedConfig {
 }
 
 #[test]
-#[ignore = "sweep: up to five million random steps"]
+#[ignore = "merge: up to five million random steps"]
 fn a_stale_leader_is_found_and_shrunk_over_both_networks() {
     for network in [Network::Any, Network::Bounded] {
         let checked = simulate(&false_invariant("stale-leader-lacks-entry"), network, 5_000_000);
@@ -59,14 +59,14 @@ fn a_stale_leader_is_found_and_shrunk_over_both_networks() {
 }
 
 #[test]
-#[ignore = "sweep: a deep violation"]
+#[ignore = "merge: a deep violation"]
 fn a_violation_that_needs_five_servers_is_found_from_an_empty_cluster() {
     let file = false_invariant("up-to-date-log-lacks-entry");
     assert!(simulate(&file, Network::Any, 20_000_000).queries[0].run.is_some());
 }
 
 #[test]
-#[ignore = "sweep: three deep violations"]
+#[ignore = "merge: three deep violations"]
 fn violations_that_need_partitions_over_several_terms_are_found() {
     for name in ["five-terms-commit", "joint-leader-left-behind", "three-way-fork"] {
         let file =

@@ -11,7 +11,7 @@ use raft_core::{
     Config, Effect, HaltReason, Index, Input, Message, Node, Pace, Paper, PersistentState, ReadId,
     ReadRefusal, Role, Term, TermAt,
 };
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::{Memory, Protocol};
 
@@ -202,9 +202,9 @@ fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
 }
 
 #[test]
-#[ignore = "sweep: a whole check of each mutant"]
+#[ignore = "merge: a whole check of each mutant"]
 fn every_safety_mutant_is_violated_with_a_run_that_replays() {
-    let sections = at_night(&[SMOKE][..], &[SMOKE, NIGHTLY]);
+    let sections = by_tier([&[SMOKE][..], &[SMOKE][..], &[SMOKE, NIGHTLY]]);
     let mut all = sections.iter().copied().flat_map(safety_kills).collect_vec();
     all.retain(|(_, config)| config.obstacle_to_layers().is_none());
     assert_violated_with_runs(all, Strategy::Layered);

@@ -15,7 +15,7 @@ use raft_checker::search::layered::{Options, ShownCell};
 use raft_checker::search::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use raft_view::history::History;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::Protocol;
@@ -77,7 +77,7 @@ fn missing(
 #[test]
 fn every_state_of_a_random_configuration_lies_in_a_cell() {
     let mut rng = Rng::with_seed(raft_testing::seed());
-    let (each, states) = at_night(size((1, 2_000), (2, 5_000)), (10, 40_000));
+    let (each, states) = by_tier([(1, 2_000), (2, 5_000), (10, 40_000)]);
     let files =
         FEATURES.iter().flat_map(|it| std::iter::repeat_n(it, each)).map(|it| draw(it, &mut rng));
     for file in files.filter(|it| config(it).obstacle_to_layers().is_none()) {
@@ -97,7 +97,7 @@ fn every_state_with_leaders_of_several_terms_lies_in_a_cell() {
         "servers = 2\nstability = { pre_vote = true, check_quorum = true }\nbounds = { terms = 3, commands = 0 }",
     ] {
         assert_eq!(
-            missing(&config(file), &Paper, PropertySet::default(), size(20_000, 100_000)),
+            missing(&config(file), &Paper, PropertySet::default(), by_tier([20_000, 100_000])),
             Some(0),
             "{file}"
         );
@@ -105,11 +105,11 @@ fn every_state_with_leaders_of_several_terms_lies_in_a_cell() {
 }
 
 #[test]
-#[ignore = "sweep: two searches of each mutant"]
+#[ignore = "merge: two searches of each mutant"]
 fn every_state_of_a_mutant_beyond_its_violation_lies_in_a_cell() {
     let asked = config("servers = 2\nbounds = { terms = 2, commands = 1, crashes = 1 }");
     let mut compared = 0;
-    for (mutant, _) in safety_kills(SMOKE).into_iter().step_by(at_night(3, 1)) {
+    for (mutant, _) in safety_kills(SMOKE).into_iter().step_by(by_tier([3, 3, 1])) {
         let found = missing(&asked, &mutant, PropertySet::all(), 3_000);
         assert_eq!(found.unwrap_or(0), 0, "{}", mutant.id);
         compared += usize::from(found.is_some());

@@ -71,17 +71,17 @@ pub(crate) fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>, str
 }
 
 #[test]
-#[ignore = "sweep: a whole check of each mutant"]
+#[ignore = "merge: a whole check of each mutant"]
 fn every_safety_mutant_of_the_default_configurations_is_violated_with_a_run_that_replays() {
     assert_violated_with_runs(safety_kills(SMOKE), Strategy::Merged);
 }
 
 #[test]
-#[ignore = "sweep: a whole check of each mutant"]
+#[ignore = "merge: a whole check of each mutant"]
 fn every_safety_mutant_of_the_nightly_configurations_is_violated_with_a_run_that_replays() {
     let mut kills = safety_kills(NIGHTLY);
     assert!(kills.len() >= 30, "only {} rows of the kill matrix were understood", kills.len());
     // A few of the others need minutes.
-    kills.truncate(raft_testing::at_night(8, usize::MAX));
+    kills.truncate(raft_testing::by_tier([8, 8, usize::MAX]));
     assert_violated_with_runs(kills, Strategy::Merged);
 }

@@ -6,7 +6,7 @@ use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::query::Kind;
 use raft_checker::runs::replay::Replay;
 use raft_core::Paper;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 
 use super::{checked, is_by_cells, tiny};
 use crate::invariants::random::predicate_texts;
@@ -34,7 +34,7 @@ fn queries(file: &str, situations: &[&str]) -> Vec<(Kind, String)> {
     // Each of these reads few parts of a server, so no other atom makes up for a part that the projection lacks.
     let mut queries: Vec<_> =
         situations.iter().map(|it| (Kind::Invariant, format!("not ({it})"))).collect();
-    for _ in 0..at_night(size(1, 8), 60) {
+    for _ in 0..by_tier([1, 8, 60]) {
         let mut predicate = || of_states.next().unwrap();
         queries.extend([
             (Kind::Invariant, predicate()),
@@ -150,7 +150,7 @@ fn verdicts_agree_with_three_servers() {
 }
 
 #[test]
-#[ignore = "sweep: random queries on every engine"]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_a_command_and_any_number_of_crashes() {
     let file = "servers = 2\nbounds = { terms = 2, commands = 1, crashes = 'any' }";
     compare(

@@ -12,7 +12,7 @@ use raft_checker::search::bounded_cluster::{BoundedCluster, ViewedServer};
 use raft_checker::search::over_any_network;
 use raft_explore::System as _;
 use raft_explore::any_network::Options;
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::cluster;
@@ -72,7 +72,7 @@ pub(super) struct Sample {
 /// At least one configuration for each feature.
 pub(super) static SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(|| {
     let mut rng = Rng::with_seed(raft_testing::seed());
-    let (wanted, max_states) = at_night(size((1, 5_000), (3, 10_000)), (10, 40_000));
+    let (wanted, max_states) = by_tier([(1, 5_000), (3, 10_000), (10, 40_000)]);
     let of_feature = |feature: Feature| {
         let sample = |file: String| {
             let config = config(&file);

@@ -89,7 +89,7 @@ enum Transition {
 use Transition::{
     Append, BeginSnapshot, Commit, Crash, EndSnapshot, Extend, Install, NewLeader, Sync,
 };
-use raft_testing::at_night;
+use raft_testing::by_tier;
 
 impl World {
     /// Makes a world with an empty follower and the first leader.
@@ -502,7 +502,7 @@ fn unfolded(log: &raft_core::Log) -> (usize, Vec<Entry>) {
 }
 
 prop_state_machine! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(at_night(32, 256)) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(by_tier([32, 32, 256])) })]
 
     #[test]
     fn a_follower_does_to_its_log_what_figure_2_says(sequential 1..200 => Follower);

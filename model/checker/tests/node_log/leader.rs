@@ -10,7 +10,7 @@ use raft_core::{
     LeaderStability, Limits, Log, Message, NodeId, Payload, PersistentState, RequestVoteReply,
     Role, Snapshot, Term, quorum,
 };
-use raft_testing::at_night;
+use raft_testing::by_tier;
 
 use super::figure_2::{append, entry, install, place, position};
 use super::node_in_memory::{NodeInMemory, decode};
@@ -316,7 +316,7 @@ fn back(messages: &[(NodeId, Message)], places: usize) -> Option<(NodeId, Messag
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(at_night(32, 256)) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(by_tier([32, 32, 256])) })]
 
     #[test]
     fn a_leader_commits_what_a_majority_has(

@@ -23,7 +23,7 @@ fn every_trace_of_the_corpus_is_drawn_without_overlaps() {
 fn random_runs_are_drawn_without_overlaps() {
     let runs = runs::random();
     let five = runs.iter().filter(|replay| replay.start.servers.len() == 5).count();
-    assert!(five > raft_testing::at_night(0, 10), "only {five} runs of five servers");
+    assert!(five > raft_testing::by_tier([0, 0, 10]), "only {five} runs of five servers");
     for (number, replay) in runs.iter().enumerate() {
         check(&format!("random run {number}"), replay, "A random run");
     }

@@ -9,7 +9,7 @@ use raft_checker::runs::generator::settings;
 use raft_checker::runs::lenient::Test;
 use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, Paper};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 use raft_view::properties::Property;
 
@@ -42,7 +42,7 @@ pub(crate) fn random() -> Vec<Replay> {
         let actions = Test::of(&Paper).run_phases(&settings, seed, &seeds).actions;
         Replay::run(&settings, &actions).expect("it was just done")
     };
-    (0..at_night(6, 60)).map(run).collect()
+    (0..by_tier([6, 6, 60])).map(run).collect()
 }
 
 /// Returns a run with a lost message, a copy, a server that is down for a while and one that is

@@ -8,7 +8,7 @@ use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
 use raft_core::Paper;
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 
@@ -50,7 +50,7 @@ impl Case {
     fn of(file: &str) -> Case {
         let (config, skipped) = (config(file), PropertySet::default());
         let asks: [fn(_) -> _; 2] = [|it| it == Strategy::Layered, Strategy::has_cells];
-        Case { config, mutant: None, skipped, symmetry: true, asks: asks[at_night(0, 1)] }
+        Case { config, mutant: None, skipped, symmetry: true, asks: asks[by_tier([0, 0, 1])] }
     }
 
     pub(super) fn small(feature: Feature, rng: &mut Rng) -> Case {
@@ -64,9 +64,9 @@ impl Case {
 
     /// Returns each large cluster as it is. Some also come with a random feature, and at night all do.
     pub(super) fn large(rng: &mut Rng) -> Vec<Case> {
-        let sizes = LARGE.iter().chain(at_night(&[][..], &LARGER));
+        let sizes = LARGE.iter().chain(by_tier([&[][..], &[][..], &LARGER]));
         let files = sizes.flat_map(|it| {
-            let feature = (rng.u8(..at_night(3, 1)) == 0).then(|| any_feature(rng));
+            let feature = (rng.u8(..by_tier([3, 3, 1])) == 0).then(|| any_feature(rng));
             [&[][..]].into_iter().chain(feature).map(|feature| sized(*it, feature))
         });
         // No search takes more than five servers with a queued disk.
@@ -75,8 +75,8 @@ impl Case {
     }
 
     pub(super) fn of_mutant(mutant: Mutant, rng: &mut Rng) -> Case {
-        let feature = if rng.u8(..at_night(4, 2)) == 0 { any_feature(rng) } else { &[] };
-        let commands = at_night("0", ["0", "1"][rng.usize(..2)]);
+        let feature = if rng.u8(..by_tier([4, 4, 2])) == 0 { any_feature(rng) } else { &[] };
+        let commands = by_tier(["0", "0", ["0", "1"][rng.usize(..2)]]);
         let case = Case::of(&sized(["3", "2", commands], feature));
         Case { mutant: Some(mutant), ..case }
     }

@@ -23,7 +23,7 @@ use itertools::Itertools as _;
 use raft_checker::config::Strategy;
 use raft_checker::evidence::mutants;
 use raft_checker::query::{Kind, Query};
-use raft_testing::{at_night, repository, seed, size};
+use raft_testing::{by_tier, repository, seed};
 
 use crate::invariants::strategies;
 use crate::merged::samples::FEATURES;
@@ -101,22 +101,22 @@ fn no_search_misses_a_state_of_a_small_cluster() {
     let mut answers = Answers::default();
     let rng = &mut Rng::with_seed(seed());
     let mut notations = Notation::all(rng).into_iter().cycle();
-    for feature in FEATURES.into_iter().step_by(size(3, 1)) {
+    for feature in FEATURES.into_iter().step_by(by_tier([3, 1])) {
         let case = Case::small(feature, rng);
-        let notations = notations.by_ref().take(at_night(1, 4)).collect_vec();
+        let notations = notations.by_ref().take(by_tier([1, 1, 4])).collect_vec();
         answers.test(&case, &Reached::of(&case, 30, rng), &notations, rng);
     }
     assert_eq!(strategies().filter(|it| answers.of(*it) == 0).collect_vec(), []);
 }
 
 #[test]
-#[ignore = "sweep: several searches of each large cluster"]
+#[ignore = "merge: several searches of each large cluster"]
 fn no_search_misses_a_state_of_a_large_cluster() {
     let mut answers = Answers::default();
     let rng = &mut Rng::with_seed(seed());
     let mut notations = Notation::all(rng).into_iter().cycle();
     for case in Case::large(rng) {
-        let others = notations.by_ref().take(at_night(0, 1));
+        let others = notations.by_ref().take(by_tier([0, 0, 1]));
         // Each command multiplies the states.
         let factor = 1 + usize::from(case.config.bounds.proposals);
         let notations = others.chain(vec![Notation::of_whole_states(); factor]).collect_vec();
@@ -126,7 +126,7 @@ fn no_search_misses_a_state_of_a_large_cluster() {
 }
 
 #[test]
-#[ignore = "sweep: searches of mutants beyond their violations"]
+#[ignore = "merge: searches of mutants beyond their violations"]
 fn no_search_misses_a_state_of_a_mutant() {
     let mut answers = Answers::default();
     let rng = &mut Rng::with_seed(seed());
@@ -138,7 +138,7 @@ fn no_search_misses_a_state_of_a_mutant() {
         if !Reached::of(&case, 10, rng).broken.is_empty() {
             let reached = Reached::of(&case, 200, rng);
             case.leave_out(reached.broken, rng);
-            if tested % at_night(8, 3) == 0 {
+            if tested % by_tier([8, 8, 3]) == 0 {
                 case.asks = |_| true;
             }
             tested += 1;

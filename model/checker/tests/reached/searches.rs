@@ -16,7 +16,7 @@ use raft_core::Paper;
 use raft_explore::Findings;
 use raft_explore::merged::Look;
 use raft_support::watchdog::watched;
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::properties::Property;
 
 use super::cases::Case;
@@ -27,11 +27,11 @@ use crate::merged::samples::hash;
 fn limited<T>(strategy: Strategy, search: impl FnOnce(&Control) -> T) -> T {
     let max_steps = match strategy {
         Strategy::Simulation => 2_000,
-        Strategy::Layered => at_night(1_000_000, 10_000_000),
-        _ => at_night(30_000, 150_000),
+        Strategy::Layered => by_tier([1_000_000, 1_000_000, 10_000_000]),
+        _ => by_tier([30_000, 30_000, 150_000]),
     };
     let (control, end) =
-        (Control::default(), Instant::now() + Duration::from_secs(at_night(5, 10)));
+        (Control::default(), Instant::now() + Duration::from_secs(by_tier([5, 5, 10])));
     let look = || {
         if control.progress.transitions.load(Relaxed) > max_steps || Instant::now() > end {
             control.stop(StopReason::GrowthLimit);

@@ -4,15 +4,15 @@ use raft_core::{
     AppendOutcome, Effect, Index, Input, LogPosition, Message, Paper, Role, Rule, Rules, step,
 };
 use raft_steps::{Scale, Watch, enumerate, sample, slices};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::protocol::Protocol;
 
 use super::{Answer, Changed};
 
 fn assert_keeps_the_obligations(protocol: &(dyn Protocol + Sync)) {
-    let (watch, scale) = (Watch::default(), at_night(Scale::new(2, 1, 1), Scale::new(3, 1, 2)));
+    let (watch, scale) = (Watch::default(), by_tier([Scale::new(2, 1, 1), Scale::new(2, 1, 1), Scale::new(3, 1, 2)]));
     let random =
-        sample(&Scale::DEFAULT.of_sample(), (at_night(500, 5_000), 0), protocol, 1, &watch);
+        sample(&Scale::DEFAULT.of_sample(), (by_tier([500, 500, 5_000]), 0), protocol, 1, &watch);
     let all = slices(scale).into_iter().take(9).map(|it| enumerate(&it.size, protocol, 1, &watch));
     for outcome in all.chain([random]) {
         assert!(outcome.moved > 0 && outcome.failure.is_none(), "{outcome:#?}");

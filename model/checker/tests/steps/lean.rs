@@ -207,7 +207,7 @@ fn lake(arguments: &[&str], input: std::fs::File) -> String {
 }
 
 #[test]
-#[ignore = "needs Lean"]
+#[ignore = "merge: needs Lean"]
 fn the_obligations_in_rust_and_in_lean_judge_alike() {
     let steps = judged_steps();
     for obligation in Obligation::ALL {

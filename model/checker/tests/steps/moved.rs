@@ -78,7 +78,7 @@ fn the_moved_steps_do_not_depend_on_the_threads() {
 #[test]
 fn every_random_step_of_raft_core_gives_the_moved_result_at_an_edge_and_at_any_offset() {
     let (size, mut random) = (Size::everything(5, 5, 4, 3), fastrand::Rng::with_seed(1));
-    for case in cases(size, 9).take(raft_testing::at_night(3_000, 50_000)) {
+    for case in cases(size, 9).take(raft_testing::by_tier([3_000, 3_000, 50_000])) {
         let at_an_edge = Offsets::draw(&size, &mut || random.u64(..));
         let mut any = || random.u64(1..NUMBER_LIMIT / 2) >> random.u32(..60) | 2;
         for offsets in [at_an_edge, Offsets::new(any(), any(), any(), any())] {

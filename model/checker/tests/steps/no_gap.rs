@@ -14,7 +14,7 @@ use raft_core::{
     Config, Effect, HaltReason, Index, Input, Node, NodeId, Paper, PersistentState, Role,
 };
 use raft_steps::{Case, LoneServer, Scale, Size, Stimulus, Varies, Watch, enumerate, slices};
-use raft_testing::{at_night, repository};
+use raft_testing::{by_tier, repository};
 use raft_trace::Action;
 use raft_view::obligations::Stored;
 use raft_view::protocol::{Memory, Protocol};
@@ -53,12 +53,9 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
         ["election-3", "overwritten-queue-3", "snapshot-2", "recover-members-3", "transfer-2"];
     let baseline = Baseline::read(&repository("specs/baseline.toml")).unwrap();
     // The largest clusters take a minute and a half, which a merge does not have.
-    let max = at_night(1_000_000, u64::MAX);
+    let max = by_tier([1_000_000, 1_000_000, u64::MAX]);
     let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= max);
-    let names = at_night(
-        few[..raft_testing::size(2, few.len())].to_vec(),
-        many.map(|it| it.name.as_str()).collect(),
-    );
+    let names = by_tier([few[..2].to_vec(), few.to_vec(), many.map(|it| it.name.as_str()).collect()]);
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
     for config in configs {
         let steps = AtomicU64::new(0);
@@ -83,7 +80,7 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
 #[test]
 fn the_state_after_a_step_is_one_that_steps_generates() {
     for case in
-        cases(Size::everything(5, 5, 4, 3), 1 + raft_testing::seed()).take(at_night(3_000, 50_000))
+        cases(Size::everything(5, 5, 4, 3), 1 + raft_testing::seed()).take(by_tier([3_000, 3_000, 50_000]))
     {
         let after = case.judge(&Paper).unwrap();
         let next = Case::new(after, Stimulus::Input(Input::Heartbeat, Vec::new()));

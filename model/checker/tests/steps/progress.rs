@@ -7,7 +7,7 @@ use raft_core::{
     Paper, ReadRefusal, Role, Rule, TermAt, step,
 };
 use raft_steps::{Fault, Outcome, ProgressObligation, Scale, Watch, enumerate, sample};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::protocol::Protocol;
 
 use super::{Answer, Changed, slice};
@@ -18,7 +18,7 @@ fn outcomes(protocol: &(dyn Protocol + Sync)) -> impl Iterator<Item = Outcome> {
     let random = || {
         sample(
             &Scale::new(1, 2, 2).of_sample(),
-            (at_night(5_000, 50_000), 0),
+            (by_tier([5_000, 5_000, 50_000]), 0),
             protocol,
             1,
             &Watch::default(),

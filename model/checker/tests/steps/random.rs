@@ -11,7 +11,7 @@ use proptest::test_runner::{FileFailurePersistence, RngAlgorithm, RngSeed, TestE
 use raft_checker::evidence::mutants;
 use raft_core::{NUMBER_LIMIT, Paper};
 use raft_steps::{Case, Size};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::protocol::Protocol;
 
 const REGRESSIONS: &str =
@@ -56,7 +56,7 @@ fn search(config: ProptestConfig, protocol: &dyn Protocol) -> Option<Case> {
 fn large_random_steps_keep_the_obligations() {
     let failure_persistence = Some(Box::new(FileFailurePersistence::Direct(REGRESSIONS)) as Box<_>);
     let mut config = ProptestConfig { failure_persistence, ..ProptestConfig::default() };
-    config.cases *= at_night(8, 80);
+    config.cases *= by_tier([8, 8, 80]);
     let Some(case) = search(config, &Paper) else { return };
     let mut step = String::new();
     for (heading, lines) in case.describe(&Paper) {

@@ -14,7 +14,7 @@ use raft_driver::{
     Recovery, Report, check_with,
 };
 use raft_explore::any_network;
-use raft_testing::{at_night, repository};
+use raft_testing::{by_tier, repository};
 use raft_trace::{ApplyMode, DiskMode};
 use raft_view::verdict::Network;
 
@@ -32,8 +32,8 @@ const CLUSTERS: [(u64, &str, &str); 7] = [
 
 /// Returns the configurations of [`CLUSTERS`]. Those of three servers are only in the full sweep.
 fn clusters() -> impl Iterator<Item = BoundedConfig> {
-    let chosen = CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= at_night(2, 3));
-    chosen.take(raft_testing::size(1, CLUSTERS.len())).map(config)
+    let chosen = CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= by_tier([2, 2, 3]));
+    chosen.take(raft_testing::by_tier([1, CLUSTERS.len()])).map(config)
 }
 
 /// Returns a cluster with the limits of `replication-3`, which the example `raft_core` has.
@@ -108,7 +108,7 @@ fn the_library_reaches_the_states_of_the_checkers_own_cluster() {
 
 #[test]
 fn the_pipe_reaches_the_states_of_the_checkers_own_cluster() {
-    reaches_the_same(&pipe(""), &config(CLUSTERS[at_night(3, 0)]));
+    reaches_the_same(&pipe(""), &config(CLUSTERS[by_tier([3, 3, 0])]));
 }
 
 #[test]
@@ -156,10 +156,10 @@ fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
 }
 
 #[test]
-#[ignore = "sweep: some mutants, at night 58"]
+#[ignore = "nightly: 58 mutants"]
 fn mutants_break_the_properties_that_the_registry_names() {
     let mut killed = 0;
-    for mutant in mutants::all().into_iter().step_by(at_night(4, 1)) {
+    for mutant in mutants::all().into_iter().step_by(by_tier([4, 4, 1])) {
         let Some((config, mut named)) =
             config_of(&mutant).zip(mutant.breaks.filter(|it| CHECKED.contains(it)))
         else {
@@ -196,11 +196,11 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, at_night(16, 58), "mutants that were tried");
+    assert_eq!(killed, by_tier([16, 16, 58]), "mutants that were tried");
 }
 
 #[test]
-#[ignore = "sweep: searches of three servers to their end"]
+#[ignore = "nightly: searches of three servers to their end"]
 fn negative_controls_survive() {
     let config = config(CLUSTERS[0]);
     let controls = mutants::all().into_iter().filter(|mutant| mutant.id.starts_with("NC-EL"));

@@ -4,7 +4,7 @@ use itertools::Itertools as _;
 use raft_driver::{
     Action, Bounds, Input, Members, Output, PropertySet, Raft as _, Role, Run, Server as _, replay,
 };
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -59,7 +59,7 @@ fn random_run(habit: Habit, seed: u64) -> Run {
 
 #[test]
 fn no_run_of_a_correct_raft_raises_an_alarm() {
-    for seed in raft_testing::seeds(at_night(20, SEEDS)) {
+    for seed in raft_testing::seeds(by_tier([20, 20, SEEDS])) {
         let run = random_run(Habit::None, seed);
         assert_eq!(run.broken().next(), None, "seed {seed}\n{run}");
     }

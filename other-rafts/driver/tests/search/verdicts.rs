@@ -37,20 +37,20 @@ fn breaks(property: Property, habit: Habit, bounds: &Bounds) -> String {
 }
 
 #[test]
-#[ignore = "sweep: a large search with changes of members"]
+#[ignore = "nightly: a large search with changes of members"]
 fn a_leader_that_removes_one_of_four_may_commit_by_two_of_three() {
     let bounds = Bounds { recovery: Recovery::Sample, ..small(4) };
     holds(Habit::None, &changing(&bounds, &[&[1, 2, 3]]));
 }
 
 #[test]
-#[ignore = "sweep: a large search with changes of members"]
+#[ignore = "nightly: a large search with changes of members"]
 fn a_leader_that_adds_a_third_server_may_commit_without_the_second() {
     holds(Habit::None, &changing(&small(3), &[&[1, 2], &[1, 2, 3]]));
 }
 
 #[test]
-#[ignore = "sweep: a large search with changes of members"]
+#[ignore = "nightly: a large search with changes of members"]
 fn the_former_voters_may_commit_a_change() {
     for says_so in [true, false] {
         holds(Habit::WhenCommitted { says_so }, &changing(&small(3), &[&[1, 2]]));
@@ -58,7 +58,7 @@ fn the_former_voters_may_commit_a_change() {
 }
 
 #[test]
-#[ignore = "sweep: a large search with changes of members"]
+#[ignore = "nightly: a large search with changes of members"]
 fn a_change_that_is_overwritten_breaks_nothing() {
     let bounds = Bounds { terms: 2, commands: 0, snapshots: 1, ..small(3) };
     holds(Habit::None, &changing(&bounds, &[&[1, 2]]));

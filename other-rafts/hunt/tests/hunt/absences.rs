@@ -44,7 +44,7 @@ fn seeds_that_reach(input: fn(&mut Hosted, &Input, &mut Output)) -> usize {
 }
 
 #[test]
-#[ignore = "sweep: four long hunts"]
+#[ignore = "merge: four long hunts"]
 fn a_snapshot_arrives_again_after_a_later_change_and_its_server_then_leads() {
     let history = |it: &mut Hosted, input: &Input, out: &mut Output| {
         let (before, after) = step(it, input, out);
@@ -56,7 +56,7 @@ fn a_snapshot_arrives_again_after_a_later_change_and_its_server_then_leads() {
 }
 
 #[test]
-#[ignore = "sweep: four long hunts"]
+#[ignore = "merge: four long hunts"]
 fn a_change_of_another_leader_is_overwritten_and_its_follower_then_leads() {
     let history = |it: &mut Hosted, input: &Input, out: &mut Output| {
         let (before, after) = step(it, input, out);

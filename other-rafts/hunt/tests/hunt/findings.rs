@@ -4,14 +4,14 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use raft_driver::{Control, Input, Property, Server as _};
 use raft_hunt::{Check, End, Feature, Harm, Method, hunt_with, replay};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 
 use crate::subjects::{Host, hunt, mutant, names, raft_core, steps, until_first};
 
 #[test]
 fn nothing_is_found_in_raft_core() {
     for config in ["replication-3", "stable-leader-3"] {
-        let report = hunt(&raft_core(config), &steps(at_night(5_000, 40_000)));
+        let report = hunt(&raft_core(config), &steps(by_tier([5_000, 5_000, 40_000])));
         assert!(report.found_nothing(), "{report}");
         assert!(
             report.reach.servers == 5 && report.reach.leaders > 3 && report.reach.changes > 1,

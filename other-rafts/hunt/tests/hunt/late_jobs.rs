@@ -65,7 +65,7 @@ impl Server for Cleaner {
 
 #[test]
 fn a_job_outlasts_two_installed_snapshots_and_a_restart_follows() {
-    for seed in 1..=raft_testing::size(1, 3) {
+    for seed in 1..=raft_testing::by_tier([1, 3]) {
         let mut options = steps(150_000);
         (options.seed, options.servers, options.until_first) = (seed, vec![3], true);
         let report = hunt(&Cleaning(raft_core("replication-3")), &options);

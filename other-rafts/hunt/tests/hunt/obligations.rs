@@ -12,7 +12,7 @@ use raft_core::{
 use raft_driver::{Output, Raft as _, Server as _};
 use raft_hunt::{Check, Finding};
 use raft_steps::{Case, Fault, LoneServer, Stimulus};
-use raft_testing::at_night;
+use raft_testing::by_tier;
 use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::up_to;
 use raft_view::protocol::{Memory, Protocol};
@@ -82,15 +82,15 @@ fn faults_up_to_cause(mutant: &Mutant, finding: &Finding) -> Vec<Fault> {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
     let mut named_by_both = BTreeSet::<Obligation>::new();
-    for mutant in mutants::all().iter().take(at_night(8, usize::MAX)) {
+    for mutant in mutants::all().iter().take(by_tier([8, 8, usize::MAX])) {
         // Each of these two is alone in showing its obligation soon.
         let most = if ["AT-03", "R-03"].contains(&mutant.id.as_str()) {
             20_000
         } else {
-            at_night(2_000, 6_000)
+            by_tier([2_000, 2_000, 6_000])
         };
         for finding in hunt(&of_protocol(mutant.clone()), &steps(most)).findings {
             let Check::Obligation(obligation) = finding.cause.check else { continue };
@@ -108,5 +108,5 @@ fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
             named_by_both.extend(faults.iter().any(is_same).then_some(obligation));
         }
     }
-    assert!(named_by_both.len() >= at_night(3, 12), "too little was compared: {named_by_both:?}");
+    assert!(named_by_both.len() >= by_tier([3, 3, 12]), "too little was compared: {named_by_both:?}");
 }

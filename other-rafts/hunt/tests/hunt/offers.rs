@@ -51,7 +51,7 @@ fn a_command_that_is_done_too_early_is_followed_until_it_is_lost() {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_refused_command_that_is_applied_is_found() {
     finds(Flaw::RefusedWhenDeposed, "refused-is-never-applied");
 }
@@ -62,7 +62,7 @@ fn a_retry_that_is_applied_again_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_new_member_that_leads_without_a_vote_is_found() {
     assert!(
         finds(Flaw::LearnersCampaign, "only-voters-lead").script.to_string().contains("founders")
@@ -70,19 +70,19 @@ fn a_new_member_that_leads_without_a_vote_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_stale_read_by_a_lease_is_found_in_a_run_without_timers_by_hand() {
     assert!(!finds(Flaw::EndlessLease, "reads").script.to_string().contains("election timeout"));
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_read_by_a_lease_during_a_transfer_is_found() {
     assert!(finds(Flaw::LeaseDuringTransfer, "reads").script.to_string().contains("hands over"));
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_stall_after_a_promotion_that_is_not_committed_is_found() {
     let mut options = until_first();
     options.servers = vec![4];
@@ -91,14 +91,14 @@ fn a_stall_after_a_promotion_that_is_not_committed_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn timeouts_that_are_not_random_are_found_with_the_stated_time() {
     let finding = finds(Flaw::EqualTimeouts, "can-recover: too late");
     assert!(finding.cause.detail.contains("within 60 election timeouts"));
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_timer_that_pre_votes_reset_is_found() {
     finds(Flaw::AnyMessageResetsTimer, "timer-runs-out");
 }
@@ -109,7 +109,7 @@ fn a_follower_that_catches_up_only_by_a_command_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_report_with_an_attempt_to_recover_is_a_script_that_can_be_continued() {
     let finding = finds(Flaw::NoRepairWithoutCommand, "can-recover: only by a command");
     for width in 40..=100 {

@@ -63,7 +63,7 @@ fn a_learner_of_a_sole_voter_that_ends_no_read_is_found_and_replayed_with_two_se
 }
 
 #[test]
-#[ignore = "sweep: a long hunt"]
+#[ignore = "merge: a long hunt"]
 fn a_driver_may_ignore_all_reads_or_those_at_followers_and_learners() {
     finds_nothing(|it, input, out| drop_reads(it, input, out, |_| true));
     finds_nothing(|it, input, out| drop_reads(it, input, out, |it| it.role != Role::Leader));

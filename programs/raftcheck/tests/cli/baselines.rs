@@ -80,7 +80,7 @@ fn bless_covers_the_whole_baseline_or_names_what_it_leaves_out() {
 }
 
 #[test]
-#[ignore = "sweep: compiles an earlier raft-core"]
+#[ignore = "merge: compiles an earlier raft-core"]
 fn a_change_that_misses_the_examples_is_shown_with_the_raft_core_of_the_baselines_commit() {
     let (folder, _) = folder_with("small.toml", &with_terms(2));
     let root = folder.path();

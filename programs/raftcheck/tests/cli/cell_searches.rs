@@ -42,7 +42,7 @@ fn a_small_search_stays_exact() {
 }
 
 #[test]
-#[ignore = "sweep: the exact search up to its limit, and then the layered search"]
+#[ignore = "merge: the exact search up to its limit, and then the layered search"]
 fn a_large_search_switches_and_says_so() {
     let folder = tempfile::tempdir().unwrap();
     let output = check("--servers 4 --json r.json", folder.path());

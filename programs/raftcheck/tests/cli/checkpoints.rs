@@ -24,7 +24,7 @@ fn stopped(folder: &Path) -> std::path::PathBuf {
 }
 
 #[test]
-#[ignore = "sweep: a large search, several times"]
+#[ignore = "nightly: a large search, several times"]
 fn an_interrupted_check_goes_on_and_ends_as_one_that_was_not() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
@@ -45,7 +45,7 @@ fn an_interrupted_check_goes_on_and_ends_as_one_that_was_not() {
 }
 
 #[test]
-#[ignore = "sweep: a large search, several times"]
+#[ignore = "nightly: a large search, several times"]
 fn the_same_command_begins_and_goes_on() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
@@ -60,7 +60,7 @@ fn the_same_command_begins_and_goes_on() {
 }
 
 #[test]
-#[ignore = "sweep: a large search, several times"]
+#[ignore = "nightly: a large search, several times"]
 fn the_same_command_does_not_reach_the_same_memory_limit_again_and_again() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
@@ -116,7 +116,7 @@ fn a_checkpoint_of_another_configuration_or_other_options_is_refused() {
 }
 
 #[test]
-#[ignore = "sweep: a large search, several times"]
+#[ignore = "nightly: a large search, several times"]
 fn a_disk_limit_ends_a_check_and_leaves_no_part_of_a_checkpoint() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();

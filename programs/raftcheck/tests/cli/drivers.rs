@@ -59,7 +59,7 @@ fn a_vote_that_leaves_before_it_is_stored_is_found() {
 }
 
 #[test]
-#[ignore = "sweep: a long search of a Raft in Python"]
+#[ignore = "merge: a long search of a Raft in Python"]
 fn state_machines_are_shown_when_one_applies_twice() {
     let python = Python::with("self.log[self.applied : self.commit]", "self.log[: self.commit]");
     assert_says(&python.run("check --terms 1"), 1, &["state-machine-safety", "has applied [a a]"]);
@@ -71,7 +71,7 @@ fn a_panic_is_shown_with_its_text() {
 }
 
 #[test]
-#[ignore = "sweep: a long search of a Raft in Python"]
+#[ignore = "merge: a long search of a Raft in Python"]
 fn a_cluster_that_does_not_recover_is_shown_with_its_attempt() {
     let python = Python::with("self.commit_up_to(min(commit, index))", "");
     assert_says(&python.check(""), 1, &["X can-recover is violated", "The attempt", "At its end"]);
@@ -237,7 +237,7 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
 }
 
 #[test]
-#[ignore = "sweep: a large search, several times"]
+#[ignore = "nightly: a large search, several times"]
 fn a_search_goes_on_from_its_checkpoint_to_the_same_result() {
     let python = Python::correct();
     assert_exit(&python.check("--json whole.json"), 0);

@@ -37,7 +37,7 @@ fn hunt_enough(python: &Python, options: &str) -> Output {
 }
 
 #[test]
-#[ignore = "sweep: whole hunts of a Raft in Python"]
+#[ignore = "merge: whole hunts of a Raft in Python"]
 fn a_right_raft_ends_with_0_and_is_not_said_to_hold() {
     let output = hunt_enough(&Python::correct(), "");
     assert_says(&output, 0, &["Long runs:", "NOTHING FOUND in", "(--seed 1 --threads 1)"]);
@@ -45,7 +45,7 @@ fn a_right_raft_ends_with_0_and_is_not_said_to_hold() {
 }
 
 #[test]
-#[ignore = "sweep: whole hunts of a Raft in Python"]
+#[ignore = "merge: whole hunts of a Raft in Python"]
 fn a_finding_is_announced_stored_replayed_and_can_be_listed_as_known() {
     let python = forgetful();
     let found = [
@@ -70,7 +70,7 @@ fn a_finding_is_announced_stored_replayed_and_can_be_listed_as_known() {
 }
 
 #[test]
-#[ignore = "sweep: whole hunts of a Raft in Python"]
+#[ignore = "merge: whole hunts of a Raft in Python"]
 fn two_shards_give_one_finding_and_one_failed_test() {
     let python = forgetful();
     for part in 1..=2 {
@@ -125,7 +125,7 @@ fn a_driver_names_a_check_of_its_own() {
 }
 
 #[test]
-#[ignore = "sweep: whole hunts of a Raft in Python"]
+#[ignore = "merge: whole hunts of a Raft in Python"]
 fn a_driver_can_ask_for_order_and_name_the_voters_of_its_snapshot() {
     let python = Python::with(r#""protocol": 1"#, r#""protocol": 1, "ordered": True"#).and(
         r#""role": raft.role,"#,

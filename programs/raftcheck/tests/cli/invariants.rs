@@ -81,7 +81,7 @@ fn a_scenario_has_the_whole_language_and_reports_vacuous_answers() {
 }
 
 #[test]
-#[ignore = "sweep: several checks, each twice"]
+#[ignore = "merge: several checks, each twice"]
 fn the_printed_settings_are_flags_that_repeat_the_check() {
     let file = "servers = 3\nspares = 1\nbatch = 2\nwindow = 3\ndisk = 'queued'\napply = 'separate'\n\
         stability.check_quorum = true\nbounds = { terms = 1, commands = 0, heartbeats = 0, duplicates = 1, \
@@ -119,7 +119,7 @@ fn a_time_limit_ends_the_evaluation_of_one_state() {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "sweep: a search that fills its memory"]
+#[ignore = "merge: a search that fills its memory"]
 fn a_search_stops_before_it_runs_out_of_address_space() {
     let folder = tempfile::tempdir().unwrap();
     // With the larger cap, the C library can reserve address space for each thread, which leaves less for the search.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use raft_checker::evidence::mutants;
 use raft_checker::runs::corpus::{self, Counterexample};
 use raft_core::Paper;
-use raft_testing::{assert_exit, size, stderr, stdout};
+use raft_testing::{assert_exit, by_tier, stderr, stdout};
 use tempfile::TempDir;
 
 use crate::support::raftcheck;
@@ -46,7 +46,7 @@ fn assert_tests_for(id: &str, arguments: &[&str]) {
 #[test]
 fn the_trace_of_a_mutant_fails_with_it_and_passes_without_it() {
     let ids = "EL-01 EL-02 EL-04 RE-06 CO-01b PE-03 SN-02 RD-11 P-06c R-02";
-    for id in ids.split(' ').take(size(3, 10)) {
+    for id in ids.split(' ').take(by_tier([3, 10])) {
         assert_tests_for(id, &["mutants", id, "--show"]);
     }
 }

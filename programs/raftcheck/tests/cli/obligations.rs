@@ -142,7 +142,7 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
 }
 
 #[test]
-#[ignore = "sweep: a search for the harm of each liveness mutant"]
+#[ignore = "merge: a search for the harm of each liveness mutant"]
 fn every_liveness_mutant_gets_a_run_with_its_harm_in_a_short_report() {
     let folder = tempfile::tempdir().unwrap();
     for number in 1..=14 {

@@ -55,7 +55,7 @@ fn the_run_of_a_mutant_is_shown() {
 }
 
 #[test]
-#[ignore = "sweep: a mutant that is found late"]
+#[ignore = "nightly: a mutant that is found late"]
 fn mutants_are_reported_in_the_order_asked_for_though_the_second_dies_first() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let arguments = ["mutants", "SN-01", "EL-08", "--threads", "2", "--json", "r.json"];

@@ -80,7 +80,7 @@ fn the_readme_shows_what_its_first_command_prints() {
 }
 
 #[test]
-#[ignore = "sweep: five servers and four terms"]
+#[ignore = "merge: five servers and four terms"]
 fn the_readme_shows_what_the_check_of_figure_8_prints() {
     let output = cargo_verify(&["figure-8-5"]);
     assert_exit(&output, 0);
@@ -99,7 +99,7 @@ fn cargo_verify_starts_in_any_directory_of_the_clone() {
 }
 
 #[test]
-#[ignore = "sweep: every check of two tutorials"]
+#[ignore = "merge: every check of two tutorials"]
 fn the_tutorials_show_what_their_checks_print() {
     for page in ["docs/your-own-invariant.md", "docs/verification.md"] {
         assert_shows_what_is_printed(page);
@@ -107,7 +107,7 @@ fn the_tutorials_show_what_their_checks_print() {
 }
 
 #[test]
-#[ignore = "sweep: all steps and all default configurations"]
+#[ignore = "nightly: all steps and all default configurations"]
 fn cargo_verify_ends_with_the_verdict_that_the_readme_shows() {
     let (shown, verify) = (shown_in_readme("$ cargo verify"), cargo_verify(&[]));
     let of_raftcheck = raftcheck(&[], tempfile::tempdir().unwrap().path());

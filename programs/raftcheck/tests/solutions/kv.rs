@@ -147,7 +147,7 @@ fn a_get_of_a_missing_key_needs_err_no_key() {
 }
 
 #[test]
-#[ignore = "left to the night for its time"]
+#[ignore = "nightly: takes long"]
 fn a_put_with_a_version_must_not_create_a_key() {
     let course = with_versions()
         .edit(SERVER_1, "(!op.Writes || op.Version > 0)", "!op.Writes")
@@ -158,14 +158,14 @@ fn a_put_with_a_version_must_not_create_a_key() {
 }
 
 #[test]
-#[ignore = "left to the night for its time"]
+#[ignore = "nightly: takes long"]
 fn an_index_alone_is_found_in_rsm() {
     let course = with_versions().edit(RSM, "got.ticket == ticket", "true");
     is_found(&course, &["by log index alone", "Submit (rsm.go:"]);
 }
 
 #[test]
-#[ignore = "repeats a mistake with the other interface"]
+#[ignore = "nightly: repeats a mistake with the other interface"]
 fn a_read_that_bypasses_rsm_is_found() {
     let read = "if _, leads := kv.rsm.Raft.GetState(); leads && !op.Writes { *reply = kv.DoOp(*op).(Reply); return }\n\
         *reply, _ =";
@@ -173,7 +173,7 @@ fn a_read_that_bypasses_rsm_is_found() {
 }
 
 #[test]
-#[ignore = "repeats a mistake with the other interface"]
+#[ignore = "nightly: repeats a mistake with the other interface"]
 fn a_table_that_is_not_in_the_snapshot_is_found_with_versions() {
     let course =
         without_err_maybe().edit(SERVER_1, "// the last write of each clerk", "`json:\"-\"`");
@@ -181,7 +181,7 @@ fn a_table_that_is_not_in_the_snapshot_is_found_with_versions() {
 }
 
 #[test]
-#[ignore = "takes many runs"]
+#[ignore = "nightly: takes many runs"]
 fn a_table_that_only_an_installed_snapshot_loses_is_found() {
     let forgets = "kv.restore(message.Snapshot); clear(kv.Done)";
     is_found(
@@ -219,7 +219,7 @@ fn a_log_that_outgrows_its_limit_is_found() {
 }
 
 #[test]
-#[ignore = "takes many runs"]
+#[ignore = "nightly: takes many runs"]
 fn a_handler_that_waits_for_ever_is_named() {
     let course = with_append().edit(SERVER, TIMEOUT, "").edit(SERVER, "\t\"time\"\n", "");
     is_found(
@@ -229,14 +229,14 @@ fn a_handler_that_waits_for_ever_is_named() {
 }
 
 #[test]
-#[ignore = "its test waits in real time"]
+#[ignore = "nightly: its test waits in real time"]
 fn a_deadlock_is_confirmed_in_real_time() {
     let course = with_append().edit(SERVER, TIMEOUT, &format!("{TIMEOUT}kv.mu.Lock()\n"));
     is_found(&course, &["VIOLATED calls-end", "waits for a lock"]);
 }
 
 #[test]
-#[ignore = "its test waits in real time"]
+#[ignore = "nightly: its test waits in real time"]
 fn a_loop_without_a_pause_does_not_hide_a_mistake() {
     let spins = "end := time.Now().Add(time.Second)\nfor len(results) == 0 && time.Now().Before(end) {\n}\nselect {";
     let course = with_append().edit(SERVER, "select {", spins).edit(SERVER, IS_NEW, "true");
@@ -244,7 +244,7 @@ fn a_loop_without_a_pause_does_not_hide_a_mistake() {
 }
 
 #[test]
-#[ignore = "left to the night for its time"]
+#[ignore = "nightly: takes long"]
 fn a_panic_of_the_service_is_shown_with_its_line() {
     let course = with_append().edit(SERVER, TIMEOUT, &format!("{TIMEOUT}panic(\"too late\")\n"));
     is_found(
@@ -287,7 +287,7 @@ fn correct_services_get_no_alarm() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "nightly: takes minutes"]
 fn correct_services_hold_with_their_bounds() {
     let bounds = ["key/value HOLDS", "1 incident (7 kinds): all 252 runs", "within 8 times"];
     for course in [with_append(), with_versions()] {
@@ -296,7 +296,7 @@ fn correct_services_hold_with_their_bounds() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "nightly: takes minutes"]
 fn a_service_without_snapshots_is_not_accused() {
     let course = with_append().edit(SERVER, "maxraftstate >= 0", "false");
     check(&course, &["--time-limit", "90s"])
@@ -318,7 +318,7 @@ fn a_clerk_without_a_method_of_the_course_is_no_verdict() {
 }
 
 #[test]
-#[ignore = "left to the night for its time"]
+#[ignore = "nightly: takes long"]
 fn a_service_that_does_not_build_leaves_raft_its_report() {
     let course = with_append().edit(SERVER, IS_NEW, "unknown");
     course.is_incomplete(&[], 1, &["3A elections", "key/value INCOMPLETE", "undefined: unknown"]);
@@ -348,7 +348,7 @@ fn a_table_that_is_missed_only_after_a_refusal_is_found() {
 }
 
 #[test]
-#[ignore = "takes many runs"]
+#[ignore = "nightly: takes many runs"]
 fn a_retry_after_a_refusal_at_a_snapshot_needs_err_maybe_and_no_table() {
     let refuses = "machine.Restore(message.Snapshot)\n\
         for index := range message.SnapshotIndex { r.answer(index+1, result{}) }";

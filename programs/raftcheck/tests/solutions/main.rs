@@ -76,7 +76,7 @@ fn a_leader_that_repeats_a_refused_request_at_once_is_found_to_be_stuck() {
 }
 
 #[test]
-#[ignore = "each run into the loop takes seconds"]
+#[ignore = "nightly: each run into the loop takes seconds"]
 fn a_run_into_a_busy_loop_is_short_or_said_not_to_be_minimal() {
     let spins = "\t\trf.commit(rf.base)\n\t} else if reply.Success {\ngo func() { for {} }()\n}";
     let said = Course::correct().edit(RAFT, "\t\trf.commit(rf.base)\n\t}", spins).check(&[
@@ -134,7 +134,7 @@ fn a_run_whose_test_passes_does_not_end_the_check() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "nightly: takes minutes"]
 fn every_mistake_is_found_and_explained() {
     let names: Vec<String> = mistakes().into_keys().collect();
     let of = |names: &[String]| names.iter().filter_map(|it| complaint(it)).collect::<Vec<_>>();
@@ -256,7 +256,7 @@ fn one_solution_of_a_class_harms_no_other() {
 }
 
 #[test]
-#[ignore = "builds Go's standard library once more, with the race detector"]
+#[ignore = "nightly: builds Go's standard library once more, with the race detector"]
 fn a_data_race_is_shown_with_both_places() {
     let args = ["--race", "--stage", "3A"];
     Course::correct().check(&args).expect(0, &["data races none"]);

@@ -350,7 +350,7 @@ fn a_loop_that_waits_until_after_its_deadline_is_named_as_what_stops_the_test() 
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "nightly: takes a minute"]
 fn a_leader_may_commit_an_older_entry_that_all_servers_have() {
     Course::correct()
         .edit(RAFT, "\t\trf.commit(n)\n\t}", "rf.commit(n)\n}\nrf.commit(matches[0])")
@@ -359,7 +359,7 @@ fn a_leader_may_commit_an_older_entry_that_all_servers_have() {
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "nightly: takes a minute"]
 fn a_counter_that_is_stored_does_not_keep_a_search_from_ending() {
     Course::correct()
         .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; saves int")

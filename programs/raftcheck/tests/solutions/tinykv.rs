@@ -91,21 +91,21 @@ fn a_panic_at_the_start_is_shown_with_its_line() {
 }
 
 #[test]
-#[ignore = "takes a quarter of a minute"]
+#[ignore = "nightly: takes a quarter of a minute"]
 fn a_snapshot_that_is_asked_for_too_early_is_a_mistake_of_2c() {
     let course = subject().edit(RAFT, "err == nil {", "err != nil { panic(err) } else {");
     is_violated(&course, &["2C snapshots VIOLATED", "in sendAppend (raft.go:"]);
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "nightly: takes a minute"]
 fn the_correct_subject_holds_in_every_project() {
     let says = ["2A replication HOLDS", "2C snapshots HOLDS", "3A members HOLDS"];
     subject().check(&["--time-limit", "2m"]).expect(0, &says);
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "nightly: takes minutes"]
 fn a_follower_that_ignores_a_deposed_leader_lets_a_removed_leader_stall_the_cluster() {
     let course =
         subject().edit(RAFT, "m.Term < r.Term && kind == pb.MessageType_MsgAppend", "false");
@@ -113,7 +113,7 @@ fn a_follower_that_ignores_a_deposed_leader_lets_a_removed_leader_stall_the_clus
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "nightly: takes a minute"]
 fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
     let course = subject()
         .edit(RAFT, "r.handleSnapshot(m)", "")
@@ -124,7 +124,7 @@ fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "nightly: takes minutes"]
 fn every_mistake_is_found_and_explained() {
     let mistakes = [
         (

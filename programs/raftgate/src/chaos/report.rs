@@ -117,7 +117,7 @@ fn failure(run: &Run) -> Option<String> {
     };
     let row = |name, text: &str| Columns::new([10, 86], "  ").wrapped_row(" ", &[name, text]);
     Some(format!(
-        "\n{title} on {target}, with seed {seed}:\n{}{} files       {}\n try again   raftgate chaos --target {target} --seed {seed} --only {}\n",
+        "\n{title} on {target}, with seed {seed}:\n{}{} files       {}\n rerun:      raftgate chaos --target {target} --seed {seed} --only {}\n",
         row("seen", details),
         row("last round", &last_round.iter().join(", ")),
         run.files.as_ref()?.display(),

@@ -31,6 +31,8 @@ pub(crate) enum Tier {
     Nightly,
     /// The nightly tier, TLA+ and injected bugs: weekly, and before a release
     Deep,
+    /// The nightly checks that are random, with a new seed; each finding becomes a nightly check
+    Explore,
 }
 
 impl Tier {
@@ -42,6 +44,7 @@ impl Tier {
             Tier::Merge => "merge",
             Tier::Nightly => "nightly",
             Tier::Deep => "deep",
+            Tier::Explore => "explore",
         }
     }
 }
@@ -185,7 +188,11 @@ impl Plan {
 
     /// Returns the checks of a tier.
     pub(crate) fn of_tier(&self, tier: Tier) -> Vec<&Check> {
-        self.checks.iter().filter(|check| check.tiers.contains(&tier)).collect()
+        let belongs = |check: &&Check| match tier {
+            Tier::Explore => check.tiers.contains(&Tier::Nightly) && seed::is_in(&check.command),
+            _ => check.tiers.contains(&tier),
+        };
+        self.checks.iter().filter(belongs).collect()
     }
 
     /// Returns the checks of other tiers that a merge needs if these files have changed.
@@ -340,16 +347,14 @@ reads = ["core"]
     }
 
     #[test]
-    fn the_tests_of_every_crate_run_before_a_merge() {
-        let plan = ours();
-        let tests = plan.of_tier(Tier::Merge).into_iter().find(|it| it.name == "tests").unwrap();
+    fn the_tests_of_every_crate_run_once_before_a_merge() {
+        let tested = ours().of_tier(Tier::Merge).into_iter().flat_map(|it| it.tests.keys());
         let crates = Crates::of_workspace(&repository("")).unwrap();
-        let all: Vec<&str> = crates.names().collect();
-        assert_eq!(tests.tests.keys().collect_vec(), all);
+        assert_eq!(tested.sorted().collect_vec(), crates.names().collect_vec());
     }
 
     #[test]
-    fn the_suite_reads_every_input_of_the_tests_that_are_left_to_it() {
+    fn the_check_of_the_suite_has_the_crates_of_its_alias() {
         let merge = ours().of_tier(Tier::Merge);
         let [suite, tests] =
             ["suite", "tests"].map(|name| merge.iter().find(|it| it.name == name).unwrap());
@@ -364,7 +369,7 @@ reads = ["core"]
 
     #[test]
     fn the_sweeps_of_every_crate_run_before_a_merge_or_at_night() {
-        let all = "NIGHTLY=1 SEED={seed} cargo test --locked --no-fail-fast -- --include-ignored";
+        let all = "NIGHTLY=1 SEED={seed} .ci/check tests";
         assert!(ours().of_tier(Tier::Nightly).iter().any(|it| it.command.join(" ").ends_with(all)));
     }
 

@@ -31,7 +31,7 @@ fn an_unknown_mutant_gets_a_suggestion() {
 }
 
 #[test]
-#[ignore = "needs Lean"]
+#[ignore = "merge: needs Lean"]
 fn a_mutant_differs_from_the_model_in_a_named_field_with_any_number_of_threads() {
     let [one, three] =
         [1, 3].map(|it| compare(&format!("--mutant RE-07 --threads {it} --json -"), 3));

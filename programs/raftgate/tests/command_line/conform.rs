@@ -25,7 +25,7 @@ fn fits(text: &str) {
 }
 
 #[test]
-#[ignore = "sweep: every input of a configuration, on failing disks"]
+#[ignore = "merge: every input of a configuration, on failing disks"]
 fn a_configuration_that_conforms_ends_with_0() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("result.json");
@@ -49,7 +49,7 @@ fn a_configuration_that_conforms_ends_with_0() {
 }
 
 #[test]
-#[ignore = "sweep: the log store and the transfers, on failing disks"]
+#[ignore = "merge: the log store and the transfers, on failing disks"]
 fn a_sample_says_that_it_is_one_and_counts_the_rest() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("result.json");

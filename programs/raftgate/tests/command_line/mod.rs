@@ -55,7 +55,7 @@ fn start(arguments: &[&str]) -> Child {
 }
 
 mod signals {
-    use raft_testing::{end_with, size};
+    use raft_testing::{by_tier, end_with};
 
     use super::*;
 
@@ -71,7 +71,7 @@ mod signals {
             ("INT", &["conform"]),
         ]
         .into_iter()
-        .take(size(3, 4))
+        .take(by_tier([3, 4]))
         .enumerate()
         {
             let path = directory.path().join(format!("{number}.json"));

@@ -41,7 +41,7 @@ fn a_misspelt_name_checks_nothing_and_suggests_the_right_one() {
 }
 
 #[test]
-#[ignore = "sweep: a search of the log model"]
+#[ignore = "merge: a search of the log model"]
 fn the_log_store_survives_damage_with_strict_durability() {
     let output = run(&["model", "log", "damage-strict"]);
     assert_exit(&output, 0);

@@ -59,7 +59,7 @@ fn an_explanation_of_what_is_noticed_has_to_go() {
 }
 
 #[test]
-#[ignore = "the recording takes long in an unoptimised build"]
+#[ignore = "merge: the recording takes long in an unoptimised build"]
 fn the_comparison_has_its_own_part_of_the_page_and_tries_only_what_a_step_uses() {
     let repository = repository();
     repository.write("model/core/src/a.rs", "fn step() {\n    a + 2 }\nfn show() { a + 3 }\n");
@@ -93,7 +93,7 @@ fn a_resumed_run_tries_what_was_unnoticed_or_has_changed() {
 }
 
 #[test]
-#[ignore = "needs git"]
+#[ignore = "merge: needs git"]
 fn the_gate_changes_the_lines_of_a_file_that_git_does_not_know_yet() {
     let repository = repository();
     repository.shell("touch Cargo.toml Cargo.lock; git init -q");

@@ -244,9 +244,51 @@ fn checks_that_compute_run_one_by_one() {
 }
 
 #[test]
-fn every_run_prints_a_new_seed_and_gives_it_to_its_checks() {
-    let folder = repository(&check("one", "sh note.sh {seed}"));
-    let said = gate(&folder, "", 0, "") + &gate(&folder, "", 0, "");
+fn the_nightly_tier_has_a_fixed_seed() {
+    let folder = repository(&nightly("one", "sh note.sh {seed}"));
+    gate(&folder, "--tier nightly", 0, "");
+    assert_eq!(ran(&folder), ["0"]);
+}
+
+fn nightly(name: &str, command: &str) -> String {
+    check(name, command).replace("smoke", "nightly")
+}
+
+#[test]
+fn a_finding_of_the_exploration_fails_the_nightly_tier_until_it_is_fixed() {
+    let folder = repository(&nightly("one", "sh fails.sh {seed}"));
+    folder.write("fails.sh", "test $1 != 7");
+    gate(&folder, "--tier nightly", 0, "");
+    gate(&folder, "--tier explore --seed 7", 1, "Added to specs/gate.toml");
+    gate(&folder, "--tier nightly", 1, "Rerun: sh fails.sh 7");
+    folder.write("fails.sh", "true");
+    gate(&folder, "--tier nightly", 0, "2 of 2");
+}
+
+#[test]
+fn a_finding_is_stored_once_and_as_the_narrowest_command_that_its_check_names() {
+    let folder = repository(&nightly("one", "sh fails.sh {seed}"));
+    folder.write("fails.sh", "echo '  rerun:  sh note.sh 9'; false");
+    for _ in 0..2 {
+        gate(&folder, "--tier explore --seed 7", 1, "");
+    }
+    folder.write("fails.sh", "true");
+    gate(&folder, "--tier nightly", 0, "");
+    assert_eq!(ran(&folder), ["9"]);
+}
+
+#[test]
+fn the_merge_tier_names_the_checks_that_it_leaves_to_the_night() {
+    let merge = check("short", "true").replace("smoke", "merge");
+    let folder = repository(&(merge + &nightly("long", "true")));
+    gate(&folder, "--tier merge", 0, "Left to the night: long.");
+}
+
+#[test]
+fn every_exploration_prints_a_new_seed_and_gives_it_to_the_checks_that_take_one() {
+    let folder = repository(&(nightly("one", "sh note.sh {seed}") + &nightly("fixed", "false")));
+    let explore = || gate(&folder, "--tier explore", 0, "");
+    let said = explore() + &explore();
     let seeds = ran(&folder);
     assert_eq!(seeds.iter().dedup().count(), 2);
     assert!(seeds.iter().all(|seed| said.contains(&format!("`--seed {seed}`"))), "{said}");
@@ -285,21 +327,21 @@ fn ran_after(change: &str, options: &str, words: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs git"]
+#[ignore = "merge: needs git"]
 fn a_merge_runs_the_affected_checks_and_names_the_others() {
     assert_eq!(ran_after("echo >> src/a.rs", "", "cannot affect them: b."), ["a"]);
     assert_eq!(ran_after("echo >> 'data/größe 1.bin'", "", "cannot affect them: a."), ["b"]);
 }
 
 #[test]
-#[ignore = "needs git"]
+#[ignore = "merge: needs git"]
 fn a_moved_file_or_no_cache_runs_every_check_of_a_merge() {
     assert_eq!(ran_after("git mv src/a.rs data/a.rs; mkdir -p src", "", ""), ["a", "b"]);
     assert_eq!(ran_after("echo >> src/a.rs", "--no-cache", ""), ["a", "b"]);
 }
 
 #[test]
-#[ignore = "needs git"]
+#[ignore = "merge: needs git"]
 fn a_nightly_check_joins_a_merge_that_changes_its_folder() {
     let nightly =
         check("b", "sh note.sh b").replace("smoke", "nightly") + "merge-if-changed = [\"src\"]";
@@ -340,8 +382,8 @@ fn a_program_that_does_not_exist_is_named() {
 
 #[test]
 fn the_plan_of_the_repository_has_a_check_for_every_tier() {
-    let tiers = ["quick", "smoke", "merge", "nightly", "deep"];
-    for tier in tiers.into_iter().take(raft_testing::size(1, 5)) {
+    let tiers = ["quick", "smoke", "merge", "nightly", "deep", "explore"];
+    for tier in tiers.into_iter().take(raft_testing::by_tier([1, 6])) {
         let mut list = command(&["run", "--list", "--tier", tier]);
         let output = list.current_dir(raft_testing::repository("")).output().expect("it was built");
         assert_exit(&output, 0);

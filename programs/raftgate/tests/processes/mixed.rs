@@ -19,7 +19,7 @@ use super::verdict::{Floor, judge};
 const BALLAST: Ballast = Ballast { keys: 16, bytes: 16 << 10, puts: u64::MAX };
 
 #[test]
-#[ignore = "sweep: 32 failures of real servers"]
+#[ignore = "merge: 32 failures of real servers"]
 fn everything_goes_wrong_at_any_time() {
     let seed = from_environment("RAFT_SEED", 6);
     let failures = from_environment("RAFT_FAILURES", 32);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use itertools::Itertools;
 use raft_chaos::Mode;
 use raft_kv::api::Status;
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use super::clients::Load;
 use super::cluster::{Cluster, IDS, WITHOUT_CHECK_QUORUM, others};
@@ -94,7 +94,7 @@ fn wait_for_a_stable_leader(cluster: &mut Cluster, ids: &[u64]) {
 }
 
 #[test]
-#[ignore = "sweep: real servers under load, for many election timeouts"]
+#[ignore = "merge: real servers under load, for many election timeouts"]
 fn servers_behind_one_link_each_do_not_depose_a_leader() {
     let mut cluster = Cluster::of(5, "");
     // The leader is one that loses its majority, and that another server goes on hearing.
@@ -104,7 +104,7 @@ fn servers_behind_one_link_each_do_not_depose_a_leader() {
 }
 
 #[test]
-#[ignore = "sweep: real servers under load, for many election timeouts"]
+#[ignore = "merge: real servers under load, for many election timeouts"]
 fn without_pre_vote_servers_behind_one_link_each_depose_leaders_again_and_again() {
     let mut cluster = Cluster::of(5, WITHOUT_PRE_VOTE);
     cut_five(&cluster);
@@ -116,7 +116,7 @@ fn without_pre_vote_servers_behind_one_link_each_depose_leaders_again_and_again(
 }
 
 #[test]
-#[ignore = "sweep: real servers under load, for many election timeouts"]
+#[ignore = "merge: real servers under load, for many election timeouts"]
 fn a_leader_that_hears_nobody_is_replaced() {
     let mut cluster = Cluster::started("");
     let leader = cluster.leader();
@@ -125,7 +125,7 @@ fn a_leader_that_hears_nobody_is_replaced() {
 }
 
 #[test]
-#[ignore = "sweep: real servers under load, for many election timeouts"]
+#[ignore = "merge: real servers under load, for many election timeouts"]
 fn without_check_quorum_a_leader_that_hears_nobody_stays_and_no_write_is_done() {
     let mut cluster = Cluster::with_fixed_leader(0);
     // Server 3 will ask for pre-votes. Server 2 stays in contact with the leader, even if the leader stalls.

@@ -6,7 +6,7 @@ use super::latency::Writers;
 use super::verdict::{Floor, judge};
 
 #[test]
-#[ignore = "sweep: repeated failures of real servers"]
+#[ignore = "merge: repeated failures of real servers"]
 fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election() {
     let mut cluster = Cluster::without_election_timeouts(0);
     let writers = Writers::start(&cluster);
@@ -28,7 +28,7 @@ fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election()
 }
 
 #[test]
-#[ignore = "sweep: five transfers between real servers under load"]
+#[ignore = "merge: five transfers between real servers under load"]
 fn a_leader_hands_over_to_the_server_that_an_operator_names() {
     let mut cluster = Cluster::without_election_timeouts(0);
     let load = Load::start(&cluster, 14);
@@ -44,7 +44,7 @@ fn a_leader_hands_over_to_the_server_that_an_operator_names() {
 }
 
 #[test]
-#[ignore = "sweep: repeated transfers between real servers under load"]
+#[ignore = "merge: repeated transfers between real servers under load"]
 fn a_drained_server_does_not_lead_while_another_one_can() {
     let mut cluster = Cluster::started("");
     let load = Load::start(&cluster, 15);

@@ -40,7 +40,7 @@ fn wait_until_replaced(cluster: &mut Cluster, mut command: Child, old: u64, new:
 }
 
 #[test]
-#[ignore = "sweep: three replacements under kills"]
+#[ignore = "merge: three replacements under kills"]
 fn every_server_is_replaced_and_some_server_is_killed_meanwhile() {
     let rounds = std::env::var(ROUNDS).map_or(1, |rounds| rounds.parse().expect("a number"));
     for round in 0..rounds {
@@ -65,7 +65,7 @@ fn every_server_is_replaced_and_some_server_is_killed_meanwhile() {
 }
 
 #[test]
-#[ignore = "sweep: repeated failures of real servers"]
+#[ignore = "merge: repeated failures of real servers"]
 fn every_server_is_replaced_and_no_write_waits_for_an_election() {
     let mut cluster = Cluster::without_election_timeouts(3);
     let load = Load::start(&cluster, 16);

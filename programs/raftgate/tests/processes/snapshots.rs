@@ -20,7 +20,7 @@ const NO_FRAME: u64 = 100 << 10;
 const ONE_FRAME: u64 = 400 << 10;
 
 #[test]
-#[ignore = "sweep: repeated failures of real servers"]
+#[ignore = "merge: repeated failures of real servers"]
 fn a_snapshot_arrives_although_connections_break_and_both_sides_die() {
     let mut cluster = Cluster::started(SMALL);
     let load = Load::with_ballast(&cluster, 5, BALLAST);

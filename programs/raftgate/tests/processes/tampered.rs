@@ -59,7 +59,7 @@ fn what_is_taken_out_swapped_or_changed_in_the_logs_is_found_where_it_was() {
 }
 
 #[test]
-#[ignore = "sweep: every order of the logs of real servers"]
+#[ignore = "merge: every order of the logs of real servers"]
 fn the_order_in_which_logs_are_given_does_not_matter() {
     let mut cluster = Cluster::started("");
     let load = Load::start(&cluster, 8);

@@ -15,7 +15,7 @@ use proptest::prelude::*;
 use raft_linearizability::{
     Bytes, Call, History, KvModel, Limit, Model, Outcome, ValueModel, check,
 };
-use raft_testing::size;
+use raft_testing::by_tier;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use todc_utils::{Action, Specification, WGLChecker};
 
@@ -229,7 +229,7 @@ where
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(size(32, 256)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([32, 256])))]
 
     #[test]
     fn all_checkers_agree_on_versions(simulation in small_simulation(2, 1..20, 0..1)) {
@@ -275,7 +275,7 @@ where
 }
 
 #[test]
-#[ignore = "sweep: another checker takes seconds for each history"]
+#[ignore = "merge: another checker takes seconds for each history"]
 fn all_checkers_agree_on_long_histories() {
     let simulation = Simulation { seed: 3, clients: 5, keys: 20, operations: 2_000, unknown: 0 };
     let random = &mut Random(3);

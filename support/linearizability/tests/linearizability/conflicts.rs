@@ -1,7 +1,7 @@
 //! The conflicting answers of a long history.
 
 use raft_linearizability::{KvModel, Limit, check, conflict};
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use crate::simulate::{KvService, Random, Simulation, swap_answers};
 
@@ -21,7 +21,7 @@ fn a_history_with_swapped_answers_is_cut_down_to_the_few_that_are_in_conflict() 
         assert!((1..=6).contains(&conflict.calls.len()), "{conflict}");
         assert!(conflict.to_string().lines().all(|line| line.len() <= 100), "{conflict}");
     }
-    assert!(found > size(0, 5), "{found}");
+    assert!(found > by_tier([0, 5]), "{found}");
 }
 
 #[test]

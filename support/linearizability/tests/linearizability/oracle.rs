@@ -9,7 +9,7 @@ use raft_linearizability::{
     Answer, Call, History, KvModel, Limit, Model, Operation, Outcome, ValueAnswer, ValueModel,
     ValueOperation, Verdict, check,
 };
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use crate::plain::{Plain, PlainKv, PlainValue};
 use crate::simulate::{KvService, Random, ValueService, small_simulation};
@@ -193,7 +193,7 @@ fn history_of<O: Clone + Debug, A: Clone + Debug, S: Strategy<Value = (O, Option
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(size(128, 4096)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([128, 4096])))]
 
     #[test]
     fn the_oracle_agrees_on_anything_with_versions(history in history_of(kv_call)) {
@@ -207,7 +207,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(size(64, 1024)))]
+    #![proptest_config(ProptestConfig::with_cases(by_tier([64, 1024])))]
 
     #[test]
     fn what_a_service_did_is_linearizable(simulation in small_simulation(1, 1..9, 0..50)) {

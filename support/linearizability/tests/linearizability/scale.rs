@@ -6,7 +6,7 @@ use raft_linearizability::{
     Call, History, HistoryReport, KvModel, Limit, Model, Outcome, ValueAnswer, ValueModel,
     ValueOperation, Verdict, check,
 };
-use raft_testing::size;
+use raft_testing::by_tier;
 
 use crate::simulate::{KvService, Random, Simulation, ValueService, swap_answers};
 
@@ -17,7 +17,7 @@ const LONG: Simulation =
 fn simulations() -> impl Iterator<Item = Simulation> {
     (0..5)
         .flat_map(|seed| [20, 5, 1].map(|keys| Simulation { seed, keys, ..LONG }))
-        .take(size(1, 15))
+        .take(by_tier([1, 15]))
 }
 
 /// Returns a limit for tests. Only steps are limited, so the result does not depend on the load of

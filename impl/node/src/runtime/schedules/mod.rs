@@ -14,7 +14,7 @@ use raft_core::{Bytes, NodeId};
 use raft_node_core::decisions::replica::timers::Timing;
 use raft_node_core::storage::directory::Directory;
 use raft_node_core::{CallError, NodeError};
-use raft_testing::{at_night, size};
+use raft_testing::by_tier;
 use shuttle::rand::RngCore as _;
 use shuttle::scheduler::{PctScheduler, RandomScheduler};
 use shuttle::{Config, MaxSteps, Runner};
@@ -28,7 +28,7 @@ use witness::{Call, Counts, Trouble, Witness};
 
 /// Runs a scenario under many schedules. One that does not end has a deadlock.
 fn explore(weight: usize, scenario: fn()) {
-    let schedules = weight * size(25, at_night(150, 3000));
+    let schedules = weight * by_tier([25, 150, 3000]);
     let seed = 1 + raft_testing::seed();
     let mut config = Config::new();
     config.max_steps = MaxSteps::FailAfter(400_000);

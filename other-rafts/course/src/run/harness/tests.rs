@@ -78,14 +78,14 @@ fn compared(old: &str, new: &str) -> Vec<Option<Damage>> {
 }
 
 #[test]
-#[ignore = "needs Go 1.27"]
+#[ignore = "merge: needs Go 1.27"]
 fn go_and_rust_find_two_leaders_at_the_same_steps() {
     let damage = compared("isFree && ", "(isFree || true) && ");
     assert!(damage.contains(&Some(Damage::TwoLeaders)) && damage.contains(&None), "{damage:?}");
 }
 
 #[test]
-#[ignore = "needs Go 1.27"]
+#[ignore = "merge: needs Go 1.27"]
 fn go_and_rust_find_different_commands_at_the_same_steps() {
     let damage = compared("rf.termAt(prev) != args.PrevLogTerm", "false");
     let found = Some(Damage::DifferentCommands);
