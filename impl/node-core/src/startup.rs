@@ -69,6 +69,7 @@ pub fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
         || has_log_or_snapshots(directory)?)
 }
 
+/// Returns whether a directory has a log or snapshots.
 pub fn has_log_or_snapshots(directory: &dyn Directory) -> Result<bool, NodeError> {
     let mut names = [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY].into_iter();
     let found = names.try_fold(false, |found, name| Ok(found || directory.contains(name)?));
@@ -89,6 +90,7 @@ pub fn create(
     create_log(directory, identity, seed).map(drop)
 }
 
+/// Fails if a directory has the data of a server.
 pub fn refuse_existing(directory: &dyn Directory) -> Result<(), NodeError> {
     if has_data(directory)? {
         return Err(NodeError::DataExists { path: directory.path("") });

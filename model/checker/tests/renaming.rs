@@ -30,7 +30,7 @@ fn a_server_acts_alike_under_every_name() {
         })
     }
     QuickCheck::new()
-        .rng(Gen::new(80))
+        .rng(Gen::from_size_and_seed(80, raft_testing::seed()))
         .tests(by_tier([20, 20, 400]))
         .quickcheck(law as fn(_, _, _) -> _);
 }

@@ -138,19 +138,21 @@ impl MessageSets {
 mod tests {
     use std::collections::BTreeSet;
 
-    use quickcheck::quickcheck;
+    use quickcheck::{Gen, QuickCheck};
 
     use super::*;
 
-    quickcheck! {
-        /// Numbers that differ by 64 share a bit of the signature.
-        fn sets_behave_as_sets_do(a: BTreeSet<u8>, b: BTreeSet<u8>) -> bool {
+    /// Numbers that differ by 64 share a bit of the signature.
+    #[test]
+    fn sets_behave_as_sets_do() {
+        fn law(a: BTreeSet<u8>, b: BTreeSet<u8>) -> bool {
             let sets = MessageSets::new();
             let hash = |id: MessageId| u64::from(id);
             let of = |set: &BTreeSet<u8>| {
                 sets.of(set.iter().map(|id| MessageId::from(*id)).collect(), hash)
             };
-            let (all, both) = (a.union(&b).copied().collect(), a.intersection(&b).copied().collect());
+            let (all, both) =
+                (a.union(&b).copied().collect(), a.intersection(&b).copied().collect());
             let larger = |set: &BTreeSet<u8>| sets.is_subset(of(set), of(&all));
             sets.union(of(&a), of(&b), hash) == of(&all)
                 && sets.is_subset(of(&a), of(&b)) == a.is_subset(&b)
@@ -160,6 +162,9 @@ mod tests {
                 && sets.is_subset(of(&a), of(&both)) == (both == a)
                 && sets.merge(of(&a), of(&b), hash) == of(&all)
         }
+        QuickCheck::new()
+            .rng(Gen::from_size_and_seed(100, raft_testing::seed()))
+            .quickcheck(law as fn(_, _) -> _);
     }
 
     #[test]

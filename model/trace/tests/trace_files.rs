@@ -172,7 +172,10 @@ fn read(file: &[u8]) -> Result<ClusterTrace, TraceError> {
 
 /// Tries a law on arbitrary traces, whose lists have at most 16 elements.
 fn check(tests: u64, law: impl Testable) {
-    QuickCheck::new().rng(Gen::new(16)).tests(tests).quickcheck(law);
+    QuickCheck::new()
+        .rng(Gen::from_size_and_seed(16, raft_testing::seed()))
+        .tests(tests)
+        .quickcheck(law);
 }
 
 #[test]

@@ -17,22 +17,13 @@ use raft_view::diagram::curve_plot::{Curve, Panel, svg};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Verdict};
 
-use crate::args::{BenchArgs, EngineArg, SearchArgs};
+use crate::args::{BenchArgs, SearchArgs};
 use crate::failure::{Failure, print};
-use crate::measurement::Measurement;
+use crate::measurement::{ENGINES, Engine, Measurement};
 use crate::table;
 
 /// The configurations that are explored if the user names none.
 const CONFIGS: [&str; 2] = ["election-3", "snapshot-3"];
-
-const ENGINES: [EngineArg; 6] = [
-    EngineArg::Any,
-    EngineArg::Merged,
-    EngineArg::Layered,
-    EngineArg::Level,
-    EngineArg::Dfs,
-    EngineArg::Bfs,
-];
 
 const THREADS: [usize; 2] = [1, 2];
 
@@ -67,12 +58,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &BenchArgs) -> Result<Exit, Failu
 }
 
 /// Explores in this process, and prints the measurement as JSON.
-fn measure_here(
-    config: &BoundedConfig,
-    engine: EngineArg,
-    threads: usize,
-) -> Result<Exit, Failure> {
-    let options = &options(engine, threads);
+fn measure_here(config: &BoundedConfig, engine: Engine, threads: usize) -> Result<Exit, Failure> {
+    let options = &options(engine.strategy, threads);
     // With any number of crashes, the bounded network would take minutes.
     let config = &if options.network == Some(Network::Any) {
         config.clone()
@@ -110,7 +97,7 @@ fn measure_all(
     let mut all = Vec::new();
     for (done, ((name, engine), threads)) in runs.iter().enumerate() {
         let share = Share { done: done as u64, all: runs.len() as u64 };
-        let title = format!("{name}, {}, threads: {threads}", engine.title());
+        let title = format!("{name}, {}, threads: {threads}", engine.title);
         progress.show(&title, Some(share));
         let measured = measure(folder, name, *engine, *threads);
         if interrupt.requested() {
@@ -124,12 +111,12 @@ fn measure_all(
 }
 
 /// Returns whether an engine would check a configuration itself, and not leave it to another.
-fn suits(engine: EngineArg, config: &BoundedConfig) -> bool {
+fn suits(engine: Engine, config: &BoundedConfig) -> bool {
     let has_cells = obstacle_to_cells(config, &Options::default()).is_none();
-    match engine {
-        EngineArg::Merged => has_cells,
-        EngineArg::Layered => has_cells && config.obstacle_to_layers().is_none(),
-        EngineArg::Any | EngineArg::Level | EngineArg::Dfs | EngineArg::Bfs => true,
+    match engine.strategy {
+        Strategy::Merged => has_cells,
+        Strategy::Layered => has_cells && config.obstacle_to_layers().is_none(),
+        _ => true,
     }
 }
 
@@ -138,15 +125,8 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|source| FileError::Write { path: path.to_owned(), source }.into())
 }
 
-fn options(engine: EngineArg, threads: usize) -> Options<'static> {
-    let (network, strategy) = match engine {
-        EngineArg::Any => (Network::Any, Strategy::Exact),
-        EngineArg::Merged => (Network::Any, Strategy::Merged),
-        EngineArg::Layered => (Network::Any, Strategy::Layered),
-        EngineArg::Level => (Network::Bounded, Strategy::Level),
-        EngineArg::Dfs => (Network::Bounded, Strategy::Dfs),
-        EngineArg::Bfs => (Network::Bounded, Strategy::Bfs),
-    };
+fn options(strategy: Strategy, threads: usize) -> Options<'static> {
+    let network = if strategy.suits(Network::Any) { Network::Any } else { Network::Bounded };
     Options { strategy: Some(strategy), threads, network: Some(network), ..Options::default() }
 }
 
@@ -154,7 +134,7 @@ fn options(engine: EngineArg, threads: usize) -> Options<'static> {
 fn measure(
     folder: Option<&Path>,
     name: &str,
-    engine: EngineArg,
+    engine: Engine,
     threads: usize,
 ) -> Result<Measurement, Failure> {
     let program = std::env::current_exe().unwrap_or_else(|_| "raftcheck".into());
@@ -163,12 +143,12 @@ fn measure(
     if let Some(folder) = folder {
         command.arg("--configs").arg(folder);
     }
-    command.args(["bench", name, "--engine", engine.name(), "--threads", &threads.to_string()]);
+    command.args(["bench", name, "--engine", engine.name, "--threads", &threads.to_string()]);
     let output = command.stderr(Stdio::inherit()).output().map_err(failed)?;
     let measured: Option<Measurement> = serde_json::from_slice(&output.stdout).ok();
     let explored =
         |measured: &Measurement| matches!(measured.verdict, Verdict::Holds | Verdict::Vacuous);
-    let (config, engine) = (name.to_owned(), engine.title());
+    let (config, engine) = (name.to_owned(), engine.title);
     measured.filter(explored).ok_or(Failure::NotMeasured { config, engine })
 }
 
@@ -177,7 +157,7 @@ fn panels(all: &[Measurement]) -> Vec<Panel> {
     let curve = |it: &Measurement| {
         let points = it.samples.iter().map(|sample| (sample.seconds, sample.states));
         let points = points.chain([(it.seconds, it.states)]).map(|(s, n)| (s, n as f64));
-        Curve { name: it.engine.title().to_owned(), points: points.collect() }
+        Curve { name: it.engine.title.to_owned(), points: points.collect() }
     };
     let panel = |of_config: &[Measurement]| Panel {
         title: format!("{}: states over time, two threads", of_config[0].config),
@@ -210,7 +190,7 @@ fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {
             );
         }
         let [states, steps, time, step_rate, state_rate, bytes] = measured.numbers();
-        let (engine, threads) = (measured.engine.title(), measured.threads);
+        let (engine, threads) = (measured.engine.title, measured.threads);
         let _ = writeln!(
             out,
             "| {engine} | {threads} | {states} | {steps} | {time} | {step_rate} | {state_rate} | {bytes} |"

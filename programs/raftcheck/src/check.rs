@@ -31,7 +31,7 @@ use raft_view::verdict::{Network, Verdict};
 use serde::Serialize;
 
 use crate::action_coverage::{self, Coverage};
-use crate::args::{CheckArgs, SearchArgs, StrategyArg};
+use crate::args::{CheckArgs, SearchArgs};
 use crate::chosen_search::ChosenSearch;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::mpi_job;
@@ -63,7 +63,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
 /// Returns the user's limits, with a default time limit for random runs.
 fn limits(args: &CheckArgs) -> SearchArgs {
     let mut search = args.search.clone();
-    if args.strategy == Some(StrategyArg::Simulation) {
+    if args.strategy == Some(Strategy::Simulation) {
         search.time_limit.get_or_insert(SIMULATION_TIME);
     }
     search
@@ -314,7 +314,7 @@ fn comparison(args: &CheckArgs) -> Result<Option<Comparison>, Failure> {
 }
 
 fn refuse_useless_options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<(), Failure> {
-    let is_simulation = args.strategy == Some(StrategyArg::Simulation);
+    let is_simulation = args.strategy == Some(Strategy::Simulation);
     refuse_without_effect(
         args.seed.is_some() && !is_simulation,
         "--seed",
@@ -330,7 +330,7 @@ fn refuse_useless_options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result
     let network = args.network.map(Network::from);
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
     let useless_strategy =
-        matches!(args.strategy, Some(StrategyArg::Level | StrategyArg::Bfs | StrategyArg::Dfs))
+        matches!(args.strategy, Some(Strategy::Level | Strategy::Bfs | Strategy::Dfs))
             && configs.iter().all(is_any);
     refuse_without_effect(
         useless_strategy,
@@ -376,8 +376,7 @@ mod tests {
 
     #[test]
     fn a_time_limit_overrides_the_default_of_a_simulation() {
-        let mut args =
-            CheckArgs { strategy: Some(StrategyArg::Simulation), ..CheckArgs::default() };
+        let mut args = CheckArgs { strategy: Some(Strategy::Simulation), ..CheckArgs::default() };
         assert_eq!(limits(&args).time_limit, Some(SIMULATION_TIME));
         args.search.time_limit = Some(Duration::from_millis(100));
         assert_eq!(limits(&args).time_limit, args.search.time_limit);

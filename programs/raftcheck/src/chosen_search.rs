@@ -8,7 +8,7 @@ use raft_checker::config::{BoundedConfig, ConfigError, Network, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_view::properties::PropertySet;
 
-use crate::args::{CheckArgs, StrategyArg};
+use crate::args::CheckArgs;
 use crate::failure::{Failure, refuse_without_effect};
 
 /// Everything outside a configuration that decides how it is searched.
@@ -44,7 +44,7 @@ impl ChosenSearch<'_> {
 
     fn strategy(&self, config: &BoundedConfig) -> Option<Strategy> {
         let network = self.network(config);
-        let mut named = self.args.strategy.map(Strategy::from).into_iter().chain(config.strategy);
+        let mut named = self.args.strategy.into_iter().chain(config.strategy);
         match named.find(|it| it.suits(network)) {
             named if network == Network::Bounded || named == Some(Strategy::Simulation) => named,
             // The baseline leaves out the built-in configurations that are too large for the exact search.
@@ -98,7 +98,7 @@ impl ChosenSearch<'_> {
         let (asked, is_any) =
             (self.args.strategy, |it: &&BoundedConfig| self.network(it) == Network::Any);
         refuse_without_effect(
-            asked == Some(StrategyArg::Simulation) && !self.scale.is_plain(),
+            asked == Some(Strategy::Simulation) && !self.scale.is_plain(),
             "--strategy simulation",
             "with checkpoints or several processes",
         )?;
@@ -110,9 +110,9 @@ impl ChosenSearch<'_> {
             return Err(ConfigError::TooLarge(config.name.clone()).into());
         }
         let option = match asked {
-            Some(StrategyArg::Exact) => "--strategy exact",
-            Some(StrategyArg::Merged) => "--strategy merged",
-            Some(StrategyArg::Layered) => "--strategy layered",
+            Some(Strategy::Exact) => "--strategy exact",
+            Some(Strategy::Merged) => "--strategy merged",
+            Some(Strategy::Layered) => "--strategy layered",
             _ => return Ok(()),
         };
         refuse_without_effect(
@@ -122,12 +122,12 @@ impl ChosenSearch<'_> {
         )?;
         let refusal = chosen
             .iter()
-            .filter(|it| is_any(it) && asked != Some(StrategyArg::Exact))
+            .filter(|it| is_any(it) && asked != Some(Strategy::Exact))
             .find_map(|it| {
                 let for_exact =
                     self.option_for_exact_search().or(obstacle_to_cells(it, &self.options(it)));
                 let for_merged =
-                    it.obstacle_to_layers().filter(|_| asked == Some(StrategyArg::Layered));
+                    it.obstacle_to_layers().filter(|_| asked == Some(Strategy::Layered));
                 let (search, what) =
                     for_exact.map(|it| ("exact", it)).or(for_merged.map(|it| ("merged", it)))?;
                 Some(Failure::NeedsOtherSearch { option, config: it.name.clone(), search, what })

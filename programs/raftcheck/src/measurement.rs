@@ -1,17 +1,55 @@
 //! The measurement of one exploration by one engine.
 
+use std::str::FromStr;
+
+use raft_checker::config::Strategy;
 use raft_cli::quantity::count;
 use raft_verify_clusters::watch::Sample;
 use raft_view::verdict::Verdict;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::args::EngineArg;
+/// A strategy that the benchmark measures, with its name in the JSON and its title in tables.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Engine {
+    pub(crate) strategy: Strategy,
+    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
+}
+
+pub(crate) const ENGINES: [Engine; 6] = [
+    Engine { strategy: Strategy::Exact, name: "any", title: "any network" },
+    Engine { strategy: Strategy::Merged, name: "merged", title: "any network, merged" },
+    Engine { strategy: Strategy::Layered, name: "layered", title: "any network, layered" },
+    Engine { strategy: Strategy::Level, name: "level", title: "bounded, level order" },
+    Engine { strategy: Strategy::Dfs, name: "dfs", title: "bounded, stateright DFS" },
+    Engine { strategy: Strategy::Bfs, name: "bfs", title: "bounded, stateright BFS" },
+];
+
+impl FromStr for Engine {
+    type Err = &'static str;
+
+    fn from_str(name: &str) -> Result<Engine, &'static str> {
+        ENGINES.into_iter().find(|it| it.name == name).ok_or("there is no such engine")
+    }
+}
+
+impl Serialize for Engine {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name)
+    }
+}
+
+impl<'de> Deserialize<'de> for Engine {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Engine, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+    }
+}
 
 /// What one engine did on one configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub(crate) config: String,
-    pub(crate) engine: EngineArg,
+    pub(crate) engine: Engine,
     pub(crate) threads: usize,
     pub(crate) verdict: Verdict,
     /// The number of kept states.

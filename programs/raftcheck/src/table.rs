@@ -26,7 +26,7 @@ pub(crate) fn measurements(all: &[Measurement]) -> String {
         "B/state",
     ];
     let row = |it: &Measurement| {
-        let names = [it.config.clone(), it.engine.name().to_owned(), it.threads.to_string()];
+        let names = [it.config.clone(), it.engine.name.to_owned(), it.threads.to_string()];
         names.into_iter().chain(it.numbers())
     };
     table(&columns, all.iter().map(row), 2..)

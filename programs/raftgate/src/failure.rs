@@ -3,19 +3,12 @@
 use std::path::PathBuf;
 
 use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
-use raft_checker::config::{ConfigError, ConfigErrors};
 use raft_cli::file::FileError;
-use raft_cli::options::did_you_mean;
 use raft_cli::output::{PrintError, complain_with_help, complain_with_source};
-use raft_trace::TraceError;
 
 /// A reason to stop that is not a verdict.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    #[error("{}: {source}", path.display())]
-    Trace { path: PathBuf, source: TraceError },
     #[error("cannot read {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
     #[error(transparent)]
@@ -28,12 +21,6 @@ pub(crate) enum Failure {
     Mistake { path: PathBuf, text: String, span: std::ops::Range<usize>, message: String },
     #[error("{what}")]
     Input { what: String, advice: String },
-}
-
-impl From<ConfigErrors> for Failure {
-    fn from(errors: ConfigErrors) -> Failure {
-        Failure::Config(errors.first())
-    }
 }
 
 impl Failure {
@@ -55,9 +42,6 @@ impl Failure {
 
     fn help(&self) -> Option<String> {
         match self {
-            Failure::Config(ConfigError::Unknown { nearest, .. }) => {
-                Some(did_you_mean(nearest, "run `raftcheck list` to see all configurations"))
-            }
             Failure::File(error) => error.help(),
             Failure::Input { advice, .. } => Some(advice.clone()),
             _ => None,

@@ -5,7 +5,6 @@
 
 mod chaos;
 mod compare;
-mod conform;
 mod course_suite;
 mod failure;
 mod files;
@@ -44,7 +43,7 @@ enum Command {
     Merge(run::MergeArgs),
     Mutate(mutate::Args),
     Model(model::Args),
-    Conform(conform::Args),
+    Conform(raft_verify_conform::Args),
     Simulate(simulate::Args),
     Validate(validate::Args),
     Log(log::Args),
@@ -80,7 +79,7 @@ fn run(args: &Args) -> Result<Exit, Failure> {
         Command::Merge(args) => run::merge(args),
         Command::Mutate(args) => mutate::run(args),
         Command::Model(args) => model::run(args),
-        Command::Conform(args) => conform::run(args),
+        Command::Conform(args) => Ok(raft_verify_conform::run(args)),
         Command::Simulate(args) => simulate::run(args),
         Command::Validate(args) => validate::run(args),
         Command::Log(args) => log::run(args),

@@ -7,7 +7,7 @@ use raft_testing::by_tier;
 fn passes(name: &str) {
     let tests = select(&[name.to_owned()]).expect("a test of the suite");
     assert_eq!(tests.len(), 1, "{name} is one test");
-    for seed in 0..size(1, 3) {
+    for seed in 0..by_tier([1, 3]) {
         let outcome = run(tests[0], seed, false);
         let end = outcome.story.len().saturating_sub(10);
         assert_eq!(outcome.unmet, None, "{name}, seed {seed}: {:#?}", &outcome.story[end..]);

@@ -18,7 +18,7 @@ fn cut_at_the_end(seed: u64, place: usize) -> (Logs, u64) {
 
 #[test]
 fn a_cut_last_line_of_a_file_is_reported_and_fine() {
-    for seed in 0..size(2, 30) {
+    for seed in 0..by_tier([2, 30]) {
         for place in 0..3 {
             let (logs, line) = cut_at_the_end(seed, place);
             let report = logs.validate().expect("a cut line is no damage");
@@ -42,7 +42,7 @@ fn a_last_line_is_whole_without_its_end_of_line() {
 
 #[test]
 fn an_incarnation_does_not_go_on_after_a_cut_line() {
-    for seed in 0..size(2, 30) {
+    for seed in 0..by_tier([2, 30]) {
         let mut cluster = Cluster::ran(seed, 800);
         let cut = cluster.cut_line(0);
         let mut logs = cluster.logs;

@@ -34,7 +34,7 @@ fn damage(text: &mut Vec<u8>, dice: &mut Dice) {
 fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
     let mut dice = Dice(11);
     let (mut unreadable, mut refused) = (0, 0);
-    for seed in 0..size(2, 10) {
+    for seed in 0..by_tier([2, 10]) {
         let mut cluster = Cluster::ran(seed, 400);
         if seed % 2 == 1 {
             cluster.stop_and_begin_new_logs();
@@ -55,5 +55,8 @@ fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
             fs::write(path, intact).expect("there is room for files");
         }
     }
-    assert!(unreadable > by_tier([10, 100]) && refused > by_tier([10, 100]), "{unreadable} {refused}");
+    assert!(
+        unreadable > by_tier([10, 100]) && refused > by_tier([10, 100]),
+        "{unreadable} {refused}"
+    );
 }

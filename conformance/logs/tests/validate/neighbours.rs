@@ -11,7 +11,7 @@ use super::logs::Logs;
 #[test]
 fn steps_that_changed_places_with_their_numbers_are_noticed_at_the_first() {
     let mut dice = Dice(3);
-    for seed in 0..size(2, 20) {
+    for seed in 0..by_tier([2, 20]) {
         let mut logs = Cluster::ran(seed, 1500).logs;
         let server = dice.below(3);
         let pairs: Vec<usize> = (0..logs.files[server].len())
@@ -53,7 +53,7 @@ fn does(node: &mut Node, record: &NodeRecord) -> bool {
 fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of_them() {
     let mut dice = Dice(4);
     let mut tried = 0;
-    for seed in 0..size(2, 40) {
+    for seed in 0..by_tier([2, 40]) {
         let logs = Cluster::ran(seed, 1200).logs;
         for _ in 0..15 {
             let server = dice.below(3);

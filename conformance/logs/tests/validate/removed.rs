@@ -12,7 +12,7 @@ use super::cluster::{Cluster, Dice};
 fn a_step_that_is_missing_inside_an_incarnation_is_noticed_at_the_next_one() {
     let mut dice = Dice(1);
     let mut tried = 0;
-    for seed in 0..size(2, 15) {
+    for seed in 0..by_tier([2, 15]) {
         let logs = Cluster::ran(seed, 1500).logs;
         for _ in 0..20 {
             let server = dice.below(3);
@@ -34,7 +34,7 @@ fn a_step_that_is_missing_inside_an_incarnation_is_noticed_at_the_next_one() {
 #[test]
 fn a_start_that_is_missing_is_noticed_at_the_step_after_it() {
     let mut tried = 0;
-    for seed in 0..size(2, 15) {
+    for seed in 0..by_tier([2, 15]) {
         let logs = Cluster::ran(seed, 1500).logs;
         for server in 0..3 {
             for line in 1..logs.files[server].len() {
@@ -67,7 +67,7 @@ fn a_log_begins_with_a_start() {
 #[test]
 fn a_line_that_is_there_twice_is_noticed() {
     let mut dice = Dice(2);
-    for seed in 0..size(2, 15) {
+    for seed in 0..by_tier([2, 15]) {
         let mut logs = Cluster::ran(seed, 1500).logs;
         let server = dice.below(3);
         let steps: Vec<usize> =
@@ -85,7 +85,7 @@ fn a_line_that_is_there_twice_is_noticed() {
 #[test]
 fn the_last_step_of_an_incarnation_is_missed_only_by_who_has_seen_it() {
     let (mut noticed, mut unseen) = (0, 0);
-    for seed in 0..size(2, 40) {
+    for seed in 0..by_tier([2, 40]) {
         let logs = Cluster::ran(seed, 1500).logs;
         for server in 0..3 {
             let ends: Vec<usize> = (1..logs.files[server].len())

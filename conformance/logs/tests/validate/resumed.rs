@@ -13,7 +13,7 @@ const RESUMED: Options = Options { resumed: true };
 
 #[test]
 fn logs_of_a_cluster_that_ran_before_are_explained_if_that_is_said() {
-    for seed in 0..size(2, 20) {
+    for seed in 0..by_tier([2, 20]) {
         let mut cluster = Cluster::ran(seed, 1500);
         cluster.stop_and_begin_new_logs();
         cluster.run(1500);

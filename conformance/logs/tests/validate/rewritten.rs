@@ -57,7 +57,7 @@ fn rewrite(logs: &Logs, server: usize, line: usize, part: &str, dice: &mut Dice)
 fn at_many_places(part: &str, seed: u64, check: impl Fn(&Logs, &Logs, usize, usize) -> bool) {
     let mut dice = Dice(seed);
     let mut tried = 0;
-    for seed in 0..size(2, 25) {
+    for seed in 0..by_tier([2, 25]) {
         let logs = Cluster::ran(seed, 1200).logs;
         for _ in 0..20 {
             let server = dice.below(3);
@@ -98,7 +98,7 @@ fn effects_that_were_changed_are_noticed_in_their_line() {
 #[test]
 fn an_effect_that_is_missing_is_noticed_in_its_line() {
     let mut dice = Dice(7);
-    for seed in 0..size(2, 25) {
+    for seed in 0..by_tier([2, 25]) {
         let mut logs = Cluster::ran(seed, 1200).logs;
         let server = dice.below(3);
         let with_effects: Vec<usize> = (0..logs.files[server].len())
@@ -182,7 +182,7 @@ fn a_message_with_another_truth_in_it_was_never_sent() {
 #[test]
 fn a_restart_from_another_disk_is_noticed_at_the_start() {
     let mut tried = 0;
-    for seed in 0..size(2, 40) {
+    for seed in 0..by_tier([2, 40]) {
         let logs = Cluster::ran(seed, 1500).logs;
         for server in 0..3 {
             let starts: Vec<usize> = (1..logs.files[server].len())

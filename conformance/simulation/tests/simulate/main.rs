@@ -22,7 +22,7 @@ fn short() -> Length {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    for seed in 0..size(1, 6) {
+    for seed in 0..by_tier([1, 6]) {
         let (first, second) = (run(seed, 5, short(), false), run(seed, 5, short(), true));
         assert_eq!(first.hash, second.hash, "seed {seed}");
         assert_eq!(first.steps, second.steps);

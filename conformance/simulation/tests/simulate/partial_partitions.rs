@@ -127,7 +127,7 @@ fn a_connected_majority_gets_answers_and_keeps_its_leader_on_every_graph() {
 #[test]
 fn two_servers_behind_one_link_each_depose_leaders_of_plain_raft_for_ever() {
     let graph = Graph::from([(1, 2), (1, 3), (2, 3), (2, 4), (3, 5)]);
-    for seed in 0..size(1, 5) {
+    for seed in 0..by_tier([1, 5]) {
         let mut plain = cluster(5, seed, LeaderStability::off());
         cut_to(&mut plain, &graph);
         assert!(elections(&mut plain, 60 * SECOND) > 30, "seed {seed}");
@@ -139,7 +139,7 @@ fn two_servers_behind_one_link_each_depose_leaders_of_plain_raft_for_ever() {
 
 #[test]
 fn with_pre_vote_alone_a_leader_that_one_server_hears_holds_it_captive() {
-    for seed in 0..size(1, 5) {
+    for seed in 0..by_tier([1, 5]) {
         for (stability, recovers) in [(PRE_VOTE_ALONE, false), (DEFAULT, true)] {
             let mut cluster = cluster(3, seed, stability);
             let leader = cluster.leaders()[0];
@@ -156,7 +156,7 @@ fn with_pre_vote_alone_a_leader_that_one_server_hears_holds_it_captive() {
 
 #[test]
 fn links_that_are_cut_and_restored_again_and_again_cost_no_leader_that_a_majority_hears() {
-    for seed in 0..size(1, 10) {
+    for seed in 0..by_tier([1, 10]) {
         let mut cluster = cluster(5, seed, DEFAULT);
         let leader = cluster.leaders()[0];
         let others: Vec<NodeId> = cluster.ids().filter(|id| *id != leader).collect();

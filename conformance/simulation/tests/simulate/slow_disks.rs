@@ -46,7 +46,7 @@ fn slow_disks_neither_prevent_an_election_nor_depose_a_leader() {
 
 #[test]
 fn a_disk_that_hangs_stops_nobody_else() {
-    for seed in 0..size(1, 6) {
+    for seed in 0..by_tier([1, 6]) {
         let (mut cluster, leader) = elected(Options::new(3, seed));
         cluster.set_disk_hangs(leader, true);
         write_for(&mut cluster, 3_000 * MS);
@@ -60,7 +60,7 @@ fn a_disk_that_hangs_stops_nobody_else() {
 /// the leader gives way to the majority that can write.
 #[test]
 fn a_follower_whose_disk_hangs_keeps_no_leader_in_office() {
-    for seed in 0..size(1, 6) {
+    for seed in 0..by_tier([1, 6]) {
         let (mut cluster, leader) = elected(Options::new(5, seed));
         let others: Vec<NodeId> = cluster.ids().filter(|id| *id != leader).collect();
         cluster.set_disk_hangs(others[0], true);

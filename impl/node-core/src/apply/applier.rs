@@ -79,6 +79,7 @@ impl Applier {
         self.note = Some(note);
     }
 
+    /// Returns the fuse, which guards every call of the state machine.
     pub fn fuse(&self) -> &Fuse {
         &self.fuse
     }
@@ -221,10 +222,12 @@ impl Applier {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.snapshot()?)))
     }
 
+    /// Asks the state machine for the work that it wants done before its next view.
     pub fn prepare_view(&self) -> Option<Preparation> {
         self.fuse.pass(|| self.machine.prepare_snapshot()).ok()?
     }
 
+    /// Returns a view of the state, for a consistency check.
     pub fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.view_for_digest()?)))
     }

@@ -36,6 +36,7 @@ impl Drop for InProgress<'_> {
 }
 
 impl Fuse {
+    /// Refuses all further calls.
     pub fn blow(&self) {
         self.0.store(true, Ordering::SeqCst);
     }

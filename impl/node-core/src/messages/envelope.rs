@@ -26,7 +26,9 @@ pub enum Client {
 /// What tells a command from its repetitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
+    /// The client that has sent the command.
     pub client: Client,
+    /// The number of the command in that client's session.
     pub serial: u64,
     /// The lowest live sequence number: the client waits for no command with a lower one.
     pub(crate) floor: u64,

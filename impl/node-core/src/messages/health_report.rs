@@ -32,6 +32,7 @@ pub struct HealthReport {
     pub(crate) start: u64,
     /// The last index of its log at that start.
     pub(crate) started_with: Index,
+    /// The last index that the sender has applied.
     pub applied: Index,
     pub(crate) restores: bool,
     /// Its part in the latest consistency check. A leader begins one by naming it here.
@@ -43,6 +44,7 @@ pub struct HealthReport {
     // These fields travel in the `Tail`.
     #[serde(skip)]
     pub(crate) health: Option<ServerHealth>,
+    /// The sender's release.
     #[serde(skip)]
     pub release: Option<Release>,
     /// What its digest leaves out.

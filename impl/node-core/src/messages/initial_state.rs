@@ -14,32 +14,41 @@ use serde::{Deserialize, Serialize};
 pub struct InitialState {
     /// The schema version. Digests of different versions cannot be compared.
     pub version: u32,
+    /// The length of the encoded state.
     pub length: u64,
+    /// The checksum of the encoded state.
     pub checksum: u32,
 }
 
 /// How far a log is from the initial state. Variants keep their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum LogStage {
+    /// The log has no entry.
     Empty,
+    /// The log begins with the first entry.
     FromFirstEntry,
+    /// The log begins with a snapshot.
     FromSnapshot,
 }
 
 /// What a server tells its peers about the basis of its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Basis {
+    /// The server's initial state.
     pub state: InitialState,
+    /// Where its log begins.
     pub stage: LogStage,
 }
 
 impl InitialState {
+    /// Returns whether two states differ, although they have the same version.
     pub fn contradicts(self, other: InitialState) -> bool {
         self.version == other.version && self != other
     }
 }
 
 impl LogStage {
+    /// Returns the stage of a log.
     pub fn of(log: &Log) -> LogStage {
         match (log.base().index, log.last_index()) {
             (_, Index::ZERO) => LogStage::Empty,

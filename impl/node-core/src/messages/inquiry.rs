@@ -30,7 +30,9 @@ pub type Disks = BTreeMap<NodeId, u64>;
 /// Asks a server of the cluster of this name for its [`Answer`].
 #[derive(Clone, Debug)]
 pub struct Inquiry {
+    /// The name of the sender's cluster.
     pub cluster: String,
+    /// The server that asks.
     pub sender: Sender,
     /// The address that was dialled.
     pub to: String,
@@ -42,6 +44,7 @@ pub enum Sender {
     /// An empty server, or an offline operation.
     #[default]
     Anonymous,
+    /// A member of the cluster.
     Member(Profile),
     /// An operator who requests the bootstrap of a cluster on the disks with these random numbers.
     Bootstrap(BTreeSet<u64>),
@@ -104,8 +107,10 @@ pub struct Report {
 /// one cluster to the next, but the names of disks are random.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Profile {
+    /// The server's id.
     #[serde(with = "as_some")]
     pub id: NodeId,
+    /// The identity of its disk.
     pub disk: u64,
     /// Its address, by its own configuration.
     pub address: String,
@@ -255,6 +260,7 @@ enum Summary {
 }
 
 impl Inquiry {
+    /// Creates an inquiry that names no address of its receiver.
     pub fn new(cluster: &str, sender: Sender) -> Inquiry {
         Inquiry { cluster: cluster.to_owned(), sender, to: String::new() }
     }

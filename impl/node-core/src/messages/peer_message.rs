@@ -42,6 +42,8 @@ impl PeerMessage {
 /// What has arrived from another server, and that server.
 #[derive(Debug)]
 pub enum FromPeer {
+    /// A message for the replica, with its sender.
     Message(NodeId, PeerMessage),
+    /// A message for the router, with its sender.
     Forwarded(NodeId, Forwarded),
 }

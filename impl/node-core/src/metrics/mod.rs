@@ -26,8 +26,11 @@ pub use {metrics as metrics_0_25, metrics_0_24};
 pub struct SnapshotOperation(&'static str);
 
 impl SnapshotOperation {
+    /// Writing a snapshot of the own state.
     pub const TAKE: Self = Self("take");
+    /// Sending one to a follower.
     pub const SEND: Self = Self("send");
+    /// Receiving one from the leader.
     pub const RECEIVE: Self = Self("receive");
     pub(crate) const RESTORE: Self = Self("restore");
     const ALL: [Self; 4] = [Self::TAKE, Self::SEND, Self::RECEIVE, Self::RESTORE];
@@ -62,6 +65,7 @@ impl SnapshotOperation {
 pub struct OpenConnection(Gauge);
 
 impl OpenConnection {
+    /// Counts a connection until the result is dropped.
     pub fn new(direction: &'static str) -> OpenConnection {
         let gauge = peer_connections(direction);
         gauge.increment(1);
@@ -121,6 +125,7 @@ pub(crate) fn count_transfer(outcome: Option<Result<NodeId, TransferError>>) {
     .increment(1);
 }
 
+/// Sets a gauge.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
 pub fn set_gauge(name: &'static str, labels: &[(&'static str, &str)], value: u64) {
     recorder::gauge(name, labels).set(value as f64);

@@ -36,27 +36,33 @@ macro_rules! update {
     };
 }
 
+/// A series that only grows.
 #[derive(Clone, Debug)]
 pub struct Counter(Series);
 
+/// Returns the counter with this name and these labels.
 pub fn counter(name: &'static str, labels: Labels<'_>) -> Counter {
     Counter(Series::new(name, labels))
 }
 
 impl Counter {
+    /// Adds to the counter.
     pub fn increment(&self, by: u64) {
         update!(self.0, register_counter, increment(by));
     }
 }
 
+/// A series with a current value.
 #[derive(Clone, Debug)]
 pub struct Gauge(Series);
 
+/// Returns the gauge with this name and these labels.
 pub fn gauge(name: &'static str, labels: Labels<'_>) -> Gauge {
     Gauge(Series::new(name, labels))
 }
 
 impl Gauge {
+    /// Sets the value.
     pub fn set(&self, value: f64) {
         update!(self.0, register_gauge, set(value));
     }
@@ -66,6 +72,7 @@ impl Gauge {
     }
 }
 
+/// A series of samples.
 #[derive(Clone, Debug)]
 pub struct Histogram(Series);
 
@@ -74,6 +81,7 @@ pub(crate) fn histogram(name: &'static str, labels: Labels<'_>) -> Histogram {
 }
 
 impl Histogram {
+    /// Adds a sample.
     pub fn record(&self, value: f64) {
         update!(self.0, register_histogram, record(value));
     }

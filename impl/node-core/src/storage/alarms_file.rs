@@ -16,6 +16,7 @@ pub const FILE: &str = "findings";
 const IGNORED: &str = "went-back ";
 
 impl StoredAlarms {
+    /// Reads the alarms. Without the file, there are none.
     pub fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
         let Some(bytes) = files.read(FILE)? else { return Ok(StoredAlarms::default()) };
         let why = "the file is corrupt. It lists the servers whose data diverged or was reverted. \
@@ -29,6 +30,7 @@ impl StoredAlarms {
         Ok(alarms)
     }
 
+    /// Stores the alarms.
     pub fn write(&self, files: &SmallFiles) -> io::Result<()> {
         files.write(FILE, self.encode())
     }

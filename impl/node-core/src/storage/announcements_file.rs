@@ -22,6 +22,7 @@ pub fn read_announcements(files: &SmallFiles) -> Announcements {
     read.ok().flatten().unwrap_or_default()
 }
 
+/// Stores the releases that the members have announced.
 pub fn write_announcements(files: &SmallFiles, announced: &Announcements) -> io::Result<()> {
     files.write(FILE, checksummed::encode(announced)?)
 }

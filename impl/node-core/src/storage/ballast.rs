@@ -23,6 +23,7 @@ pub const SIZE: u64 = 8 << 20;
 /// The bytes that are released at a time. Whatever is left of them, another program may take.
 const STEP: u64 = 256 << 10;
 
+/// Reserved disk space, which is given up when the disk is full.
 #[derive(Debug)]
 pub struct Ballast {
     path: PathBuf,
@@ -113,6 +114,7 @@ fn allocate(_: &fs::File, _: u64) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
+/// Returns the free space of the file system that has this path.
 #[cfg(unix)]
 pub fn free_bytes(path: &Path) -> io::Result<u64> {
     let found = rustix::fs::statvfs(path)?;

@@ -10,6 +10,7 @@ use super::directory::{Directory, read_small_file, replace_file};
 
 pub(crate) const FORMAT: u8 = 1;
 
+/// Encodes a value with its format and a checksum.
 pub fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
     encode_as(FORMAT, value)
 }

@@ -21,6 +21,7 @@ pub fn read(directory: &dyn Directory, last: Index) -> CommitAges {
     ages.into_iter().map(|(age, index)| (age, index.min(last))).collect()
 }
 
+/// Stores the ages. A failure is only logged, because without them keys are kept longer.
 pub fn write(directory: &dyn Directory, ages: &CommitAges) {
     if let Err(error) = checksummed::write_file(directory, FILE, ages) {
         tracing::debug!(%error, file = FILE, "cannot store the ages of the idempotency keys");

@@ -15,6 +15,7 @@ use super::{checksummed, shortage};
 /// Releases up to 0.2.0 ignore this file. It is not synced: if it is lost or damaged, the next failure writes it again.
 const FILE: &str = "failed-entries";
 
+/// A note of the entries at which the state machine may have failed.
 pub struct FailureNote {
     directory: Arc<dyn Directory>,
     /// Stays open, because a recovery writes it before each entry.
@@ -24,6 +25,7 @@ pub struct FailureNote {
 }
 
 impl FailureNote {
+    /// Reads the note. A missing or damaged one names no entries.
     pub fn open(directory: &Arc<dyn Directory>) -> FailureNote {
         let bytes = read_small_file(&**directory, FILE).unwrap_or_default();
         let suspects = checksummed::read(&mut &*bytes, "damaged").ok();

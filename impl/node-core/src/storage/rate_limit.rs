@@ -37,6 +37,7 @@ impl RateLimit {
         RateLimit::at_least(rate, Arc::default())
     }
 
+    /// Creates a limit of `rate` bytes a second, or of `needed` while that is higher.
     pub fn at_least(rate: u64, needed: Arc<AtomicU64>) -> RateLimit {
         RateLimit { rate: rate.max(1), needed, burst: BURST, passed: 0, due: (0, Instant::now()) }
     }

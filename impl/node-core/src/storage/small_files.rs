@@ -39,14 +39,17 @@ fn advice(name: &str, lost: &str) -> String {
     )
 }
 
+/// The small files of a data directory.
 #[derive(Debug)]
 pub struct SmallFiles {
+    /// That directory.
     pub directory: Arc<dyn Directory>,
     /// Locked while a file is written or scrubbed.
     contents: Mutex<BTreeMap<&'static str, Vec<u8>>>,
 }
 
 impl SmallFiles {
+    /// Creates the access to the small files of a directory.
     pub fn new(directory: Arc<dyn Directory>) -> Arc<SmallFiles> {
         Arc::new(SmallFiles { directory, contents: Mutex::default() })
     }

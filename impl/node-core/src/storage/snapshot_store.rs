@@ -52,6 +52,7 @@ pub struct SnapshotStore {
     /// The rate at which files are written, in bytes per second, unless the log needs a higher one.
     rate: u64,
     needed_rate: Arc<AtomicU64>,
+    /// The progress of a restore from this store.
     pub progress: SharedProgress,
     parts: Arc<Mutex<Parts>>,
     /// The number of bytes that may still be written.

@@ -42,6 +42,7 @@ struct Journal {
     changes: Vec<(String, Unsynced)>,
 }
 
+/// The record of the changes in an audited directory.
 #[derive(Clone, Debug)]
 pub struct Audit(Arc<(TempDir, Mutex<Journal>)>);
 
@@ -50,6 +51,7 @@ pub struct Audit(Arc<(TempDir, Mutex<Journal>)>);
 struct Audited<T>(T, String, Audit);
 
 impl Audit {
+    /// Creates a temporary directory, and its audit.
     pub fn new() -> (Audit, Arc<dyn Directory>) {
         let audit = Audit(Arc::new((TempDir::new().unwrap(), Mutex::default())));
         let root: Arc<dyn Directory> = OsDirectory::at(audit.0.0.path()).unwrap();
@@ -66,10 +68,12 @@ impl Audit {
         self.0.1.locked().unsynced.remove(path)
     }
 
+    /// Returns whether every change so far is durable.
     pub fn is_durable(&self) -> bool {
         self.0.1.locked().unsynced.is_empty()
     }
 
+    /// Checks that every change so far is durable.
     #[track_caller]
     pub fn assert_durable(&self) {
         assert_eq!(self.0.1.locked().unsynced, Unsynced::new(), "unsynced at the end");

@@ -45,6 +45,7 @@ fn run_on_new_thread(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     })
 }
 
+/// Starts a thread with a large stack, in the current service's scope.
 pub fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
@@ -52,6 +53,7 @@ pub fn spawn<T: Send + 'static>(
     builder(name).spawn(marked(work))
 }
 
+/// Does the same for a scoped thread.
 pub fn spawn_scoped<'s, T: Send + 's>(
     scope: &'s thread::Scope<'s, '_>,
     name: &str,

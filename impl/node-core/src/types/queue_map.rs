@@ -6,6 +6,7 @@ use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// The map. Its keys are numbers.
 #[derive(Clone, Debug)]
 pub struct QueueMap<V> {
     /// Sorted by key. A removal leaves a gap. At most half of the slots are gaps, and never the first or the last.

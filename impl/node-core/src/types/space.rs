@@ -59,6 +59,7 @@ pub struct NoSpace {
 pub struct Headroom {
     pub(crate) bytes: u64,
     pub(crate) server: NodeId,
+    /// The space that the server has reported.
     pub space: Space,
 }
 
@@ -68,6 +69,7 @@ impl Headroom {
         Headroom { bytes: space.room(), server, space }
     }
 
+    /// Returns the error for a command that does not fit.
     pub fn refusal(self) -> NoSpace {
         NoSpace { server: self.server, free: self.space.free, reserve: self.space.reserve }
     }

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use raft_node_core::threads::lock;
+use raft_node_core::threads::lock::{self, Locked as _};
 
 thread_local! {
     /// The virtual time, and what one wait adds to it. All threads of a schedule share one thread of the system.
@@ -108,17 +108,17 @@ impl<T: Send + 'static> Thread<T> {
         let shared = end.clone();
         let thread = shuttle::thread::spawn(move || {
             let result = catch_unwind(AssertUnwindSafe(work));
-            *lock(&shared) = Some(result);
+            *shared.locked() = Some(result);
         });
         Thread { id: thread.thread().id(), end }
     }
 
     pub(crate) fn join(self) -> std::thread::Result<T> {
-        until(|| lock(&self.end).take())
+        until(|| self.end.locked().take())
     }
 
     pub(crate) fn is_finished(&self) -> bool {
-        lock(&self.end).is_some()
+        self.end.locked().is_some()
     }
 
     pub(crate) fn is_current(&self) -> bool {

@@ -52,8 +52,10 @@ fn command(cluster: &Cluster) {
 
 #[test]
 fn half_a_command_is_never_stored_whether_it_runs_inline_or_on_its_thread() {
-    for (failure, is_slow) in
-        BOTH.into_iter().flat_map(|it| [(it, false), (it, true)]).take(raft_testing::by_tier([2, 4]))
+    for (failure, is_slow) in BOTH
+        .into_iter()
+        .flat_map(|it| [(it, false), (it, true)])
+        .take(raft_testing::by_tier([2, 4]))
     {
         let (cluster, leader) = warm(is_slow);
         assert_survives(cluster, leader, (Call::Apply, failure), command);
@@ -71,8 +73,10 @@ fn a_panic_in_applied_is_the_last_call() {
 #[test]
 fn a_failure_on_the_way_to_a_snapshot_is_the_last_call() {
     let panics = [Call::Snapshot, Call::Index, Call::WriteTo].map(|call| (call, Failure::Panic));
-    for trap in
-        panics.into_iter().chain([(Call::Snapshot, Failure::Error)]).take(raft_testing::by_tier([1, 4]))
+    for trap in panics
+        .into_iter()
+        .chain([(Call::Snapshot, Failure::Error)])
+        .take(raft_testing::by_tier([1, 4]))
     {
         let (cluster, leader) = warm(false);
         assert_survives(cluster, leader, trap, |it| {

@@ -26,8 +26,9 @@ fn small_configurations_keep_as_many_states_as_in_the_baseline() {
     let (catalog, baseline) =
         (Catalog::embedded().unwrap(), Baseline::read(&repository("specs/baseline.toml")).unwrap());
     // The gate compares the larger ones.
-    let is_small =
-        |it: &&Entry| it.network == Network::Any && it.counts["states"] < by_tier([3_000, 3_000, 30_000]);
+    let is_small = |it: &&Entry| {
+        it.network == Network::Any && it.counts["states"] < by_tier([3_000, 3_000, 30_000])
+    };
     let small: Vec<&Entry> = baseline.entries().iter().filter(is_small).collect();
     assert!(!small.is_empty());
     for Entry { name, counts, .. } in small {
@@ -40,7 +41,11 @@ fn small_configurations_keep_as_many_states_as_in_the_baseline() {
 #[test]
 fn neither_the_number_of_threads_nor_the_order_changes_anything() {
     let catalog = Catalog::embedded().expect("they are valid");
-    for name in by_tier([vec!["election-2"], vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]]) {
+    for name in by_tier([
+        vec!["election-2"],
+        vec!["election-2"],
+        vec!["election-3", "persistence-2", "snapshot-2"],
+    ]) {
         let config = catalog.find(name).expect("it is there");
         let one = explored(&config, 1, Order::Progress);
         assert_eq!(explored(&config, 4, Order::Breadth), one, "{name}");

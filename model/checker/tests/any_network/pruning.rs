@@ -31,7 +31,10 @@ fn reached(config: &BoundedConfig, prune: bool) -> (FxHashSet<u64>, Findings, u6
 #[test]
 fn removing_messages_changes_nothing_but_the_number_of_states() {
     let catalog = Catalog::embedded().expect("they are valid");
-    let small = raft_testing::by_tier([vec!["election-2"], vec!["any-graph-3", "election-2", "recover-2-snapshot"]]);
+    let small = raft_testing::by_tier([
+        vec!["election-2"],
+        vec!["any-graph-3", "election-2", "recover-2-snapshot"],
+    ]);
     let large =
         ["election-3", "persistence-2", "pre-vote-3", "remove-voter-2", "snapshot-2", "transfer-2"];
     for name in small.into_iter().chain(by_tier([vec![], vec![], large.to_vec()])) {

@@ -251,7 +251,8 @@ fn untypable(report: &QueryReport) -> Option<String> {
 fn compare(servers: usize, settings: &str, bounds: &str) {
     let file = format!("servers = {servers}\n{settings}\nbounds = {{ heartbeats = 0, {bounds} }}");
     let graphs = [Network::Any, Network::Bounded].map(|it| Graph::of(&file, it));
-    let (cases, rng_seed) = (raft_testing::by_tier([30, 30, 250]), RngSeed::Fixed(raft_testing::seed()));
+    let (cases, rng_seed) =
+        (raft_testing::by_tier([30, 30, 250]), RngSeed::Fixed(raft_testing::seed()));
     let mut runner =
         TestRunner::new(Config { cases, rng_seed, failure_persistence: None, ..Config::default() });
     let (ids, outcomes) = ((0..servers).collect_vec(), Mutex::new(HashSet::new()));

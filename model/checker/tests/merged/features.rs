@@ -16,7 +16,8 @@ use super::{ONE_THREAD, WITNESSES_OF_CELLS, built_in, cluster, mutant, mutated_c
 
 /// Returns the findings of each small cell, after asserting that the search has reported all of them.
 fn findings_of_all_combinations(cluster: &BoundedCluster, about: &str) -> Vec<Findings> {
-    let (max_combinations, cells) = (raft_testing::by_tier([2_000, 50_000]), Mutex::new(Vec::new()));
+    let (max_combinations, cells) =
+        (raft_testing::by_tier([2_000, 50_000]), Mutex::new(Vec::new()));
     let look = |cell: Cell<'_, BoundedCluster>| {
         if cell.servers.iter().map(Vec::len).product::<usize>() <= max_combinations {
             let mut findings = Findings::default();

@@ -10,7 +10,10 @@ use raft_view::protocol::Protocol;
 use super::{Answer, Changed};
 
 fn assert_keeps_the_obligations(protocol: &(dyn Protocol + Sync)) {
-    let (watch, scale) = (Watch::default(), by_tier([Scale::new(2, 1, 1), Scale::new(2, 1, 1), Scale::new(3, 1, 2)]));
+    let (watch, scale) = (
+        Watch::default(),
+        by_tier([Scale::new(2, 1, 1), Scale::new(2, 1, 1), Scale::new(3, 1, 2)]),
+    );
     let random =
         sample(&Scale::DEFAULT.of_sample(), (by_tier([500, 500, 5_000]), 0), protocol, 1, &watch);
     let all = slices(scale).into_iter().take(9).map(|it| enumerate(&it.size, protocol, 1, &watch));

@@ -55,7 +55,8 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
     // The largest clusters take a minute and a half, which a merge does not have.
     let max = by_tier([1_000_000, 1_000_000, u64::MAX]);
     let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= max);
-    let names = by_tier([few[..2].to_vec(), few.to_vec(), many.map(|it| it.name.as_str()).collect()]);
+    let names =
+        by_tier([few[..2].to_vec(), few.to_vec(), many.map(|it| it.name.as_str()).collect()]);
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
     for config in configs {
         let steps = AtomicU64::new(0);
@@ -79,8 +80,8 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
 
 #[test]
 fn the_state_after_a_step_is_one_that_steps_generates() {
-    for case in
-        cases(Size::everything(5, 5, 4, 3), 1 + raft_testing::seed()).take(by_tier([3_000, 3_000, 50_000]))
+    for case in cases(Size::everything(5, 5, 4, 3), 1 + raft_testing::seed())
+        .take(by_tier([3_000, 3_000, 50_000]))
     {
         let after = case.judge(&Paper).unwrap();
         let next = Case::new(after, Stimulus::Input(Input::Heartbeat, Vec::new()));

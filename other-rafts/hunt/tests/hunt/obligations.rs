@@ -108,5 +108,8 @@ fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
             named_by_both.extend(faults.iter().any(is_same).then_some(obligation));
         }
     }
-    assert!(named_by_both.len() >= by_tier([3, 3, 12]), "too little was compared: {named_by_both:?}");
+    assert!(
+        named_by_both.len() >= by_tier([3, 3, 12]),
+        "too little was compared: {named_by_both:?}"
+    );
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use clap::ValueEnum;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use raft_checker::config::Strategy;
 use raft_checker::fair_runs::{Deliveries, Fairness};
 use raft_cli::json::JsonArgs;
@@ -79,8 +80,8 @@ pub(crate) struct CheckArgs {
 
     /// The search [default: dfs for a bounded network; over any network exact, and layered or merged once your own bounds prove
     /// large]. After a violation, the counterexample is shortened
-    #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
-    pub(crate) strategy: Option<StrategyArg>,
+    #[arg(long, value_parser = strategies(), help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) strategy: Option<Strategy>,
 
     /// Random seed for --strategy simulation [default: 0]
     #[arg(long, value_name = "SEED", help_heading = ONLY_CONFIGURATIONS)]
@@ -312,34 +313,36 @@ impl From<ApplyArg> for ApplyMode {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum StrategyArg {
-    /// Breadth-first, one level at a time: reports the depth and finds shortest counterexamples
-    Level,
-    /// Stateright's breadth-first search
-    Bfs,
-    /// Stateright's depth-first search: fastest, and uses the least memory
-    Dfs,
-    /// Coverage-guided random runs for any bounds, for 30 s or until --time-limit; never reports HOLDS
-    Simulation,
-    /// Over any network: visit every state, however many there are
-    Exact,
-    /// Over any network: merge runs that agree on the disks. Far faster for large bounds
-    Merged,
-    /// Over any network: one term after the other, for atomic disks and up to 7 servers. The default for large bounds
-    Layered,
-}
+/// The values of `--strategy`, with their help.
+const STRATEGIES: [(&str, Strategy, &str); 7] = [
+    (
+        "level",
+        Strategy::Level,
+        "Breadth-first, one level at a time: reports the depth and finds shortest counterexamples",
+    ),
+    ("bfs", Strategy::Bfs, "Stateright's breadth-first search"),
+    ("dfs", Strategy::Dfs, "Stateright's depth-first search: fastest, and uses the least memory"),
+    (
+        "simulation",
+        Strategy::Simulation,
+        "Coverage-guided random runs for any bounds, for 30 s or until --time-limit; never reports HOLDS",
+    ),
+    ("exact", Strategy::Exact, "Over any network: visit every state, however many there are"),
+    (
+        "merged",
+        Strategy::Merged,
+        "Over any network: merge runs that agree on the disks. Far faster for large bounds",
+    ),
+    (
+        "layered",
+        Strategy::Layered,
+        "Over any network: one term after the other, for atomic disks and up to 7 servers. The default for large bounds",
+    ),
+];
 
-impl From<StrategyArg> for Strategy {
-    fn from(strategy: StrategyArg) -> Strategy {
-        match strategy {
-            StrategyArg::Level => Strategy::Level,
-            StrategyArg::Bfs => Strategy::Bfs,
-            StrategyArg::Dfs => Strategy::Dfs,
-            StrategyArg::Simulation => Strategy::Simulation,
-            StrategyArg::Exact => Strategy::Exact,
-            StrategyArg::Merged => Strategy::Merged,
-            StrategyArg::Layered => Strategy::Layered,
-        }
-    }
+fn strategies() -> impl TypedValueParser<Value = Strategy> {
+    let values = STRATEGIES.map(|(name, _, help)| PossibleValue::new(name).help(help));
+    PossibleValuesParser::new(values).try_map(|name| {
+        STRATEGIES.iter().find(|it| it.0 == name).map(|it| it.1).ok_or("there is no such strategy")
+    })
 }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use raft_cli::json::JsonArgs;
-use serde::{Deserialize, Serialize};
 
 use super::shared::{SearchArgs, TierArg};
+use crate::measurement::Engine;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BlessArgs {
@@ -110,8 +110,8 @@ pub(crate) struct BenchArgs {
     pub(crate) svg: Option<PathBuf>,
 
     /// Measure only this engine, on one configuration, and print the numbers as JSON
-    #[arg(long, value_enum, hide = true, conflicts_with_all = ["write", "svg", "json"])]
-    pub(crate) engine: Option<EngineArg>,
+    #[arg(long, hide = true, conflicts_with_all = ["write", "svg", "json"])]
+    pub(crate) engine: Option<Engine>,
 
     /// The threads of that engine
     #[arg(long, hide = true, requires = "engine")]
@@ -119,42 +119,4 @@ pub(crate) struct BenchArgs {
 
     #[command(flatten)]
     pub(crate) json: JsonArgs,
-}
-
-/// The ways to explore.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum EngineArg {
-    Any,
-    Merged,
-    Layered,
-    Level,
-    Dfs,
-    Bfs,
-}
-
-impl EngineArg {
-    /// Returns its name on the command line.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            EngineArg::Any => "any",
-            EngineArg::Merged => "merged",
-            EngineArg::Layered => "layered",
-            EngineArg::Level => "level",
-            EngineArg::Dfs => "dfs",
-            EngineArg::Bfs => "bfs",
-        }
-    }
-
-    /// Returns its name in tables.
-    pub(crate) const fn title(self) -> &'static str {
-        match self {
-            EngineArg::Any => "any network",
-            EngineArg::Merged => "any network, merged",
-            EngineArg::Layered => "any network, layered",
-            EngineArg::Level => "bounded, level order",
-            EngineArg::Dfs => "bounded, stateright DFS",
-            EngineArg::Bfs => "bounded, stateright BFS",
-        }
-    }
 }

@@ -14,7 +14,6 @@
 mod clients;
 mod cluster;
 mod latency;
-mod mixed;
 mod outages;
 mod planned_stops;
 pub(crate) mod program;

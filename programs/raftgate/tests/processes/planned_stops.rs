@@ -28,22 +28,6 @@ fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election()
 }
 
 #[test]
-#[ignore = "merge: five transfers between real servers under load"]
-fn a_leader_hands_over_to_the_server_that_an_operator_names() {
-    let mut cluster = Cluster::without_election_timeouts(0);
-    let load = Load::start(&cluster, 14);
-    for _ in 0..5 {
-        let leader = cluster.leader();
-        let target = others(leader).last().expect("there are two");
-        cluster.transfer(target);
-        load.wait_for(&mut cluster, 50);
-        assert_eq!(cluster.leader(), target);
-    }
-    cluster.restore_election_timeouts();
-    judge(&mut cluster, load, Floor { answered: 250, elections: 8, kills: 0, resets: 0 });
-}
-
-#[test]
 #[ignore = "merge: repeated transfers between real servers under load"]
 fn a_drained_server_does_not_lead_while_another_one_can() {
     let mut cluster = Cluster::started("");

@@ -4,6 +4,7 @@
 use raft_checker::check::{CellReport, Options, Report};
 use raft_checker::config::{BoundedConfig, Catalog, Strategy};
 use raft_cli::cargo::cargo;
+use raft_cli::clone;
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
 use raft_verify::args::{Args, PROGRAM};
@@ -68,9 +69,9 @@ pub(crate) fn run(catalog: &Catalog, args: &Args, watch: &mut Watch<'_>) -> Resu
         return Ok(exit.code());
     }
     let mut conform = cargo();
-    conform
-        .args(["gate", "conform", "--threads", &watch.threads().to_string(), "--"])
-        .args(&args.names);
+    conform.args(["run", "--locked", "--example", "verify-conform", "--manifest-path"]);
+    conform.arg(clone::path("Cargo.toml"));
+    conform.args(["--", "--threads", &watch.threads().to_string(), "--"]).args(&args.names);
     exec(conform).map_err(|error| Error::unusable("cargo", &error))
 }
 

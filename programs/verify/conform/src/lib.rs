@@ -1,5 +1,9 @@
-//! `raftgate conform`: performs the transitions of the model on production servers, and compares.
+//! `raftgate conform`: performs the transitions of the model on production servers, and compares. It is a crate of its
+//! own, so that `cargo verify FILE --conform` builds no other command of `raftgate`.
 
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+mod failure;
 mod report;
 
 use std::num::NonZeroU64;
@@ -40,7 +44,7 @@ use report::Run;
 ///
 /// Exit codes: 0 the server conforms to the model; 2 unreadable input; 3 the server diverges; 6 incomplete.
 #[derive(clap::Args)]
-pub(crate) struct Args {
+pub struct Args {
     /// Configuration names or paths to TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
     names: Vec<String>,
@@ -114,7 +118,12 @@ impl Files {
     }
 }
 
-pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
+/// Runs the command, and prints its report or its error.
+pub fn run(args: &Args) -> Exit {
+    try_run(args).inspect_err(Failure::print).unwrap_or(Exit::Usage)
+}
+
+fn try_run(args: &Args) -> Result<Exit, Failure> {
     if let Some(path) = &args.trace {
         return run_trace(args, path);
     }
@@ -166,9 +175,8 @@ fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let replayed = watch.run("the trace", |control, progress| replay(&trace, control, progress));
-    let advice = "nothing was checked; use `raftcheck replay` to run a complete trace on the model";
     let (counts, found) =
-        replayed.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
+        replayed.map_err(|source| Failure::Replay { path: path.to_owned(), source })?;
     let stopped = watch.control.stopped();
     let failure = found.as_ref().map(|_| Exit::Diverged);
     let exit = Case::of_work("runs", failure, stopped.is_none()).exit();

@@ -8,7 +8,7 @@ use crate::simulate::{KvService, Random, Simulation, swap_answers};
 #[test]
 fn a_history_with_swapped_answers_is_cut_down_to_the_few_that_are_in_conflict() {
     let mut found = 0;
-    for seed in 0..size(4, 20) {
+    for seed in 0..by_tier([4, 20]) {
         let simulation = Simulation { seed, clients: 4, keys: 1, operations: 80, unknown: 5 };
         let history = simulation.run::<KvService>();
         let history = swap_answers(&history, &mut Random(seed));

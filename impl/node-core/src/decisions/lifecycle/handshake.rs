@@ -12,6 +12,7 @@ use crate::types::{Identity, SnapshotName, ids};
 
 /// The reason why the sender of a handshake is not a peer of its receiver.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants and their fields")]
 pub enum Mismatch {
     #[error("cluster name mismatch: this is cluster \"{here}\", not \"{there}\"")]
     OtherCluster { here: String, there: String },

@@ -20,6 +20,7 @@ const MAX_HEALINGS: usize = 3;
 
 /// The reason why an operation is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants and their fields")]
 pub enum Refusal {
     /// The address of a server with data, and the random numbers of its initial members.
     #[error(

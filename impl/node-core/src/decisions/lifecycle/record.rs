@@ -176,6 +176,7 @@ impl Record {
         Record { awaits_bootstrap, ..Record::at_first_address(identity) }
     }
 
+    /// Records this server's own address.
     pub fn move_to(&mut self, address: &str) {
         if self.address == address {
             return;

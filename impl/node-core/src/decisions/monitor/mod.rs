@@ -62,13 +62,19 @@ pub struct Monitor {
     /// Whether the next report is due at once, and when it is due otherwise.
     pub is_urgent: bool,
     next_report: Duration,
+    /// The health that the other servers have reported.
     pub peers: PeerReports,
+    /// The comparison of the members' states.
     pub consistency: ConsistencyCheck,
+    /// The members' new addresses.
     pub addresses: AddressChanges,
+    /// The alarms that are raised.
     pub alarms: Alarms,
+    /// The replica's latest summary of itself.
     pub summary: Summary,
     /// What this server has announced, if it belongs to a service, and what the others have.
     pub program: Option<Announcement>,
+    /// The releases that the members have announced.
     pub announcements: Announcements,
     all_upgraded: bool,
     /// This server, if another one has told it that it was removed.
@@ -79,9 +85,11 @@ pub struct Monitor {
     pub refused_backups: BTreeMap<NodeId, SnapshotName>,
     /// A measurement of the disk for the replica, with an index that was applied before it.
     pub measured: Option<(Space, Index)>,
+    /// Whether the state machine should make its state durable.
     pub wants_sync: bool,
     /// Whether the latest scrub has found damage that it could not repair.
     pub has_damaged_file: bool,
+    /// The changes that a restore has made to the state, or would make.
     pub restore_changes: Option<Arc<RestoreChanges>>,
 }
 
@@ -229,6 +237,7 @@ impl Monitor {
         self.peers.is_reporting(server) && !self.own.reached.contains_key(&server)
     }
 
+    /// Returns what a program sees of this server.
     pub fn overview(&self, replica: &Replica, members: &Members) -> Overview {
         let is_removed = self.removed.is_some() || members.have_removed(replica.id());
         Overview { is_removed, all_upgraded: self.all_upgraded, ..replica.overview() }

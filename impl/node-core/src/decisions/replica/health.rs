@@ -200,6 +200,7 @@ impl Replica {
         self.restrictions.verdict() == Verdict::Agrees
     }
 
+    /// Returns the facts that a handle reports without a request.
     pub fn summary(&self, now: Duration) -> Summary {
         let (node, peers) = (self.cx.node(), &self.cx.peers);
         let space = |id| Some((id, self.health_of(now, id)?.space?.0));

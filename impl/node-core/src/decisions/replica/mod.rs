@@ -108,6 +108,7 @@ pub struct Replica {
     /// The server whose snapshot was installed, until the monitor has taken note.
     snapshot_sender: Option<NodeId>,
     observer: Option<Observer>,
+    /// The metrics of this server.
     pub metrics: NodeMetrics,
 }
 

@@ -44,10 +44,12 @@ impl Replica {
         self.input(now, Input::Applied { index: done.index });
     }
 
+    /// Returns the time of the state machine's last job.
     pub fn apply_time(&self) -> Duration {
         self.applying.last_time()
     }
 
+    /// Notes how far a restore has come.
     pub fn note_restore(&mut self, now: Duration, progress: Option<RestoreProgress>) {
         self.applying.note_restore(now, progress);
     }
@@ -87,6 +89,7 @@ impl Replica {
         self.compaction.note_stored(&self.cx, name);
     }
 
+    /// Notes how long the verification of a snapshot took.
     pub fn snapshot_verified_in(&mut self, now: Duration, time: Duration) {
         self.compaction.note_verification(now, time);
     }

@@ -174,6 +174,7 @@ pub(crate) fn is_unbegun(file: &dyn StorageBackend) -> bool {
     matches!(file::format(file), Ok(None))
 }
 
+/// Returns whether a file has log format 2, which has to be converted.
 pub fn is_first_layout(file: &dyn StorageBackend) -> bool {
     matches!(file::format(file), Ok(Some(format_2::VERSION)))
 }

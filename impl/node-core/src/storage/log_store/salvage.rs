@@ -17,11 +17,13 @@ use crate::types::Identity;
 /// The records of one file up to its first damaged one. Later records are never used: the log would have a hole.
 #[derive(Debug, Default)]
 pub struct Prefix {
+    /// The state that could be read.
     pub state: PersistentState,
     /// The number of the last transaction in the state.
     pub number: u64,
-    /// The highest transaction number and the highest log index in any intact record of the file.
+    /// The highest transaction number in any intact record of the file.
     pub highest_number: u64,
+    /// The highest log index in those records.
     pub highest_index: raft_core::Index,
 }
 

@@ -260,8 +260,8 @@ mod tests {
     impl Leader {
         fn new() -> Leader {
             let ((requests, inbox), (sender, calls)) = (mpsc::channel(1), mpsc::channel(1));
-            let (overview, watch) =
-                watch::channel(Overview { role: Role::Leader, ..Overview::default() });
+            let (overview, watch) = watch::channel(Overview::default());
+            overview.send_modify(|it| it.role = Role::Leader);
             let mut handle = NodeHandle::new(requests, watch::channel(Members::default()).1);
             handle.routing = Routing {
                 calls: sender,

@@ -150,6 +150,7 @@ impl Member {
         member
     }
 
+    /// Returns this server's identity.
     pub fn identity(&self) -> &MemberIdentity {
         &self.identity
     }
