@@ -86,7 +86,6 @@ class Cluster(contextlib.AbstractContextManager):
             with open(self.folder / f"node-{server}.log", "a") as log:
                 if not config.exists():
                     config.write_text(self.configuration(server))
-                    # The first release does not have this command, and does not need it.
                     subprocess.run([raftd, "init", "--config", config], stdout=log, stderr=log, check=False)
                 self.processes[server] = subprocess.Popen([raftd, "run", "--config", config], stderr=log)
         wait_for("the start", lambda: all(map(self.status, servers)))

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Lists what scripts and clients can rely on, one fact in a line, and names what a release had and is gone.
 
-    release/surface.py check PROGRAMS            compares with every list in release/surface
-    release/surface.py list PROGRAMS SOURCES     prints the facts of a release that no list has yet
+    release/surface.py check PROGRAMS            compares with release/surface.txt
+    release/surface.py list PROGRAMS SOURCES     prints the facts of a release
 
 PROGRAMS is a folder with the four programs. Metrics and keys are read from the pages that the code generates.
 """
@@ -180,12 +180,11 @@ def surface(programs, sources):
 
 
 def check(programs):
-    today, lists = surface(programs, HERE.parent), sorted(HERE.glob("surface/*.txt"))
-    released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
-    assert released, "release/surface has no list"
-    if gone := [f"gone since {release}: {fact}" for release, fact in released if fact not in today]:
+    today, released = surface(programs, HERE.parent), (HERE / "surface.txt").read_text().splitlines()
+    assert released, "release/surface.txt is empty"
+    if gone := [f"gone since the last release: {fact}" for fact in released if fact not in today]:
         sys.exit("\n".join(gone))
-    print(f"all {len(released)} facts of {', '.join(path.stem for path in lists)} are kept")
+    print(f"all {len(released)} facts of the last release are kept")
 
 
 if __name__ == "__main__":
@@ -193,8 +192,7 @@ if __name__ == "__main__":
         case ["check", programs]:
             check(programs)
         case ["list", programs, sources]:
-            earlier = {fact for path in HERE.glob("surface/*.txt") for fact in path.read_text().splitlines()}
-            for fact in sorted(surface(programs, sources) - earlier):
+            for fact in sorted(surface(programs, sources)):
                 print(fact)
         case _:
             sys.exit(__doc__)

@@ -98,7 +98,7 @@ fn hash_maps_caches_odd_numbers_and_the_attributes_of_serde_are_not_accused() {
     Check::<Shop>::new(commands, Just(()))
         .regressions(None)
         .seed(1)
-        .runs_alone(raft_testing::by_tier([40, 3000]))
+        .runs_alone(raft_testing::by_tier([40, 500, 3000]))
         .cluster_runs(raft_testing::by_tier([1, 5]))
         .run()
         .unwrap();

@@ -21,7 +21,10 @@
 //!
 //! The crate's name begins with that of `raft-node`, so the log filter `raft_node=debug` selects the lines of both.
 
-#![expect(clippy::missing_errors_doc, reason = "the errors are those of the file system, or explain themselves")]
+#![expect(
+    clippy::missing_errors_doc,
+    reason = "the errors are those of the file system, or explain themselves"
+)]
 
 pub mod apply;
 pub mod decisions;

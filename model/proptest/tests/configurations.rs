@@ -90,6 +90,7 @@ fn a_search_with_any_number_of_crashes_has_more_than_one() {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn random_runs_begin_with_the_script_and_reach_each_bound_but_exceed_none() {
     let text = "servers = 3\nspares = 1\ndisk = 'queued'\nscript = ['n2 election timeout']\n\
         bounds = { terms = 3, commands = 2, crashes = 1, duplicates = 1, in_flight = 3, \

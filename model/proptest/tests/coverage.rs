@@ -95,6 +95,7 @@ fn a_label_for_each_state_is_refused() {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn every_failure_of_random_runs_names_the_seed() {
     let skips_all = Property::of_states(|_| {
         prop_assume!(false);

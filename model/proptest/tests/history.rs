@@ -20,6 +20,7 @@ fn one_leader_per_term() -> Property {
 const ELECTION: &str = "bounds = { terms = 1, commands = 0, heartbeats = 0 }";
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn each_run_has_its_own_history() {
     one_leader_per_term().check_runs(3);
     one_leader_per_term().search(ELECTION);

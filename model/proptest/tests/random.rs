@@ -19,8 +19,7 @@ use crate::mixed_schedules;
 #[test]
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config::default();
-    config.cases =
-        by_tier([config.cases.div_ceil(4), config.cases, config.cases * 8]);
+    config.cases = by_tier([config.cases.div_ceil(4), config.cases, config.cases * 8]);
     if let Err(run) = random_runs::run(config, &mixed_schedules(), Test::of(&Paper)) {
         panic!("{}", report::describe(&shrink(*run, &|_| true)));
     }

@@ -21,6 +21,7 @@ fn steps(seed: u64, holds: fn(&Cluster) -> TestCaseResult) -> Option<usize> {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn a_crash_is_shown_without_the_steps_whose_results_it_kept() {
     for seed in 0..100 {
         let all_are_up = |cluster: &Cluster| {

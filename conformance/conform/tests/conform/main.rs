@@ -14,8 +14,6 @@ mod corpus;
 mod differences;
 mod joined_paths;
 mod log_store;
-#[path = "../../../../release/manual/property_test.rs"]
-mod manual_of_the_last_release;
 mod overtaken;
 mod properties;
 mod service;

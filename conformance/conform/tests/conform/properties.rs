@@ -14,6 +14,13 @@ fn the_tutorial_shows_the_test_that_runs() {
     assert!(page.contains(include_str!("tutorial.rs")));
 }
 
+/// Once the tutorial changes, make the release's file a module of these tests instead.
+#[test]
+fn the_test_in_the_manual_of_the_last_release_is_still_that_of_the_tutorial() {
+    let released = std::fs::read_to_string(repository("release/manual/property_test.rs")).unwrap();
+    assert_eq!(released.split_once("\n\n").unwrap().1, include_str!("tutorial.rs"));
+}
+
 #[test]
 fn the_tutorial_shows_the_property_about_acknowledged_commands_in_at_most_25_lines() {
     let page = std::fs::read_to_string(repository("docs/regression-tests.md")).unwrap();

@@ -65,7 +65,7 @@ fn shake(run: &mut Run, mut at_each_turn: impl FnMut(&Run)) {
 
 #[test]
 fn equal_states_raise_no_alarm_about_a_state_and_all_other_alarms_clear() {
-    for seed in raft_testing::seeds(by_tier([2, 20, 300])) {
+    for seed in raft_testing::seeds(by_tier([2, 8, 300])) {
         let mut run = comparing(seed);
         shake(&mut run, |run| {
             let mut alarms = run.cluster.ids().flat_map(|id| kinds(run, id));

@@ -10,7 +10,7 @@ use super::fleet::Fleet;
 
 #[test]
 fn a_cluster_grows_from_one_server_to_five_that_all_join_at_once() {
-    for seed in seeds(by_tier([3, 20])) {
+    for seed in seeds(by_tier([3, 8, 20])) {
         let mut fleet = Fleet::new(1, 5, seed);
         (0..150).for_each(|_| fleet.turn_with_faults());
         assert!(!fleet.judge().is_empty());

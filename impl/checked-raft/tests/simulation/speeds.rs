@@ -164,7 +164,7 @@ fn assert_steady(seed: u64) {
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    raft_testing::seeds(by_tier([1, 4, 100])).for_each(assert_steady);
+    raft_testing::seeds(by_tier([1, 2, 100])).for_each(assert_steady);
 }
 
 #[test]

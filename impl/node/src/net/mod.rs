@@ -37,7 +37,7 @@ use std::time::Duration;
 
 pub use address::{AddressError, HostPort, host};
 use connection::Connection;
-pub(crate) use connector::{Connector};
+pub(crate) use connector::Connector;
 pub(crate) use dial::{DialContext, Dialler, Link};
 pub(crate) use handshake::handshake_unidentified;
 pub(crate) use incoming::{Incoming, Opening};

@@ -80,7 +80,7 @@ fn two_servers_with_a_queued_disk_in_two_terms() {
 }
 
 #[test]
-#[ignore = "merge: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn three_servers_in_one_term() {
     compare(3, "atomic", "at-once", "max_term = 1\nproposals = 0");
 }

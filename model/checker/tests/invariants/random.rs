@@ -316,7 +316,7 @@ fn verdicts_agree_after_a_script_with_a_slow_state_machine() {
 }
 
 #[test]
-#[ignore = "merge: a search without reductions"]
+#[ignore = "nightly: a search without reductions"]
 fn verdicts_agree_with_three_servers() {
     compare(3, "", "terms = 1, commands = 0");
 }

@@ -49,7 +49,7 @@ fn false_invariant(name: &str) -> BoundedConfig {
 }
 
 #[test]
-#[ignore = "merge: up to five million random steps"]
+#[ignore = "nightly: up to five million random steps"]
 fn a_stale_leader_is_found_and_shrunk_over_both_networks() {
     for network in [Network::Any, Network::Bounded] {
         let checked = simulate(&false_invariant("stale-leader-lacks-entry"), network, 5_000_000);

@@ -91,7 +91,7 @@ fn every_state_after_a_script_lies_in_a_cell() {
 }
 
 #[test]
-#[ignore = "merge: five searches of each mutant"]
+#[ignore = "nightly: five searches of each mutant"]
 fn every_state_of_a_harmless_mutant_lies_in_a_cell() {
     for (id, name) in [
         ("LV-12", "transfer-2"),

@@ -71,7 +71,7 @@ pub(crate) fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>, str
 }
 
 #[test]
-#[ignore = "merge: a whole check of each mutant"]
+#[ignore = "nightly: a whole check of each mutant"]
 fn every_safety_mutant_of_the_default_configurations_is_violated_with_a_run_that_replays() {
     assert_violated_with_runs(safety_kills(SMOKE), Strategy::Merged);
 }

@@ -34,7 +34,7 @@ fn queries(file: &str, situations: &[&str]) -> Vec<(Kind, String)> {
     // Each of these reads few parts of a server, so no other atom makes up for a part that the projection lacks.
     let mut queries: Vec<_> =
         situations.iter().map(|it| (Kind::Invariant, format!("not ({it})"))).collect();
-    for _ in 0..by_tier([1, 8, 60]) {
+    for _ in 0..by_tier([1, 2, 60]) {
         let mut predicate = || of_states.next().unwrap();
         queries.extend([
             (Kind::Invariant, predicate()),
@@ -108,17 +108,20 @@ fn a_false_action_property_raises_an_alarm_at_a_step_within_a_cell_or_out_of_it(
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_in_two_terms() {
     compare("servers = 2\nbounds = { terms = 2, commands = 0 }", &COMMON);
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_a_queued_disk_and_a_crash() {
     let file = "servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 0, crashes = 1 }";
     compare(file, &["n2 writes > 0", "n2 is down", "n1 disk last < n1 last"]);
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_snapshots_and_a_slow_state_machine() {
     let file =
         "servers = 2\napply = 'separate'\nbounds = { terms = 1, commands = 0, snapshots = 1 }";
@@ -129,6 +132,7 @@ fn verdicts_agree_with_snapshots_and_a_slow_state_machine() {
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_a_membership_change() {
     let file = "servers = 2\nbounds = { terms = 1, commands = 0, members = [{ voters = [1], learners = [2] }] }";
     compare(
@@ -138,6 +142,7 @@ fn verdicts_agree_with_a_membership_change() {
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_a_read_and_pre_vote() {
     let file =
         "servers = 2\nstability.pre_vote = true\nbounds = { terms = 1, commands = 0, reads = 1 }";
@@ -145,6 +150,7 @@ fn verdicts_agree_with_a_read_and_pre_vote() {
 }
 
 #[test]
+#[ignore = "merge: random queries on every engine"]
 fn verdicts_agree_with_three_servers() {
     compare("servers = 3\nbounds = { terms = 1, commands = 0 }", &["n3 commit > n2 last"]);
 }

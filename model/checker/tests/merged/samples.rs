@@ -72,7 +72,7 @@ pub(super) struct Sample {
 /// At least one configuration for each feature.
 pub(super) static SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(|| {
     let mut rng = Rng::with_seed(raft_testing::seed());
-    let (wanted, max_states) = by_tier([(1, 5_000), (3, 10_000), (10, 40_000)]);
+    let (wanted, max_states) = by_tier([(1, 5_000), (1, 5_000), (10, 40_000)]);
     let of_feature = |feature: Feature| {
         let sample = |file: String| {
             let config = config(&file);

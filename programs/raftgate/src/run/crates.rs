@@ -1,5 +1,6 @@
 //! The files that a crate is made of, by Cargo's graph of the workspace.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -17,6 +18,8 @@ const OF_TESTS: [&str; 3] = ["tests", "examples", "benches"];
 pub(crate) struct Crates {
     root: PathBuf,
     packages: BTreeMap<String, Package>,
+    /// The paths that each source names. The tests of many crates are built from the same sources.
+    named: RefCell<BTreeMap<PathBuf, Vec<PathBuf>>>,
 }
 
 /// What `cargo metadata` prints, as far as it is needed.
@@ -48,7 +51,7 @@ impl Crates {
         let text = output(cargo().args(arguments).current_dir(root)).ok()?;
         let Metadata { workspace_root, packages } = serde_json::from_str(&text).ok()?;
         let packages = packages.into_iter().map(|it| (it.name.clone(), it)).collect();
-        Some(Crates { root: workspace_root, packages })
+        Some(Crates { root: workspace_root, packages, named: RefCell::default() })
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
@@ -82,13 +85,23 @@ impl Crates {
         }
         let mut named = Vec::new();
         for source in files.iter().filter(|file| file.extension().is_some_and(|it| it == "rs")) {
-            let text = std::fs::read_to_string(self.root.join(source))?;
-            let own =
-                self.names().map(|name| self.folder(name)).filter(|it| source.starts_with(it));
-            named.extend(own.flat_map(|folder| paths_in(&text, source, folder)));
+            named.extend(self.named_in(source)?);
         }
-        files.extend(named.into_iter().filter(|path| self.root.join(path).exists()));
+        files.extend(named);
         Ok(files)
+    }
+
+    /// Returns the existing paths outside its folder that a source names.
+    fn named_in(&self, source: &Path) -> io::Result<Vec<PathBuf>> {
+        if let Some(known) = self.named.borrow().get(source) {
+            return Ok(known.clone());
+        }
+        let text = std::fs::read_to_string(self.root.join(source))?;
+        let own = self.names().map(|name| self.folder(name)).filter(|it| source.starts_with(it));
+        let paths = own.flat_map(|folder| paths_in(&text, source, folder));
+        let paths: Vec<_> = paths.filter(|path| self.root.join(path).exists()).collect();
+        self.named.borrow_mut().insert(source.to_owned(), paths.clone());
+        Ok(paths)
     }
 
     fn uses(&self, name: &str, with_tests: bool) -> impl Iterator<Item = &str> {

@@ -383,7 +383,7 @@ fn a_program_that_does_not_exist_is_named() {
 #[test]
 fn the_plan_of_the_repository_has_a_check_for_every_tier() {
     let tiers = ["quick", "smoke", "merge", "nightly", "deep", "explore"];
-    for tier in tiers.into_iter().take(raft_testing::by_tier([1, 6])) {
+    for tier in tiers.into_iter().take(raft_testing::by_tier([1, 1, 6])) {
         let mut list = command(&["run", "--list", "--tier", tier]);
         let output = list.current_dir(raft_testing::repository("")).output().expect("it was built");
         assert_exit(&output, 0);

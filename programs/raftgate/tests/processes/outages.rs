@@ -61,7 +61,7 @@ fn leader_with_majority(cluster: &mut Cluster, ids: &[u64]) {
 /// Checks that one of `ids` leads a majority, that the leadership settles, and that clients get answers then.
 fn recovers(mut cluster: Cluster, ids: &[u64], seed: u64) {
     leader_with_majority(&mut cluster, ids);
-    for _ in 0..by_tier([1, 10]) {
+    for _ in 0..by_tier([1, 3, 10]) {
         wait_for_a_stable_leader(&mut cluster, ids);
     }
     let load = Load::start(&cluster, seed);

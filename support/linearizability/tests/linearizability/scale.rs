@@ -17,7 +17,7 @@ const LONG: Simulation =
 fn simulations() -> impl Iterator<Item = Simulation> {
     (0..5)
         .flat_map(|seed| [20, 5, 1].map(|keys| Simulation { seed, keys, ..LONG }))
-        .take(by_tier([1, 15]))
+        .take(by_tier([1, 5, 15]))
 }
 
 /// Returns a limit for tests. Only steps are limited, so the result does not depend on the load of

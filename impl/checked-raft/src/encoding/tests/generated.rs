@@ -101,7 +101,7 @@ fn is_taken<T: Debug + Serialize + DeserializeOwned>(command: T) -> bool {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: raft_testing::by_tier([300, 10_000]),
+        cases: raft_testing::by_tier([300, 2_000, 10_000]),
         rng_algorithm: proptest::test_runner::RngAlgorithm::XorShift,
         rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,

@@ -88,7 +88,7 @@ fn contents() -> impl Strategy<Value = Value> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: raft_testing::by_tier([200, 5000]),
+        cases: raft_testing::by_tier([200, 800, 5000]),
         rng_algorithm: proptest::test_runner::RngAlgorithm::XorShift,
         rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
