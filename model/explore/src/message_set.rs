@@ -145,6 +145,7 @@ mod tests {
     /// Numbers that differ by 64 share a bit of the signature.
     #[test]
     fn sets_behave_as_sets_do() {
+        #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
         fn law(a: BTreeSet<u8>, b: BTreeSet<u8>) -> bool {
             let sets = MessageSets::new();
             let hash = |id: MessageId| u64::from(id);

@@ -6,6 +6,7 @@ use raft_view::LogView;
 
 #[test]
 fn a_view_answers_as_the_log_of_raft_core_does() {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
     fn law(base: u8, terms: Vec<u8>) -> bool {
         let (last_included_index, last_included_term) = (Index(u64::from(base % 4)), Term(7));
         let snapshot = Snapshot { last_included_index, last_included_term, ..Snapshot::none() };

@@ -40,6 +40,7 @@ fn what_is_encoded_is_decoded() {
 
 #[test]
 fn decoding_garbage_never_panics() {
+    #[expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
     fn law(garbage: Vec<u8>) -> bool {
         decode(&Bytes::from(garbage.clone())).len() <= garbage.len()
     }

@@ -9,7 +9,7 @@ pub struct ComparisonId {
     /// The index at which the states are compared.
     pub index: Index,
     /// A random number: a cluster without writes is compared at the same index each time.
-    pub(crate) id: u64,
+    pub id: u64,
 }
 
 /// The digest of one server's state, or the reason why there is none.

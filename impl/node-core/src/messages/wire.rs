@@ -165,6 +165,10 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
 }
 
 /// Appends a frame with any body to `out`.
+///
+/// # Panics
+///
+/// As [`encode`] does.
 pub fn encode_body(frame: &impl Serialize, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER]);

@@ -206,7 +206,7 @@ impl FairnessArgs {
 impl CheckArgs {
     /// Returns the search that `--strategy` names, if it is an exhaustive one over any network.
     pub(crate) fn strategy_for_any_network(&self) -> Option<Strategy> {
-        self.strategy.map(Strategy::from).filter(|it| !it.suits(Network::Bounded))
+        self.strategy.filter(|it| !it.suits(Network::Bounded))
     }
 
     /// Returns whether flags define the configuration or change a named one.

@@ -125,7 +125,7 @@ fn a_driver_names_a_check_of_its_own() {
 }
 
 #[test]
-#[ignore = "merge: whole hunts of a Raft in Python"]
+#[ignore = "nightly: whole hunts of a Raft in Python"]
 fn a_driver_can_ask_for_order_and_name_the_voters_of_its_snapshot() {
     let python = Python::with(r#""protocol": 1"#, r#""protocol": 1, "ordered": True"#).and(
         r#""role": raft.role,"#,

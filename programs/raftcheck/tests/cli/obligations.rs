@@ -141,15 +141,29 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
     assert_says(&says("-- The five", "-- All five"), 2, &["no-such-lake cannot be started"]);
 }
 
+const LIVENESS_SLICES: [&str; 5] =
+    ["roles", "stability", "stable-probes", "elections", "read-majorities"];
+
 #[test]
-#[ignore = "merge: a search for the harm of each liveness mutant"]
+#[ignore = "merge: the steps of each liveness mutant"]
+fn every_liveness_mutant_violates_an_obligation() {
+    for number in 1..=14 {
+        let is_caught = |slice: &&str| {
+            let line = format!("steps --mutant LV-{number:02} --no-damage {slice}");
+            stdout(&run(&line)).contains("\nX A step")
+        };
+        assert!(LIVENESS_SLICES.iter().any(is_caught), "LV-{number:02}");
+    }
+}
+
+#[test]
+#[ignore = "merge: a search for the harm of a liveness mutant"]
 fn every_liveness_mutant_gets_a_run_with_its_harm_in_a_short_report() {
     let folder = tempfile::tempdir().unwrap();
-    for number in 1..=14 {
+    for number in 1..=raft_testing::by_tier([1, 2, 14]) {
         let id = format!("LV-{number:02}");
-        let slices = ["roles", "stability", "stable-probes", "elections", "read-majorities"];
-        let text =
-            stdout(&raftcheck(&[&["steps", "--mutant", &id][..], &slices].concat(), folder.path()));
+        let arguments = [&["steps", "--mutant", &id][..], &LIVENESS_SLICES].concat();
+        let text = stdout(&raftcheck(&arguments, folder.path()));
         let report = &text[text.find("\nX A step").expect(&text)..];
         assert!(
             report.contains("> The cause is step") && report.lines().count() <= 60,

@@ -20,7 +20,7 @@ use rand::{RngExt, SeedableRng};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval};
 
 use super::cluster::Cluster;
 
@@ -106,17 +106,6 @@ impl Load {
     pub(crate) fn wait_for(&self, cluster: &mut Cluster, more: u64) {
         let goal = self.answered() + more;
         cluster.wait_for("clients to be answered", |_| (self.answered() >= goal).then_some(()));
-    }
-
-    /// Waits until `more` further calls are answered, but no longer than `longest`.
-    pub(crate) fn wait_for_at_most(&self, more: u64, longest: Duration) {
-        let Some(shared) = &self.shared else { return };
-        let goal = self.answered() + more;
-        let mut answered = shared.answered.subscribe();
-        self.runtime.block_on(async {
-            let enough = answered.wait_for(|answered| *answered >= goal);
-            drop(timeout(longest, enough).await);
-        });
     }
 
     /// Stops the clients and returns their history. The history is also written to a file.

@@ -237,10 +237,6 @@ impl Cluster {
         self.kills += u64::from(self.processes.remove(&id).is_some());
     }
 
-    pub(crate) fn pause(&mut self, id: u64) {
-        self.processes.entry(id).and_modify(Process::pause);
-    }
-
     /// Sends SIGTERM to a server, unless it is down. It must exit with code 0.
     pub(crate) fn terminate(&mut self, id: u64) {
         self.assert_none_has_exited();
@@ -255,12 +251,6 @@ impl Cluster {
         for (id, process) in &mut self.processes {
             assert_eq!(process.exit_status(), None, "n{id} has exited:\n{}", process.log());
         }
-    }
-
-    /// Kills all servers, and then starts them.
-    pub(crate) fn kill_and_start_all(&mut self) {
-        self.ids().into_iter().for_each(|id| self.kill(id));
-        self.ids().into_iter().for_each(|id| self.start(id));
     }
 
     /// Returns the number of processes that were killed.
@@ -278,18 +268,6 @@ impl Cluster {
         self.links.get(&(from, to)).expect("they are two servers")
     }
 
-    /// Returns the link from clients to a server.
-    pub(crate) fn door(&self, id: u64) -> &Link {
-        &self.doors[place(id)]
-    }
-
-    /// Sets the mode of all links between a server and the others.
-    pub(crate) fn isolate(&self, id: u64, mode: Mode) {
-        for other in self.ids().into_iter().filter(|other| *other != id) {
-            self.set_link(id, other, mode);
-        }
-    }
-
     /// Sets the mode of both links between two servers.
     pub(crate) fn set_link(&self, one: u64, other: u64, mode: Mode) {
         self.link(one, other).set(mode);
@@ -299,10 +277,7 @@ impl Cluster {
     /// Opens every link, and lets every server run.
     pub(crate) fn heal(&mut self) {
         self.links.values().chain(&self.doors).for_each(|link| link.set(Mode::Open));
-        for id in self.ids() {
-            self.processes.entry(id).and_modify(Process::resume);
-            self.start(id);
-        }
+        self.ids().into_iter().for_each(|id| self.start(id));
     }
 
     /// Returns the number of connections that links have reset.
@@ -329,7 +304,7 @@ impl Cluster {
     /// Returns the status that a server reports, if it answers. The request does not go through a
     /// link.
     pub(crate) fn status(&self, id: u64) -> Option<Status> {
-        self.processes.get(&id).filter(|it| !it.is_paused())?;
+        self.processes.get(&id)?;
         let port = self.client_ports[place(id)];
         let mut client = client([port].into_iter(), PATIENCE, Duration::ZERO);
         self.runtime.block_on(client.status()).ok()
@@ -411,11 +386,6 @@ fn place(id: u64) -> usize {
 /// Returns the other servers of three.
 pub(crate) fn others(id: u64) -> impl Iterator<Item = u64> {
     IDS.into_iter().filter(move |other| *other != id)
-}
-
-/// Returns all pairs of different servers of three.
-pub(crate) fn pairs() -> impl Iterator<Item = (u64, u64)> {
-    IDS.into_iter().cartesian_product(IDS).filter(|(from, to)| from != to)
 }
 
 fn client(

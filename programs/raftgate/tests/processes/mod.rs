@@ -1,8 +1,8 @@
-//! `raftd` processes on loopback, three in most tests, are killed, halted and cut off from each other. Their
+//! `raftd` processes on loopback, three in most tests, are killed and cut off from each other. Their
 //! guarantees are checked.
 //!
 //! These tests check what `raftgate chaos` does not: the servers' trace logs, and that leaders are
-//! stable. Time and failures are real: processes are killed by SIGKILL and halted by SIGSTOP,
+//! stable. Time and failures are real: processes are killed by SIGKILL,
 //! connections go through the proxies of `raftgate chaos` that stall and reset them, and time is the machine's. So
 //! no run is like another one. The following must hold in each run:
 //!

@@ -371,7 +371,9 @@ mod tests {
         let connect = |id, commands| {
             let release = Some(Release { version: "1.0".to_owned(), commands });
             let (connection, mut frame) = (handle.monitor.connected(id), Vec::new());
-            HealthReport { release, ..HealthReport::default() }.encode(&mut frame);
+            let mut report = HealthReport::default();
+            report.release = release;
+            report.encode(&mut frame);
             handle.monitor.lock().receive_report(
                 id,
                 HealthReport::decode(&frame[raft_node_core::messages::wire::HEADER..]).unwrap(),
