@@ -31,6 +31,7 @@ fn true_queries_pass_both_engines() {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn a_query_that_is_never_reached_fails_both_engines() {
     let config = with("reachable = ['n1 term = 2']");
     for message in

@@ -73,6 +73,7 @@ fn assumptions_that_reject_every_state_fail_every_check() {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn a_property_that_fails_only_once_is_called_so() {
     let calls = AtomicU64::new(0);
     let property = Property::of_states(move |_| {

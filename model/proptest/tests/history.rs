@@ -94,6 +94,7 @@ fn with_a_mutant_the_closure_fails_and_no_run_is_stored() {
 }
 
 #[test]
+#[ignore = "merge: hundreds of random runs"]
 fn the_built_in_properties_do_not_catch_a_mutant_for_the_closure() {
     let blind = anything().mutant("EL-08");
     blind.check_runs(3);

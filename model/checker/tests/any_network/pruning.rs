@@ -29,6 +29,7 @@ fn reached(config: &BoundedConfig, prune: bool) -> (FxHashSet<u64>, Findings, u6
 }
 
 #[test]
+#[ignore = "merge: searches without reductions"]
 fn removing_messages_changes_nothing_but_the_number_of_states() {
     let catalog = Catalog::embedded().expect("they are valid");
     let small = raft_testing::by_tier([

@@ -73,6 +73,7 @@ fn a_candidate_that_resets_the_timer_of_a_better_one_leaves_only_probability_1()
 }
 
 #[test]
+#[ignore = "merge: several searches of fair runs"]
 fn a_bug_that_needs_a_server_to_stay_down_is_found_unless_all_are_up() {
     let file = "stability = { pre_vote = true, check_quorum = true }\nbounds.commands = 0";
     let [some_down, all_up] = ["", "\nfairness.all-up = true"]

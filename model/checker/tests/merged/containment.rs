@@ -77,6 +77,7 @@ fn compare(cluster: &BoundedCluster, reached: &Reached, about: &str) -> usize {
 }
 
 #[test]
+#[ignore = "merge: a random configuration of each feature"]
 fn every_state_of_a_random_configuration_lies_in_a_cell() {
     let alarms = SAMPLES.iter().map(|it| compare(&cluster(&it.config), &it.reached, &it.file));
     let alarms: usize = alarms.sum();

@@ -11,6 +11,7 @@ fn findings(outcome: &Outcome<Key>) -> (u64, u64) {
 }
 
 #[test]
+#[ignore = "merge: a random configuration of each feature"]
 fn the_counts_and_findings_do_not_depend_on_the_threads() {
     let larger = built_in("election-3");
     for config in SAMPLES.iter().map(|it| &it.config).chain([&larger]) {
@@ -36,6 +37,7 @@ fn an_alarm_does_not_depend_on_the_threads() {
 }
 
 #[test]
+#[ignore = "merge: a random configuration of each feature"]
 fn symmetry_reduction_changes_only_the_number_of_cells() {
     let mut reduced = 0;
     for sample in SAMPLES.iter() {

@@ -79,6 +79,7 @@ fn the_properties_cannot_tell_apart_the_states_of_a_cell_that_have_the_same_feat
 }
 
 #[test]
+#[ignore = "merge: a random configuration of each feature"]
 fn no_combination_of_a_cell_of_correct_servers_is_broken() {
     let mut checked = 0;
     for sample in SAMPLES.iter() {

@@ -20,6 +20,7 @@ fn every_trace_of_the_corpus_is_drawn_without_overlaps() {
 }
 
 #[test]
+#[ignore = "merge: many pictures"]
 fn random_runs_are_drawn_without_overlaps() {
     let runs = runs::random();
     let five = runs.iter().filter(|replay| replay.start.servers.len() == 5).count();

@@ -116,6 +116,7 @@ fn a_snapshot_may_wait_until_the_follower_has_rejected_a_heartbeat() {
 }
 
 #[test]
+#[ignore = "merge: a search for each obligation"]
 fn each_obligation_catches_a_bug_that_is_about_it() {
     use ProgressObligation as O;
     let all = mutants::all();
