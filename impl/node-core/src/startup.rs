@@ -161,7 +161,7 @@ pub fn start(
 }
 
 /// Does what [`start`] does, with sessions around the state machine. All servers have to keep the same number of
-/// commands; in production that is [`REMEMBERED`](crate::REMEMBERED).
+/// commands; in production that is [`REMEMBERED`](crate::apply::sessions::REMEMBERED).
 ///
 /// # Errors
 ///

@@ -1,7 +1,7 @@
 //! The sessions in a snapshot. These [`checksummed`] parts come before the bytes of the inner state:
 //!
-//! 1. The [keys](StoredKeys), if the table has them. The part has a format of its own.
-//! 2. The rest of the [`Table`].
+//! 1. The keys, if the table has them. The part has a format of its own.
+//! 2. The rest of the `Table`.
 //! 3. The answers, and then the hashes of the commands, which the snapshots of releases up to 0.6.0 lack.
 
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Sessions: a state machine around that of a program, which passes each command on once (thesis, section 6.3).
 //!
-//! The inner state machine gets a repetition as a no-op entry, and knows nothing of sessions. The [`Table`] is in
+//! The inner state machine gets a repetition as a no-op entry, and knows nothing of sessions. The `Table` is in
 //! memory and in each snapshot. A state on a disk may be ahead of the snapshot at a start. Then the table follows from
 //! the log, but the answers do not. So they are written into a file before each sync. A crash can lose the answers to
 //! commands that the state made durable by itself, and never the knowledge that they were applied.

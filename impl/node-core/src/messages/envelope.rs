@@ -1,6 +1,6 @@
 //! The bytes around a command in the log, and around its answer.
 //!
-//! An entry is a byte for its format, an [`Envelope`] in postcard's encoding, in format 2 a [`Retention`], and the command.
+//! An entry is a byte for its format, an [`Envelope`] in postcard's encoding, in format 2 a `Retention`, and the command.
 //! Logs outlive the program that wrote them, so fields and variants keep their order.
 //!
 //! A command with an idempotency key has format 2, unless an earlier release has written it.

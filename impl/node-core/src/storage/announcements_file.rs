@@ -6,7 +6,7 @@ use super::checksummed;
 use super::small_files::SmallFiles;
 use crate::messages::release::Announcements;
 
-/// The file with the [`Announcements`].
+/// The file with the `Announcements`.
 pub const FILE: &str = "programs";
 
 /// The start has refused a damaged file. One in an unknown format is ignored: the members announce themselves again.

@@ -1,4 +1,4 @@
-//! The file with the [`CommitAges`], which date the idempotency keys after a restart.
+//! The file with the `CommitAges`, which date the idempotency keys after a restart.
 //!
 //! Without it, keys only seem younger than they are. So it has no marker, and no error of it stops anything.
 

@@ -19,7 +19,7 @@ const BURST_FACTOR: u64 = 4;
 /// The time by which a reader or writer may be ahead of its rate without sleeping, and behind it without losing the credit.
 const SLACK: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(100));
 
-/// A limit on the rate of bytes. The first [`BURST`] bytes may pass at four times the rate.
+/// A limit on the rate of bytes. The first `BURST` bytes may pass at four times the rate.
 #[derive(Debug)]
 pub struct RateLimit {
     /// The rate, in bytes per second.

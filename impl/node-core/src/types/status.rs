@@ -20,7 +20,7 @@ pub struct NodeStatus {
     pub in_contact: Option<bool>,
     /// The server to which this server is transferring leadership.
     pub transfer: Option<NodeId>,
-    /// Whether this server leaves the leadership to others ([`drain`](crate::NodeHandle::drain)).
+    /// Whether this server leaves the leadership to others (`NodeHandle::drain`).
     pub draining: bool,
     /// The last index of its log.
     pub last_index: Index,

@@ -85,7 +85,7 @@ pub type Observer = Arc<Mutex<dyn Observe + Send>>;
 ///
 /// Its caller reports events and the current time, and receives [`ReplicaEffect`]s. The caller executes the effects
 /// immediately or in the background, and reports the results. In production, the caller is one task with a few threads
-/// ([`RunningNode`](crate::RunningNode)). A test can run the same replica on a simulated disk, network and clock.
+/// (`RunningNode` of raft-node). A test can run the same replica on a simulated disk, network and clock.
 #[derive(Clone)]
 pub struct Replica {
     cx: Context,

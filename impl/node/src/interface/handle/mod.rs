@@ -304,7 +304,7 @@ impl NodeHandle {
 
     /// Makes the node leave the leadership to other servers, or ends that. A draining node votes and
     /// replicates as usual, and starts an election only after
-    /// [`MAX_SKIPPED_ELECTIONS`](crate::internal::MAX_SKIPPED_ELECTIONS) election timeouts in a row. The call does not
+    /// [`MAX_SKIPPED_ELECTIONS`](raft_node_core::decisions::replica::MAX_SKIPPED_ELECTIONS) election timeouts in a row. The call does not
     /// transfer leadership: [`transfer`](NodeHandle::transfer) does.
     pub async fn drain(&self, draining: bool) {
         // The send fails only if the node has stopped already.
