@@ -9,28 +9,11 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use raft_core::NodeId;
 use redb::StorageBackend;
 use tempfile::TempDir;
 
 use super::directory::{Directory, File, OsDirectory};
-use super::log_store::{Files, Identity, LogStore, Sizes};
 use crate::threads::lock::Locked as _;
-
-pub(super) const SIZES: Sizes = Sizes { growth: (4096, 4096), part: 512, worthwhile: 0 };
-
-pub(super) fn identity() -> Identity {
-    let (node, cluster) = (NodeId(1), "audit".to_owned());
-    Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 }
-}
-
-/// Creates a small log.
-pub fn new_log(data: &dyn Directory) -> LogStore {
-    let [first, second, witness] =
-        ["log-a", "log-b", "acknowledged"].map(|name| data.create(name).unwrap());
-    data.sync().unwrap();
-    LogStore::open(Files { logs: [first, second], witness }, &identity(), 1, SIZES).unwrap().0
-}
 
 /// The files with unsynced contents, and the directories with unsynced names. The latter end with a slash.
 type Unsynced = BTreeSet<String>;

@@ -141,19 +141,23 @@ fn still_waits<Id: Eq + Hash, T>(clients: &mut HashMap<Id, oneshot::Sender<T>>, 
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Config, LeaderStability, Limits, Node, Paper, Variant};
+    use raft_core::{
+        Config, LeaderStability, Limits, Message, Node, Paper, RequestVoteReply, Term, Variant,
+    };
     use raft_node_core::Bounds;
     use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
     use raft_node_core::decisions::replica::timers::Timing;
-    use raft_node_core::storage::sync_audit::{Audit, new_log};
+    use raft_node_core::messages::peer_message::PeerMessage;
+    use raft_node_core::storage::log_store::for_tests::new_log;
+    use raft_node_core::storage::sync_audit::Audit;
 
     use super::*;
 
-    /// Returns a sole voter that leads. A change of members has to wait, because its first entry is not committed.
+    /// Returns the leader of two voters. A change of members has to wait until the other one answers.
     fn new_leader() -> Replica {
         let (id, limits, stability) = (NodeId(1), Limits::default(), LeaderStability::off());
         let variant = Variant::default();
-        let config = Config { id, voters: [id].into(), limits, stability, variant };
+        let config = Config { id, voters: [id, NodeId(2)].into(), limits, stability, variant };
         let (node, now) = (Node::boot(&Paper, config).unwrap(), Duration::ZERO);
         let mut replica = Replica::new(node, Timing::default(), Bounds::default(), now, 1, None);
         let (now, mut log) = (replica.timer(), new_log(&*Audit::new().1));
@@ -163,6 +167,8 @@ mod tests {
                 replica.durable(now, &log.commit_up_to(mark, writes).unwrap());
             }
         }
+        let vote = Message::RequestVoteReply(RequestVoteReply { term: Term(1), granted: true });
+        replica.receive(now, NodeId(2), PeerMessage::Message(vote));
         assert!(replica.leads());
         replica
     }

@@ -109,8 +109,8 @@ fn scrub(
 
 #[cfg(test)]
 mod tests {
+    use raft_node_core::storage::log_store::for_tests::new_log;
     use raft_node_core::storage::sync_audit::Audit;
-    use raft_node_core::storage::sync_audit::new_log;
 
     use super::*;
 

@@ -101,7 +101,7 @@ mod tests {
     #[test]
     fn the_host_models_are_affected_by_the_node_and_not_by_the_checker() {
         for model in ["lifecycle model", "log model", "requests model"] {
-            assert!(narrowed(model, "impl/node/src/lib.rs").is_some(), "{model}");
+            assert!(narrowed(model, "impl/node-core/src/lib.rs").is_some(), "{model}");
             assert!(narrowed(model, "programs/raftgate/src/model.rs").is_some(), "{model}");
             assert!(narrowed(model, "model/checker/src/lib.rs").is_none(), "{model}");
         }

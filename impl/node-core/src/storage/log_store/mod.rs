@@ -76,6 +76,8 @@
 mod acknowledged;
 mod error;
 mod file;
+#[cfg(any(test, feature = "test-util"))]
+pub mod for_tests;
 mod format_2;
 mod new_file;
 mod reclaim;

@@ -3,9 +3,10 @@
 use raft_core::PersistentState;
 
 use super::file::File;
+use super::for_tests::{SIZES, identity, new_log};
 use super::format_2;
 use crate::storage::directory::Directory;
-use crate::storage::sync_audit::{Audit, SIZES, identity, new_log};
+use crate::storage::sync_audit::Audit;
 
 fn begun_file(data: &dyn Directory) -> File {
     let file = data.create("log-a").unwrap();
