@@ -7,7 +7,7 @@ use std::panic::resume_unwind;
 struct During(Box<dyn Any + Send>, String);
 
 /// Continues a panic. Its report says during `what` it has happened.
-pub fn resume_during(panic: Box<dyn Any + Send>, what: String) -> ! {
+pub(crate) fn resume_during(panic: Box<dyn Any + Send>, what: String) -> ! {
     resume_unwind(Box::new(During(panic, what)))
 }
 
