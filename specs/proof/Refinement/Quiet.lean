@@ -106,6 +106,7 @@ theorem quiet_synced {mark : Mark} (le : mark ≤ c.synced) : Quiet c s (s.synce
 theorem quiet_requestApply : Quiet c s s.requestApply := by
   have sound := h.requestApply
   dsimp only [Step.requestApply] at sound ⊢
+  generalize (if s.node.disk.unsyncedVote.isNone then s.node.durableIndex else 0) = durable at sound ⊢
   split
   · exact h.quiet_rfl
   rw [if_neg ‹_›] at sound

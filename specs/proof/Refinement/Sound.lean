@@ -158,9 +158,12 @@ theorem synced {mark : Mark} (le : mark ≤ c.synced) : Sound c (s.synced mark) 
 /-- The entries that are handed over are committed, and on every disk. -/
 theorem requestApply : Sound c s.requestApply := by
   dsimp only [Step.requestApply]
+  have le : (if s.node.disk.unsyncedVote.isNone then s.node.durableIndex else 0) ≤ s.node.durableIndex := by
+    split <;> omega
+  generalize (if s.node.disk.unsyncedVote.isNone then s.node.durableIndex else 0) = durable at le ⊢
   split; exact h
   rename_i nonempty
-  generalize count : min s.node.commitIndex s.node.durableIndex - s.node.applyRequested = n at nonempty
+  generalize count : min s.node.commitIndex durable - s.node.applyRequested = n at nonempty
   have handed := Log.take_entriesFrom h.formed.snapshot h.formed.base n
   have pos : n ≠ 0 := by rintro rfl; simp [Log.entriesFrom] at nonempty
   have ⟨_, _, base, requested, commit, _, _⟩ := h.formed

@@ -71,6 +71,7 @@ scripts! {
     commitment:
         a_state_machine_may_report_an_index_again
         a_committed_entry_is_applied_when_it_is_durable_here
+        a_committed_entry_is_applied_when_the_term_is_durable_too
         a_durable_write_does_not_vouch_for_an_entry_that_replaced_its_own
         a_follower_commits_no_further_than_the_last_entry_of_the_request
         a_leader_does_not_commit_an_older_terms_entry_by_counting_replicas_figure_8

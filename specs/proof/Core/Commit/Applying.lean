@@ -6,7 +6,8 @@ namespace Core.Step
 
 def requestApply (s : Step) : Step :=
   let first := s.node.applyRequested + 1
-  let count := min s.node.commitIndex s.node.durableIndex - s.node.applyRequested
+  let durable := if s.node.disk.unsyncedVote.isNone then s.node.durableIndex else 0
+  let count := min s.node.commitIndex durable - s.node.applyRequested
   let entries := s.node.log.entriesFrom first count
   if entries.isEmpty then s
   else effect { s with node.applyRequested := s.node.applyRequested + entries.length } (.apply first entries)
