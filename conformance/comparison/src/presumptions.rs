@@ -42,7 +42,7 @@ fn role_fits(node: &Node) -> bool {
             has_own_vote
                 && !node.membership.voters.is_empty()
                 && leadership.followers.keys().copied().eq(node.peers())
-                && leadership.followers.values().all(|it| it.match_index < it.next_index)
+                && leadership.followers.values().all(|it| it.match_index < *it.next_index)
         }
     }
 }

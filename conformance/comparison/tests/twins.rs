@@ -7,7 +7,8 @@ use raft_comparison::{Functions, MODEL};
 use raft_testing::repository;
 
 /// The functions that a step uses and the model lacks, with the reason.
-const WITHOUT_TWIN: [(&str, &[&str]); 2] = [
+const WITHOUT_TWIN: [(&str, &[&str]); 3] = [
+    ("its handlers have these loops themselves", &["for_followers", "send_to_voters"]),
     ("the model has no rules", &["holds", "value"]),
     ("its numbers are plain ones", &["next", "plus", "prev", "since"]),
 ];

@@ -228,7 +228,8 @@ mod tests {
 
     fn explored(config: &BoundedConfig) -> Causality {
         let (mut paths, control) = (PathsBuilder::new(config), Control::default());
-        assert!(crate::explore(config, false, &mut paths, 1, &control));
+        let symmetry = &config.symmetry_check(None, Vec::new(), 1);
+        assert!(crate::explore((config, symmetry), crate::Sample::ALL, &mut paths, 1, &control));
         Causality::of(&config.settings, &paths.finish(&control))
     }
 

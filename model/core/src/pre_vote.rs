@@ -29,9 +29,7 @@ impl Step<'_> {
         self.node.role = Role::PreCandidate { pre_votes };
         self.effect(Effect::ResetElectionTimer);
         let request = PreVote { term: self.node.current_term, last_log: self.node.log.last() };
-        for peer in self.node.other_voters() {
-            self.send(peer, Message::PreVote(request.clone()));
-        }
+        self.send_to_voters(&Message::PreVote(request), None);
         self.count_pre_votes();
     }
 

@@ -196,7 +196,7 @@ rules! {
         "Only committed entries are applied.";
     ApplyOnlyDurable [AppendEntries InstallSnapshot AppendEntriesReply Durable]
         "Figure 2, State; thesis 3.8"
-        "Only entries on the server's own disk are applied.";
+        "Only entries on the server's own disk are applied, and only once its term is there too.";
     PersistTerm
         [Election RequestVote RequestVoteReply AppendEntries AppendEntriesReply InstallSnapshot
          PreVoteReply TimeoutNow]

@@ -286,7 +286,7 @@ impl Membership {
 
     /// Returns all servers that receive the log.
     pub fn members(&self) -> BTreeSet<NodeId> {
-        [&self.voters, &self.old_voters, &self.learners].into_iter().flatten().copied().collect()
+        self.voters.iter().chain(&self.old_voters).chain(&self.learners).copied().collect()
     }
 }
 

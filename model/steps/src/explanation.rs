@@ -139,7 +139,10 @@ fn role(node: &Node) -> Vec<String> {
     let followers = leadership.followers.iter().map(|(id, it)| {
         let probes = if it.pace == Pace::Probe { ", probing" } else { "" };
         let acked = if round > 0 { format!(", round {}", it.acked_round.0) } else { String::new() };
-        format!("{id}: match index {}, next index {}{probes}{acked}", it.match_index, it.next_index)
+        format!(
+            "{id}: match index {}, next index {}{probes}{acked}",
+            it.match_index, *it.next_index
+        )
     });
     let reads = leadership.reads.iter().map(|it| {
         format!("read {} waits for index {} and round {}", it.id.0, it.read_index, it.round.0)

@@ -135,7 +135,8 @@ fn leader(node: &Node, leadership: &Leadership, last_index: Index) -> Formed {
     )?;
     for progress in followers.values() {
         need(
-            progress.match_index < progress.next_index && progress.next_index.0 <= last_index.0 + 1,
+            progress.match_index < *progress.next_index
+                && progress.next_index.0 <= last_index.0 + 1,
             "a next index is not between the match index and the end of the leader's log",
         )?;
         need(

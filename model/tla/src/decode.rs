@@ -200,9 +200,9 @@ fn leadership(it: &Value) -> Option<Leadership> {
     let follower = |(name, _)| {
         let number = |field| it.get(field)?.number(name);
         let progress = Progress {
-            next_index: Index(number("nextIndex")?),
+            next_index: Index(number("nextIndex")?).into(),
             match_index: Index(number("matchIndex")?),
-            pace: if probing.contains(&id(name)?) { Pace::Probe } else { Pace::Replicate },
+            pace: if probing.contains(&id(name)?) { Pace::Probe } else { Pace::Replicate }.into(),
             acked_round: ReadRound(number("ackedRound")?),
         };
         Some((id(name)?, progress))
@@ -216,7 +216,7 @@ fn leadership(it: &Value) -> Option<Leadership> {
         followers: it.get("nextIndex")?.fields().map(follower).collect::<Option<_>>()?,
         read_round: ReadRound(it.number("round")?),
         reads: reads.into(),
-        answered: ids(it, "answered")?,
+        answered: ids(it, "answered")?.into(),
         transfer: id(it.text("transfer")?),
     })
 }

@@ -190,7 +190,7 @@ fn leader(Leadership { followers, read_round, reads, answered, transfer }: &Lead
         probing: Value::set(probing.map(|(id, _)| id)),
         reads: Value::set(reads),
         round: read_round.0,
-        answered: Value::set(answered),
+        answered: Value::set(&**answered),
         transfer: *transfer,
     }
 }

@@ -61,6 +61,8 @@ pub enum Incomplete {
     EndlessCounter(String),
     /// The search saw a violation, of this property or of a query, but ended before it had built the run.
     ViolationWithoutRun(Option<Property>, Option<StopReason>),
+    /// The check was to show that raft-core treats all ids alike, and it does not.
+    Asymmetric,
     /// The graph of the fair runs exceeds its limit.
     FairRunsTooLarge,
     /// The graph of the fair runs is infinite.
@@ -92,6 +94,7 @@ impl fmt::Display for Incomplete {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Stopped(reason) => return reason.fmt(out),
+            Self::Asymmetric => "raft-core depends on the ids of the servers",
             Self::EndlessCounter(counter) => {
                 let advice = "bound the action that increases it, or use --network bounded";
                 return write!(out, "{counter} grows without bound; {advice}");

@@ -118,7 +118,7 @@ impl<'s> View<'s> {
             raft_core::Role::Leader(leadership) => {
                 followers.extend(leadership.followers.iter().map(|(id, it)| Progress {
                     round: it.acked_round,
-                    ..Progress::new(*id, it.match_index, it.next_index)
+                    ..Progress::new(*id, it.match_index, *it.next_index)
                 }));
                 Role::Leader
             }

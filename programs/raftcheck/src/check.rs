@@ -1,21 +1,24 @@
 //! `raftcheck check`: explores configurations and reports the verdict.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use itertools::Itertools as _;
 use raft_checker::any_network::AllToAll;
 use raft_checker::check::{CellReport, Options, Report};
+use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
-use raft_cli::file::Destination;
+use raft_checker::runs::transitions_file::Transitions;
+use raft_cli::file::{Destination, FileError};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_cli::text;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
+use raft_trace::Action;
 use raft_verify_clusters::baseline_comparison::{Comparison, skip_merged};
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
@@ -110,7 +113,7 @@ pub(crate) fn run_watched(
 
     let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
     results.skipped.extend(skipped);
-    let mut not_kept = None;
+    let (mut not_kept, not_written) = (None, OnceLock::new());
     for (config, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
@@ -121,7 +124,12 @@ pub(crate) fn run_watched(
             writeln!(out, "{line}");
         }
         let is_built_in = !args.has_overrides() && built_in.contains(config);
-        let options = search.options(config);
+        let keep = |all: &[(&Server, Action)]| {
+            let kept = args.explored.iter().try_for_each(|it| keep_transitions(it, config, all));
+            kept.unwrap_or_else(|error| _ = not_written.set(error));
+        };
+        let on_all_transitions = args.explored.is_some().then_some(&keep as _);
+        let options = Options { on_all_transitions, ..search.options(config) };
         watch.default_memory_limit = (!is_built_in).then(memory::default_limit);
         watch.growth_limit = growth_limit(args, config, &options).filter(|_| folder.is_none());
         let checked = match &mut comparison {
@@ -165,6 +173,7 @@ pub(crate) fn run_watched(
     }
     written?;
     listed?;
+    not_written.into_inner().map_or(Ok(()), Err)?;
     out.finish()?;
     not_kept.map_or_else(|| Ok(total.exit()), Err)
 }
@@ -295,6 +304,17 @@ impl Results<'_> {
         let by_name = |name: &str| by_name(folder, args, name);
         counterexample::print(out, &self.reports, traces, &by_name);
     }
+}
+
+fn keep_transitions(
+    folder: &Path,
+    config: &BoundedConfig,
+    all: &[(&Server, Action)],
+) -> Result<(), FileError> {
+    // If this fails, the file says why.
+    let _ = std::fs::create_dir_all(folder);
+    let path = Transitions::path(folder, config);
+    Destination::new(&path, path.exists())?.write(&Transitions::encode(all))
 }
 
 /// Opens the files of --baseline and --transitions, if they are given.

@@ -164,6 +164,8 @@ fn refuse_options_of_configurations(
         ("--seed", args.seed.is_some()),
         ("--baseline", args.baseline.is_some()),
         ("--transitions", args.transitions.is_some()),
+        ("--explored", args.explored.is_some()),
+        ("--require-symmetry", args.require_symmetry),
     ];
     let of_fairness = args.fairness.given().map(|option| (option, true));
     let refuse = |(option, given)| refuse_without_effect(given, option, "with --driver");

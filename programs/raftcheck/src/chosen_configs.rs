@@ -8,7 +8,7 @@ use raft_core::NodeId;
 use raft_driver::Recovery;
 use raft_view::properties::Property;
 
-use crate::args::{CheckArgs, NetworkArg};
+use crate::args::{CheckArgs, DiskArg, NetworkArg};
 use crate::failure::{Failure, refuse_without_effect};
 
 /// The name of the configuration that flags alone define.
@@ -138,6 +138,9 @@ fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), F
             .iter()
             .map(|it| Members { voters: ids(&it.voters), learners: ids(&it.learners) })
             .collect(),
+        pending_writes: own
+            .pending_writes
+            .or(config.bounds.pending_writes.filter(|_| own.disk != Some(DiskArg::Atomic))),
         heartbeats: own.heartbeats.unwrap_or(config.bounds.heartbeats),
         duplicates: own.duplicates.unwrap_or(config.bounds.duplicates),
         // A candidate must be able to ask everybody at once.

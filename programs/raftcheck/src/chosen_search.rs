@@ -28,6 +28,7 @@ impl ChosenSearch<'_> {
             network: args.network.map(Network::from),
             threads: args.search.threads.number(),
             symmetry: !args.no_symmetry,
+            requires_symmetry: args.require_symmetry,
             seed: args.seed.unwrap_or_default(),
             skipped: match self.mutant {
                 // A built-in property would end the search before the user's invariant is put to the test.

@@ -281,7 +281,15 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
         let acked_round = ReadRound(dice.within(lowest, highest));
         let pace = if dice.percent(replicating) { Pace::Replicate } else { Pace::Probe };
         let next_index = Index(sent(dice, node, match_index) + 1);
-        (id, Progress { next_index, match_index: Index(match_index), pace, acked_round })
+        (
+            id,
+            Progress {
+                next_index: next_index.into(),
+                match_index: Index(match_index),
+                pace: pace.into(),
+                acked_round,
+            },
+        )
     };
     let followers = node.peers().map(follower).collect();
     let checks = node.config.stability.check_quorum;
@@ -289,7 +297,7 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
         followers,
         read_round: ReadRound(round),
         reads: reads(dice, node, served, waiting).into(),
-        answered: if checks { supporters(dice, node) } else { BTreeSet::new() },
+        answered: if checks { supporters(dice, node) } else { BTreeSet::new() }.into(),
         transfer: dice.percent(25).then(|| dice.one_of(node.peers())),
     }
 }

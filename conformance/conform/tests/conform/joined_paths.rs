@@ -1,10 +1,8 @@
 //! Sequences that the test puts together, and that no cluster produces, are no divergence.
 
-use std::num::NonZeroU64;
-
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_conform::{CompletedTests, LeftOut, Progress, conform_sample};
+use raft_conform::{CompletedTests, LeftOut, Progress, Sample, conform_sample};
 use raft_core::{Message, NodeId, Term, TimeoutNow};
 use raft_trace::{Action, Envelope};
 
@@ -13,7 +11,7 @@ use crate::support::{Author, config, conforms};
 fn left_out_of(config: &BoundedConfig) -> LeftOut {
     let (tried, control) = (CompletedTests::default(), Control::default());
     let (conformed, left_out) =
-        conform_sample(config, NonZeroU64::MIN, &tried, 2, &control, &Progress::default());
+        conform_sample(config, Sample::ALL, &tried, 2, &control, &Progress::default());
     assert!(conformed.complete && !conformed.diverged(), "{:#?}", conformed.divergence);
     assert_eq!(conformed.covered(), conformed.known());
     left_out

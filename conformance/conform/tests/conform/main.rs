@@ -13,6 +13,7 @@ mod configurations;
 mod corpus;
 mod differences;
 mod joined_paths;
+mod kept_searches;
 mod log_store;
 mod overtaken;
 mod properties;

@@ -170,7 +170,7 @@ impl NodeStepper {
         if let Role::Leader(leadership) = &mut self.node.role
             && let Some(progress) = leadership.followers.get_mut(&follower)
         {
-            (progress.match_index, progress.pace) = (Index::ZERO, Pace::Probe);
+            (progress.match_index, *progress.pace) = (Index::ZERO, Pace::Probe);
         }
     }
 

@@ -27,8 +27,13 @@ use crate::search::layered::{self, Alarm};
 use crate::search::merged::{self, Detail, RaftPartition};
 use crate::search::simulation::{Aim, Simulated};
 
-/// The random steps that look for an easy violation, and for the witnesses that the verdict does not depend on.
+/// The most random steps that look for an easy violation, and for the witnesses that the verdict does not depend on.
 const FEW_STEPS: u64 = 100_000;
+
+/// Returns whether random runs have gone on for long enough without a new witness.
+fn are_exhausted(runs: &Simulated) -> bool {
+    runs.steps >= (3 * runs.steps_at_witness).clamp(FEW_STEPS / 5, FEW_STEPS)
+}
 
 /// A random step takes about as long as this many steps of single servers in a search of cells.
 const COST_OF_RANDOM_STEP: u64 = 10;
@@ -72,7 +77,7 @@ pub(super) fn unchecked_in_cells(Task { config, options, .. }: &Task<'_>) -> Pro
 /// A search of cells.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cells {
-    Layered,
+    Layered { all_guesses: bool },
     Merged(Detail),
 }
 
@@ -97,6 +102,8 @@ pub(super) struct CellSearches<'a> {
     simulations: u64,
     report: CellReport,
     has_searched: bool,
+    /// Whether the last search has raised an alarm with guesses that took every value.
+    may_blame_guesses: bool,
 }
 
 impl<'a> CellSearches<'a> {
@@ -109,6 +116,7 @@ impl<'a> CellSearches<'a> {
             simulations: 0,
             report,
             has_searched: false,
+            may_blame_guesses: false,
         }
     }
 
@@ -126,7 +134,11 @@ impl<'a> CellSearches<'a> {
     /// Looks for a violation in a few random runs. One thread makes them reproducible.
     pub(super) fn few_random_runs(&mut self) -> Explored {
         let max_steps = FEW_STEPS.min(self.task.options.max_random_steps);
-        let runs = by_simulation(self.task, (0, 1), Some(Aim { max_steps, is_enough: &|_| false }));
+        let runs = by_simulation(
+            self.task,
+            (0, 1),
+            Some(Aim { max_steps, has_alarm: false, is_enough: &are_exhausted }),
+        );
         self.simulations += 1;
         self.first_runs.insert(runs).0.clone()
     }
@@ -140,23 +152,31 @@ impl<'a> CellSearches<'a> {
         self.has_searched.then_some(self.report)
     }
 
+    /// Returns whether a search can show nothing new. More precise cells have fewer alarms, and fewer witnesses of queries.
+    pub(super) fn is_useless(&self, cells: Cells) -> bool {
+        cells == Cells::Layered { all_guesses: false }
+            && !self.may_blame_guesses
+            && self.task.config.queries.is_empty()
+    }
+
     /// Runs a search of cells, and then random runs.
     pub(super) fn search(&mut self, cells: Cells, look: &mut Look<'_>) -> Explored {
         (self.has_searched, self.report.counts_cells) = (true, true);
-        self.report.is_layered = cells == Cells::Layered;
+        self.report.is_layered = matches!(cells, Cells::Layered { .. });
         self.report.is_refined = cells == Cells::Merged(Detail::Volatile);
         match cells {
-            Cells::Layered => self.layered(look),
+            Cells::Layered { all_guesses } => self.layered(all_guesses, look),
             Cells::Merged(detail) => self.merged(detail, look),
         }
     }
 
-    fn layered(&mut self, look: &mut Look<'_>) -> Explored {
+    fn layered(&mut self, all_guesses: bool, look: &mut Look<'_>) -> Explored {
         let (task, Options { threads, symmetry, .. }) = (self.task, &self.task.options);
         task.control.progress.enter(Phase::Layers);
         let goals = Query::goals(&task.config.queries);
         let system = task.system_with_goals(Network::Any, task.protocol(), goals).watching_growth();
-        let options = layered::Options { threads: *threads, symmetry: *symmetry, look: None };
+        let options =
+            layered::Options { threads: *threads, symmetry: *symmetry, all_guesses, look: None };
         let outcome = layered::search(&system, &task.symmetry, options, task.control);
         let counts = Counts {
             distinct: outcome.cells,
@@ -169,9 +189,10 @@ impl<'a> CellSearches<'a> {
             local_transitions: outcome.steps,
             ..Explored::nothing(Network::Any)
         };
+        self.may_blame_guesses = all_guesses && outcome.alarm.is_some();
         let alarm = match outcome.alarm {
             None => None,
-            Some((Alarm::Stopped | Alarm::Asymmetric, _)) => return of_cells,
+            Some((Alarm::Stopped, _)) => return of_cells,
             Some((Alarm::Broken(bits), term)) => {
                 Some((bits, format!("{} may be violated in term {}", self.names(bits), term.0)))
             }
@@ -249,8 +270,8 @@ impl<'a> CellSearches<'a> {
             (cells.possible & !unchecked & !needs_command, cells.alarm.is_none());
         let idle = cells.transitions.as_deref().map_or(0, |it| self.idle_actions(it));
         let is_enough = |seen: &Simulated| {
-            let is_early = seen.steps < FEW_STEPS;
-            let wanted = if is_early { possible } else { possible & needed & !self.witnessed };
+            let wanted =
+                if are_exhausted(seen) { possible & needed & !self.witnessed } else { possible };
             is_proved
                 && wanted & !seen.findings.witnessed == 0
                 && self.idle_actions(&seen.effective_steps()) <= idle
@@ -259,7 +280,11 @@ impl<'a> CellSearches<'a> {
         // One thread and one seed make the witnesses reproducible. Any run will do for a violation.
         let how = if is_proved { (0, 1) } else { (self.simulations, task.options.threads) };
         let (real, seen) = first_runs.filter(|(_, seen)| is_enough(seen)).unwrap_or_else(|| {
-            by_simulation(task, how, Some(Aim { max_steps, is_enough: &is_enough }))
+            by_simulation(
+                task,
+                how,
+                Some(Aim { max_steps, has_alarm: !is_proved, is_enough: &is_enough }),
+            )
         });
         self.simulations += 1;
         self.witnessed |= real.findings.witnessed & !unchecked;
@@ -285,7 +310,7 @@ impl<'a> CellSearches<'a> {
     /// Returns how many random steps follow a search of cells, which may have raised an alarm about these bits.
     fn random_steps(&self, alarm: Option<u64>, of_cells: &Explored) -> u64 {
         let all = self.task.options.max_random_steps;
-        if self.report.is_refined || self.task.config.needs_layers() {
+        if self.report.is_refined || self.task.config.needs_layers() && !self.may_blame_guesses {
             // No further search of cells can help.
             all
         } else if alarm.is_some_and(|bits| bits != 0 && broken_properties(bits).is_empty()) {

@@ -180,7 +180,17 @@ pub(super) fn over_any_network(
             if explored.system().fuses_restarts() { &transitions } else { &[] },
         );
         let restarts = down.iter().map(|server| (server, Action::Restart { server: server.id }));
-        look(&mut as_actions(transitions).chain(restarts));
+        look(&mut as_actions(transitions).chain(restarts.clone()));
+        // Only these searches reach one transition of each class that conformance knows.
+        let is_usual = symmetry && task.config.blocks.is_empty() && task.config.queries.is_empty();
+        if let Some(show) = task.options.on_all_transitions
+            && is_usual
+            && task.options.mutant.is_none()
+            && !is_partial(&scale)
+            && task.symmetry.holds(control)
+        {
+            show(&as_actions(explored.all_local_transitions()).chain(restarts).collect_vec());
+        }
     }
     let violation = explored.outcome.violation.take();
     let (outcome, system) = (&explored.outcome, explored.system());

@@ -15,6 +15,7 @@ pub type OnTransitions<'a> = dyn Fn(&[(&Server, Action)]) + Sync + 'a;
 
 /// How to check a configuration. By default, one thread checks all properties of raft-core, with symmetry reduction.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options<'a> {
     /// The search to use instead of the configuration's own, if it suits the network.
     pub strategy: Option<Strategy>,
@@ -24,6 +25,8 @@ pub struct Options<'a> {
     pub threads: usize,
     /// Whether to use symmetry reduction: states that differ by a renaming of the servers count as one.
     pub symmetry: bool,
+    /// Whether even the recorded raft-core has to show that it treats all ids alike, and no verdict holds if it does not.
+    pub requires_symmetry: bool,
     /// The seed of [`Strategy::Simulation`].
     pub seed: u64,
     /// The built-in properties that are not checked, beside those in the configuration's `except`. No trace records them.
@@ -39,6 +42,8 @@ pub struct Options<'a> {
     pub scale: Scale,
     /// Receives the local transitions. After a search of cells, it gets only some, and no run need reach them.
     pub on_transitions: Option<&'a OnTransitions<'a>>,
+    /// Receives those of a complete exact search again, with the deliveries that make no difference. Conformance needs them.
+    pub on_all_transitions: Option<&'a OnTransitions<'a>>,
     /// For up to three servers, the number of states after which [`Strategy::Automatic`] switches to a search of cells.
     pub max_exact_states: u64,
     /// The number of random steps that may confirm a suspicion of the last search of cells. Earlier ones get fewer.
@@ -54,6 +59,7 @@ impl Default for Options<'_> {
             network: None,
             threads: 1,
             symmetry: true,
+            requires_symmetry: false,
             seed: 0,
             skipped: PropertySet::default(),
             mutant: None,
@@ -61,6 +67,7 @@ impl Default for Options<'_> {
             demands_all_actions: false,
             scale: Scale::default(),
             on_transitions: None,
+            on_all_transitions: None,
             // These take a few seconds, and about a minute.
             max_exact_states: 100_000,
             max_random_steps: 10_000_000,

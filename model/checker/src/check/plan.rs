@@ -8,6 +8,8 @@ use super::cell_searches::{CellSearches, Cells, obstacle_to_cells, unchecked_in_
 use super::exploration::{Explored, Look, by_simulation, over_any_network, over_bounded_network};
 use super::task::Task;
 use crate::config::Strategy;
+use crate::query::Query;
+use crate::query::footprint::Aspect;
 use crate::search::merged::Detail;
 
 /// The exact search gets this many states first. It gives a small check its exact counts and its shortest counterexample.
@@ -35,11 +37,11 @@ fn stages(task: &Task<'_>) -> Vec<Stage> {
     let may_approximate = options.scale.is_plain() && obstacle_to_cells(config, options).is_none();
     let layers =
         may_approximate && config.obstacle_to_layers().is_none() && strategy != Strategy::Merged;
+    let layered = [true, false].map(|all_guesses| Stage::Cells(Cells::Layered { all_guesses }));
+    let sees_guesses = Query::footprint(&config.queries).sees(Aspect::Guesses);
     if config.needs_layers() {
-        return [Stage::RandomRuns]
-            .into_iter()
-            .chain(layers.then_some(Stage::Cells(Cells::Layered)))
-            .collect();
+        let layered = layered.into_iter().skip(sees_guesses.into()).filter(|_| layers);
+        return [Stage::RandomRuns].into_iter().chain(layered).collect();
     }
     if !may_approximate || strategy == Strategy::Exact {
         return vec![Stage::Exact(u64::MAX)];
@@ -48,13 +50,17 @@ fn stages(task: &Task<'_>) -> Vec<Stage> {
         [usize::try_from(config.settings.servers.saturating_sub(3)).unwrap_or_default()];
     let (small, states) = (SMALL / cost, options.max_exact_states.div_ceil(cost));
     let is_automatic = strategy == Strategy::Automatic;
+    // The exact search does not finish five servers in two terms, unless a script has done most of the work.
+    let is_large = config.settings.servers >= 5 && config.bounds.max_term >= 2;
+    let begins_exact = is_automatic && !(is_large && config.script.is_empty());
     // The exact search gets more time if it checks more, or if a query may raise a false alarm.
     let knows_more = !config.queries.is_empty() || !unchecked_in_cells(task).is_empty();
     let all = [
-        (is_automatic, Stage::Exact(states.min(small))),
+        (begins_exact, Stage::Exact(states.min(small))),
         (is_automatic, Stage::RandomRuns),
-        (is_automatic && knows_more && states > small, Stage::Exact(states)),
-        (layers, Stage::Cells(Cells::Layered)),
+        (begins_exact && knows_more && states > small, Stage::Exact(states)),
+        (layers && !sees_guesses, layered[0]),
+        (layers, layered[1]),
         (true, Stage::Cells(Cells::Merged(Detail::Disks))),
         (states > 0, Stage::Exact(states.saturating_mul(CONFIRMATION_FACTOR))),
         (true, Stage::Cells(Cells::Merged(Detail::Volatile))),
@@ -75,6 +81,7 @@ fn run_stages(
                 searches.after_exact(over_any_network(task, states, look)?, states)
             }
             Stage::RandomRuns => searches.few_random_runs(),
+            Stage::Cells(cells) if searches.is_useless(cells) => continue,
             Stage::Cells(cells) => searches.search(cells, look),
         };
         let is_decided = explored.complete || explored.violated || explored.findings.broken != 0;

@@ -43,9 +43,12 @@ impl<'a> Task<'a> {
         let graphs = Arc::new(FairGraphs::new(&config, &config.queries, how, &cancellation));
         // The graphs of fair runs use the renamings that their own query allows, so all of them are checked.
         let group = if options.symmetry { config.renamings() } else { Vec::new() };
-        let protocol = options.mutant.clone().unwrap_or_else(|| Arc::new(Paper));
-        let symmetry =
-            SymmetryCheck::new(protocol, config.settings.founders(), &group, options.threads);
+        // As a mutant, even the recorded raft-core is checked.
+        let mutant = options
+            .mutant
+            .clone()
+            .or_else(|| options.requires_symmetry.then(|| Arc::new(Paper) as _));
+        let symmetry = config.symmetry_check(mutant, group, options.threads);
         Task { config, options, control, tracks_pending: false, symmetry, cancellation, graphs }
     }
 

@@ -43,7 +43,7 @@ impl Server {
 }
 
 /// Returns whether Raft has a rule for this action in the node's role.
-fn is_for_role(node: &Node, action: &Action) -> bool {
+pub(crate) fn is_for_role(node: &Node, action: &Action) -> bool {
     let leads = leadership(node);
     match action {
         Action::Heartbeat { .. }
@@ -63,7 +63,7 @@ fn is_for_role(node: &Node, action: &Action) -> bool {
     }
 }
 
-fn is_refusal(effect: &Effect) -> bool {
+pub(crate) fn is_refusal(effect: &Effect) -> bool {
     matches!(
         effect,
         Effect::ProposalRefused { .. }

@@ -53,7 +53,7 @@ pub fn describe_server_in_detail(server: &Server) -> String {
         Role::Leader(leadership) => {
             for (id, progress) in &leadership.followers {
                 let probes = if progress.pace == Pace::Probe { "?" } else { "" };
-                let (known, next) = (progress.match_index, progress.next_index);
+                let (known, next) = (progress.match_index, *progress.next_index);
                 let _ = write!(text, " {id} {known}<{next}{probes}");
             }
             if !leadership.reads.is_empty() {
@@ -123,7 +123,7 @@ fn of_role(role: &Role) -> Vec<String> {
         Role::Leader(leadership) => {
             let progress = leadership.followers.iter().map(|(id, progress)| {
                 let probes = if progress.pace == Pace::Probe { ", probing" } else { "" };
-                let (known, next) = (progress.match_index, progress.next_index);
+                let (known, next) = (progress.match_index, *progress.next_index);
                 format!("{id}: match index {known}, next index {next}{probes}")
             });
             let reads = leadership.reads.len();

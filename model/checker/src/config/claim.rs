@@ -56,6 +56,9 @@ pub fn claim(config: &BoundedConfig) -> String {
         ),
     };
     let included = bounds::claim(&network, config.bounds.max_term, &budgets(&config.bounds));
+    let pending = config.bounds.pending_writes.map(|it| counted(it.into(), "pending write"));
+    let included =
+        pending.map_or(included.clone(), |it| format!("{included}; at most {it} at a server"));
     let excluded = Fault::excluded_by(config).into_iter().map(Fault::absence).join(", ");
     if excluded.is_empty() { included } else { format!("{included}; {excluded}") }
 }

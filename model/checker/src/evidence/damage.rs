@@ -138,7 +138,7 @@ impl<'a> Search<'a> {
     pub fn at_random(&self, seed: u64, max_steps: u64) -> Option<Vec<Action>> {
         let (system, aim) = (
             &self.unlimited(self.config.script.clone()),
-            Some(Aim { max_steps, is_enough: &|_| false }),
+            Some(Aim { max_steps, has_alarm: false, is_enough: &|_| false }),
         );
         let simulated = Simulation { system, examples: 0, aim, control: self.control }.run(seed, 1);
         let (_, run) = simulated.runs.into_iter().next()?;
@@ -150,17 +150,10 @@ impl<'a> Search<'a> {
         &self,
         search: impl Fn(&Arc<SymmetryCheck>, bool) -> Option<T>,
     ) -> Option<T> {
-        let check = |group: &[_]| {
-            SymmetryCheck::new(
-                Arc::clone(&self.protocol),
-                self.config.settings.founders(),
-                group,
-                1,
-            )
-        };
-        let of_all = check(&self.config.renamings());
+        let check = |group| self.config.symmetry_check(Some(Arc::clone(&self.protocol)), group, 1);
+        let of_all = check(self.config.renamings());
         let found = search(&of_all, true);
-        if of_all.holds(self.control) { found } else { search(&check(&[]), false) }
+        if of_all.holds(self.control) { found } else { search(&check(Vec::new()), false) }
     }
 
     fn shrunk(&self, run: Vec<Action>) -> Vec<Action> {

@@ -5,22 +5,9 @@ use std::fmt::Write as _;
 
 use raft_core::Rule;
 
-use crate::config::embedded::embedded;
 use crate::evidence::baseline::Baseline;
 use crate::evidence::coverage::{decisive_in, excuse};
 use crate::evidence::mutants;
-
-/// The sources of raft-core, by file name.
-const SOURCES: &[(&str, &str)] = &embedded!["model/core/src", "":
-    "election.rs",
-    "append_entries.rs",
-    "replication.rs",
-    "commit.rs",
-    "snapshot.rs",
-    "read_index.rs",
-    "step.rs",
-    "node.rs",
-];
 
 const ABOUT: &str = "\
 # The rule map
@@ -74,7 +61,7 @@ pub fn document(baseline: &Baseline) -> String {
 pub fn places(rule: Rule) -> Vec<String> {
     let mention = format!("Rule::{rule:?}");
     let mut places = Vec::new();
-    for (file, text) in SOURCES {
+    for (file, text) in raft_core::sources() {
         let mut function = "";
         for line in text.lines() {
             if let Some((_, rest)) = line.split_once("fn ") {

@@ -83,7 +83,8 @@ fn advertises_more(last_log: LogPosition, disk: &PersistentState, candidate: Nod
     disk.voted_for != Some(candidate) || disk.log.last() != last_log
 }
 
-fn lacks(index: Index, disk: &PersistentState, process: &Process) -> bool {
+/// Returns whether the disk lacks the entry that an acknowledgement of `index` stands for.
+pub(crate) fn lacks(index: Index, disk: &PersistentState, process: &Process) -> bool {
     match (disk.log.term_at(index), process.node.log.term_at(index)) {
         (TermAt::Beyond, _) => true,
         (TermAt::Present(durable), TermAt::Present(term)) => {

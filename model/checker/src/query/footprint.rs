@@ -26,6 +26,10 @@ pub(crate) enum Aspect {
     Restarts,
     /// The state before a step.
     Steps,
+    /// The decided entries before a step.
+    EarlierDecisions,
+    /// A leader's `next_index`.
+    Guesses,
     Crashes,
     Reads,
     Applying,
@@ -155,7 +159,10 @@ impl Footprint {
             Sequence::Committed(server) => self.field(server, Field::Commit),
             Sequence::Applied(server) => self.field(server, Field::Applied),
             Sequence::Decided => {}
-            Sequence::OldDecided => self.old(),
+            Sequence::OldDecided => {
+                self.old();
+                self.add(&[Aspect::EarlierDecisions]);
+            }
         }
     }
 
@@ -179,7 +186,11 @@ impl Footprint {
             Field::Applied => self.add(&[Aspect::Applying]),
             Field::Snapshot => self.add(&[Aspect::Snapshots]),
             Field::Writes => self.add(&[Aspect::Disks]),
-            Field::Match(follower) | Field::Next(follower) => self.server(follower),
+            Field::Match(follower) => self.server(follower),
+            Field::Next(follower) => {
+                self.add(&[Aspect::Guesses]);
+                self.server(follower);
+            }
         }
     }
 }

@@ -92,6 +92,7 @@ impl Goals {
     pub(crate) fn possible_findings(&self, choices: &Choices<'_>, known: u64) -> Findings {
         let possible = |formulas, known| {
             let open = bits(formulas).filter(|(bit, _)| bit & known == 0);
+            let open = open.filter(|(_, it)| choices.before_step.is_none() || it.is_about_steps());
             open.filter(|(_, it)| choices.may_satisfy(it)).map(|(bit, _)| bit).sum()
         };
         Findings { broken: possible(&self.targets, 0), witnessed: possible(&self.witnesses, known) }

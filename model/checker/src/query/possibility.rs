@@ -16,10 +16,14 @@ use super::formula::{Domain, Formula, MAX_VARIABLES, Operand, Quantifier, Variab
 use crate::cluster::place;
 use crate::cluster::viewed_server::ViewedServer;
 
-/// A set of cluster states.
+/// A set of cluster states, none of which has two leaders of one term.
 pub(crate) struct Choices<'a> {
     /// The states of each server. No list is empty.
     pub(crate) servers: &'a [Vec<&'a ViewedServer>],
+    /// The server that has taken the last step, as it was before. Without one, `old` refers to the same state.
+    pub(crate) before_step: Option<&'a ViewedServer>,
+    /// Whether each state stands only for states with its role.
+    pub(crate) sees_roles: bool,
     /// Servers with empty disks. They stand in for those that are not chosen yet, and widen no quantifier's range.
     pub(crate) booted: &'a [ViewedServer],
     /// The commands that have been proposed. The set also has each state in which they have exchanged their names.
@@ -30,15 +34,16 @@ pub(crate) struct Choices<'a> {
 }
 
 impl Choices<'_> {
-    /// Returns whether a formula that refers to no earlier state may be true.
+    /// Returns whether a formula may be true. It must not refer to the history before a step.
     pub(super) fn may_satisfy(&self, formula: &Formula) -> bool {
         let Footprint { named, commands, .. } = Footprint::of([formula]);
         let places = named.into_iter().map(place).collect_vec();
         let commands = self.commands.iter().filter(|it| commands.contains(it)).collect_vec();
         let mut choosing = Choosing {
             choices: self,
-            all: self.servers.concat(),
+            all: self.servers.iter().flatten().copied().chain(self.before_step).collect(),
             chosen: self.booted.iter().collect(),
+            old: self.booted.iter().collect(),
             is_chosen: vec![false; self.booted.len()],
             variables: [0; MAX_VARIABLES],
             names: Vec::new(),
@@ -56,6 +61,8 @@ struct Choosing<'a> {
     /// The states of all servers.
     all: Vec<&'a ViewedServer>,
     chosen: Vec<&'a ViewedServer>,
+    /// The same before the step.
+    old: Vec<&'a ViewedServer>,
     is_chosen: Vec<bool>,
     variables: [usize; MAX_VARIABLES],
     /// For each proposed command that the formula names, the name that it has in the servers.
@@ -64,7 +71,11 @@ struct Choosing<'a> {
 
 impl Choosing<'_> {
     fn state(&self) -> State<'_> {
-        let mut state = State::new(&self.chosen, self.choices.history);
+        let Choices { history, before_step, .. } = self.choices;
+        let mut state = State::new(&self.chosen, history);
+        if before_step.is_some() {
+            state = state.after(&self.old, history);
+        }
         state.variables = self.variables;
         state
     }
@@ -81,12 +92,16 @@ impl Choosing<'_> {
         if std::mem::replace(&mut self.is_chosen[place], true) {
             return holds(self);
         }
-        let Choices { servers, booted, control, .. } = self.choices;
+        let Choices { servers, before_step, sees_roles, booted, control, .. } = self.choices;
+        let before = before_step.filter(|it| it.server.id == booted[place].server.id);
         let found = servers[place].iter().take_while(|_| control.stopped().is_none()).any(|it| {
-            self.chosen[place] = it;
-            holds(self)
+            (self.chosen[place], self.old[place]) = (it, before.unwrap_or(it));
+            let leads = it.view.leads.filter(|_| *sees_roles);
+            let leaders = self.chosen.iter().filter(|other| other.view.leads == leads);
+            (leads.is_none() || leaders.count() == 1) && holds(self)
         });
-        (self.chosen[place], self.is_chosen[place]) = (&booted[place], false);
+        (self.chosen[place], self.old[place]) = (&booted[place], &booted[place]);
+        self.is_chosen[place] = false;
         found
     }
 
@@ -107,7 +122,7 @@ impl Choosing<'_> {
             Formula::Quantified(quantifier, variable, body) => {
                 self.quantified(value, *quantifier, variable, body)
             }
-            Formula::Step(_) => true,
+            Formula::Step(inner) => self.may_be(value, inner),
             Formula::Entries(place, are_equal, Operand::Literal(entry))
                 if let Payload::Command(command) = &entry.payload
                     && let Some((_, name)) = self.names.iter().find(|it| it.0 == command) =>

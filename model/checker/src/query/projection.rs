@@ -71,6 +71,11 @@ impl Parts {
         self
     }
 
+    /// Returns whether servers with the same projection have the same role.
+    pub(crate) fn has_roles(&self) -> bool {
+        self.0.contains(&Part::Role)
+    }
+
     /// Returns whether a projection depends on the ids of the server's peers.
     pub(crate) fn name_peers(&self) -> bool {
         [Part::Vote, Part::Match, Part::Next].iter().any(|it| self.0.contains(it))
@@ -167,7 +172,7 @@ impl Parts {
             (
                 *id,
                 reads(Part::Match).then_some(it.match_index),
-                reads(Part::Next).then_some(it.next_index),
+                reads(Part::Next).then_some(*it.next_index),
             )
         });
         Projection {

@@ -128,6 +128,16 @@ impl Weights {
         }))
     }
 
+    /// Returns weights under which elections disturb each other: a timeout is nearly as likely as a delivery of any message.
+    pub(crate) fn of_races() -> Weights {
+        Weights(WEIGHTS.map(|(weight, kind)| match kind {
+            Kind::ElectionTimeout => 20,
+            Kind::DeliverAny | Kind::Sync => 40,
+            Kind::DeliverNew | Kind::Drop => 0,
+            _ => weight.min(2),
+        }))
+    }
+
     /// Sets the weights of all disabled kinds to zero.
     pub(crate) fn within(self, Kinds(kinds): Kinds) -> Weights {
         Weights(std::array::from_fn(|row| if kinds >> row & 1 == 1 { self.0[row] } else { 0 }))

@@ -209,6 +209,7 @@ impl Stepper {
             transfers: more,
             changes: more,
             members: actions.iter().filter_map(members).collect(),
+            pending_writes: None,
             in_flight: usize::MAX,
         };
         let (start, settings) = (Cluster::boot(settings, &Paper), settings.clone());

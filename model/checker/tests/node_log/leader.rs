@@ -246,8 +246,8 @@ impl Cluster {
         assert!(following.iter().eq(self.followers.keys()));
         for (id, progress) in &leadership.followers {
             assert_eq!(place(progress.match_index), self.followers[id].acknowledged);
-            assert!(progress.next_index > progress.match_index);
-            assert!(place(progress.next_index) <= self.log.len() + 1);
+            assert!(*progress.next_index > progress.match_index);
+            assert!(place(*progress.next_index) <= self.log.len() + 1);
         }
     }
 

@@ -104,7 +104,7 @@ fn a_snapshot_may_wait_until_the_follower_has_rejected_a_heartbeat() {
         };
         snapshot_is_not_resent(node, input, effects);
         if let (Some(to), Role::Leader(leadership)) = (rejecter, &node.role)
-            && leadership.followers[&to].next_index <= node.log.base().index
+            && *leadership.followers[&to].next_index <= node.log.base().index
         {
             let (term, read_round, snapshot) =
                 (node.current_term, leadership.read_round, node.log.snapshot().clone());

@@ -28,6 +28,7 @@ const ONLY_CONFIGURATIONS: &str = "Configurations of raft-core (docs/configurati
 // The help has the headings in the order of these fields.
 #[derive(Debug, Default, clap::Args)]
 #[command(before_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct CheckArgs {
     /// Configuration names or paths to TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
@@ -55,6 +56,10 @@ pub(crate) struct CheckArgs {
     /// Disable symmetry reduction: treat states that differ only by a permutation of server ids as distinct
     #[arg(long)]
     pub(crate) no_symmetry: bool,
+
+    /// Show that raft-core treats all server ids alike, even if it is recorded to; INCOMPLETE if it does not
+    #[arg(long, conflicts_with = "no_symmetry", help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) require_symmetry: bool,
 
     #[command(flatten, next_help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) own: OwnArgs,
@@ -95,6 +100,10 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "FILE", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) transitions: Option<PathBuf>,
 
+    /// Keep the local transitions of each exact search in a directory, for `raftgate conform --explored`
+    #[arg(long, value_name = "DIR", help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) explored: Option<PathBuf>,
+
     #[command(flatten)]
     pub(crate) scale: ScaleArgs,
 }
@@ -123,6 +132,10 @@ pub(crate) struct OwnArgs {
     /// When writes become durable [default: atomic]
     #[arg(long, value_enum)]
     pub(crate) disk: Option<DiskArg>,
+
+    /// With a queued disk, the most writes that are pending at one server [default: any number]
+    #[arg(long, value_name = "N")]
+    pub(crate) pending_writes: Option<u8>,
 
     /// When committed entries are applied [default: at-once]
     #[arg(long, value_enum)]

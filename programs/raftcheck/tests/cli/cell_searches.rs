@@ -92,6 +92,8 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
     let (folder, _) = folder_with("own.toml", TINY);
     std::fs::write(folder.path().join("live.toml"), "liveness = ['eventually anybody leads']")
         .unwrap();
+    let steps = "disk = 'queued'\ninvariants = ['old n1 term <= n1 term']";
+    std::fs::write(folder.path().join("steps.toml"), steps).unwrap();
     for (line, reason) in [
         ("figure-3 --strategy merged", "with a bounded network"),
         ("own.toml --network bounded --strategy exact", "with a bounded network"),
@@ -102,8 +104,13 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
         ("own.toml --strategy merged --recovery all", "needed for can-recover"),
         ("own.toml --strategy merged --coverage", "needed for the counts of actions"),
         ("live.toml --strategy merged", "needed for a liveness query"),
-        ("own.toml --strategy layered --disk queued", "merged search is needed for a queued disk"),
-        ("--servers 6 --disk queued", "with a queued disk, it must be between 1 and 5"),
+        (
+            "steps.toml --strategy layered",
+            "merged search is needed for a query with `old` and a queued",
+        ),
+        ("steps.toml --servers 6", "and a queued disk, it must be between 1 and 5"),
+        ("own.toml --pending-writes 2", "pending_writes needs disk = \"queued\""),
+        ("own.toml --disk queued --pending-writes 0", "must be at least 1"),
         ("--servers 7 --checkpoint saved", "layered search"),
     ] {
         let output = check(line, folder.path());

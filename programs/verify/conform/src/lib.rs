@@ -24,8 +24,8 @@ use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
 use raft_conform::trace_replay::replay;
 use raft_conform::{
-    CompletedTests, Found, LeftOut, Progress, conform_runs, conform_sample, first_start, log_store,
-    show, snapshot_transfer,
+    CompletedTests, Found, LeftOut, Progress, Sample, conform_runs, conform_sample, first_start,
+    log_store, show, snapshot_transfer,
 };
 use raft_support::watchdog::watched;
 use raft_view::checklist::Case;
@@ -57,6 +57,9 @@ pub struct Args {
     /// Test only one in N local transitions; if none diverges, report SAMPLED and exit with 0
     #[arg(long, value_name = "N", conflicts_with = "trace")]
     sample: Option<NonZeroU64>,
+    /// Take the sample from the searches of `raftcheck check --explored DIR`, and search only what that lacks
+    #[arg(long, value_name = "DIR", requires = "sample")]
+    explored: Option<PathBuf>,
     /// Replay this cluster trace on production servers instead
     #[arg(long, value_name = "FILE", conflicts_with_all = ["names", "tier", "configs", "threads"])]
     trace: Option<PathBuf>,
@@ -142,7 +145,10 @@ fn try_run(args: &Args) -> Result<Exit, Failure> {
     (run.transfers, run.scenario) = watch.run("transfers", |control, _| {
         snapshot_transfer::try_all(&snapshot_transfer::generated(), control)
     });
-    let sample = args.sample.unwrap_or(NonZeroU64::MIN);
+    let sample = Sample {
+        one_in: args.sample.unwrap_or(NonZeroU64::MIN),
+        explored: args.explored.as_deref(),
+    };
     let tried = CompletedTests::default();
     for (place, config) in (1..).zip(&configs) {
         if run.diverged() || watch.control.stopped().is_some() {

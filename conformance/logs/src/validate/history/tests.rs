@@ -59,15 +59,15 @@ fn before(replicas: &[Replica], who: usize) -> Before {
 
 fn lead(replicas: &mut [Replica], who: usize) {
     let progress = Progress {
-        next_index: Index(1),
+        next_index: Index(1).into(),
         match_index: Index::ZERO,
-        pace: Pace::Probe,
+        pace: Pace::Probe.into(),
         acked_round: ReadRound(0),
     };
     let node = node(replicas, who);
     let followers = node.peers().map(|peer| (peer, progress)).collect();
     let (read_round, reads) = (ReadRound(0), std::collections::VecDeque::new());
-    let (answered, transfer) = (std::collections::BTreeSet::new(), None);
+    let (answered, transfer) = (raft_core::Guess::default(), None);
     node.role = Role::Leader(Leadership { followers, read_round, reads, answered, transfer });
 }
 
@@ -205,7 +205,7 @@ fn a_match_index_is_on_the_followers_disk() {
         if let Role::Leader(leadership) = &mut node(&mut replicas, 0).role {
             let progress = leadership.followers.get_mut(&NodeId(2)).expect("it follows");
             progress.match_index = Index(index);
-            progress.next_index = Index(index + 1);
+            *progress.next_index = Index(index + 1);
         }
         let result = history.stepped(&mut replicas, 0, &before, &[], &Released::default());
         assert_eq!(result.err().map(|broken| broken.property), expected, "{index}");

@@ -138,16 +138,16 @@ mod tests {
         let (now, follower, last) = (Duration::ZERO, NodeId(2), Index(100));
         let mut cx = Context::of_follower_with(|node| {
             let progress = Progress {
-                next_index: last.next(),
+                next_index: last.next().into(),
                 match_index: last,
-                pace: Pace::Replicate,
+                pace: Pace::Replicate.into(),
                 acked_round: ReadRound::default(),
             };
             node.role = Role::Leader(Leadership {
                 followers: [(follower, progress)].into(),
                 read_round: ReadRound::default(),
                 reads: [].into(),
-                answered: [].into(),
+                answered: raft_core::Guess::default(),
                 transfer: None,
             });
             node.log.append(vec![Entry { term: Term(1), payload: Payload::Noop }; 100]);

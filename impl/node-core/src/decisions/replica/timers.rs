@@ -273,7 +273,7 @@ mod tests {
             followers: BTreeMap::new(),
             read_round: ReadRound(0),
             reads: VecDeque::new(),
-            answered: BTreeSet::new(),
+            answered: BTreeSet::new().into(),
             transfer,
         };
         Node { role: Role::Leader(leadership), ..follower(false) }

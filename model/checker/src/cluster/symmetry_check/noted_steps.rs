@@ -1,12 +1,15 @@
-//! The distinct steps that raft-core has taken in a search. Their parts are numbered by their 64-bit fingerprints.
+//! The distinct steps and restarts that raft-core has taken in a search.
 
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use raft_core::{Effect, Input, Node};
-use raft_view::protocol::{Memory, Protocol};
-use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+use fixedbitset::FixedBitSet;
+use raft_core::{Index, Input, Node, NodeId, PersistentState};
+use raft_view::protocol::Memory;
+use rustc_hash::FxBuildHasher;
+
+use crate::cluster::interner::Interner;
 
 /// The size of the cache of recent steps, which spares the threads the lock.
 const RECENT: usize = 1 << 16;
@@ -14,79 +17,44 @@ const RECENT: usize = 1 << 16;
 /// All that a step of raft-core reads and changes.
 pub(crate) type Volatile = (Node, Memory);
 
-/// Every step of a search pays for this, so it is not the checker's usual hash, which takes five times as long.
-pub(super) fn fingerprint(value: impl Hash) -> u64 {
-    FxBuildHasher.hash_one(value)
+/// The state in which steps were taken.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct Before {
+    pub(crate) volatile: Volatile,
+    /// Whether it stands for every value of its [guesses](crate::cluster::guesses).
+    pub(crate) has_all_guesses: bool,
 }
 
-/// A step, as positions in the lists of a [`Table`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Step {
-    pub(super) before: usize,
-    pub(super) input: usize,
-    pub(super) after: usize,
-    pub(super) effects: usize,
-}
+/// A server, its disk, and the index that its state machine has applied.
+pub(super) type Restart = (NodeId, PersistentState, Index);
 
-pub(super) struct Numbered<T> {
-    pub(super) items: Vec<T>,
-    positions: FxHashMap<u64, usize>,
-}
-
-impl<T> Default for Numbered<T> {
-    fn default() -> Numbered<T> {
-        Numbered { items: Vec::new(), positions: FxHashMap::default() }
-    }
-}
-
-impl<T> Numbered<T> {
-    fn position(&mut self, fingerprint: u64, make: impl FnOnce() -> T) -> usize {
-        *self.positions.entry(fingerprint).or_insert_with(|| {
-            self.items.push(make());
-            self.items.len() - 1
-        })
-    }
+/// The inputs of one state, by their numbers.
+#[derive(Default)]
+pub(super) struct Inputs {
+    noted: FixedBitSet,
+    pub(super) unchecked: FixedBitSet,
 }
 
 #[derive(Default)]
 pub(super) struct Table {
-    pub(super) nodes: Numbered<Volatile>,
-    pub(super) inputs: Numbered<Input>,
-    pub(super) effects: Numbered<Vec<Effect>>,
-    /// The node and the input of every step, checked or not.
-    known: FxHashSet<(usize, usize)>,
-    pub(super) unchecked: Vec<Step>,
+    pub(super) states: Interner<Before>,
+    pub(super) inputs: Interner<Input>,
+    /// By the number of the state.
+    pub(super) steps: Vec<Inputs>,
+    pub(super) restarts: Interner<Restart>,
+    pub(super) checked_restarts: usize,
 }
 
 impl Table {
-    fn node(&mut self, fingerprint: u64, node: &Node, memory: &Memory) -> usize {
-        self.nodes.position(fingerprint, || (node.clone(), memory.clone()))
-    }
-
-    /// Returns the position of an input, unless its step from this node is known.
-    fn begin(&mut self, before: usize, fingerprint: u64, input: &Input) -> Option<usize> {
-        let input = self.inputs.position(fingerprint, || input.clone());
-        self.known.insert((before, input)).then_some(input)
-    }
-
-    fn end(
-        &mut self,
-        (before, input): (usize, usize),
-        (node, memory): (&Node, &Memory),
-        effects: &[Effect],
-    ) {
-        let after = self.node(fingerprint((node, memory)), node, memory);
-        let effects = self.effects.position(fingerprint(effects), || effects.to_vec());
-        self.unchecked.push(Step { before, input, after, effects });
-    }
-
-    /// Takes a step that the search may have left out.
-    pub(super) fn add(&mut self, protocol: &dyn Protocol, before: usize, input: Input) {
-        if let Some(position) = self.begin(before, fingerprint(&input), &input) {
-            let ((mut node, mut memory), mut effects) =
-                (self.nodes.items[before].clone(), Vec::new());
-            protocol.step(&mut node, &mut memory, input, &mut effects);
-            self.end((before, position), (&node, &memory), &effects);
+    pub(super) fn add(&mut self, before: Before, inputs: impl IntoIterator<Item = Input>) {
+        let state = self.states.add(before) as usize;
+        self.steps.resize_with(self.states.len(), Inputs::default);
+        let Inputs { noted, unchecked } = &mut self.steps[state];
+        for input in inputs.into_iter().map(|it| self.inputs.add(it) as usize) {
+            if !noted.contains(input) {
+                noted.grow_and_insert(input);
+                unchecked.grow_and_insert(input);
+            }
         }
     }
 }
@@ -112,31 +80,11 @@ impl NotedSteps {
         *self.table() = Table::default();
     }
 
-    /// Returns false if this fingerprint was seen recently.
-    pub(super) fn may_be_new(&self, step: u64) -> bool {
+    /// Returns false if a step with the same 64-bit hash was seen recently. Every step of a search pays for this, so it is
+    /// not the checker's usual hash, which takes five times as long.
+    pub(super) fn may_be_new(&self, step: impl Hash) -> bool {
+        let step = FxBuildHasher.hash_one(step);
         let slot = &self.recent[usize::try_from(step % RECENT as u64).unwrap_or_default()];
         slot.load(Relaxed) != step && slot.swap(step, Relaxed) != step
-    }
-
-    /// Takes a step of a search, and notes it.
-    pub(super) fn take(
-        &self,
-        protocol: &dyn Protocol,
-        (node, memory): (&mut Node, &mut Memory),
-        input: Input,
-        effects: &mut Vec<Effect>,
-    ) {
-        let (of_node, of_input) = (fingerprint((&*node, &*memory)), fingerprint(&input));
-        let begin = || {
-            let mut table = self.table();
-            let before = table.node(of_node, node, memory);
-            Some((before, table.begin(before, of_input, &input)?))
-        };
-        let new = self.may_be_new(fingerprint((of_node, of_input))).then(begin).flatten();
-        let earlier = effects.len();
-        protocol.step(node, memory, input, effects);
-        if let Some(step) = new {
-            self.table().end(step, (node, memory), &effects[earlier..]);
-        }
     }
 }

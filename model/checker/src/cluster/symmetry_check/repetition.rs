@@ -1,146 +1,196 @@
-//! Repeats noted steps under the renamings.
+//! Repeats the steps of one state under the renamings, and compares their results and the guesses that they read.
 //!
-//! Most nodes treat some servers alike: swapping those gives the same node. Its inputs are completed under these swaps, and
-//! its steps are checked under each swap. Every other renaming is one that keeps the order of those servers, after some
-//! swaps. So only the renamings that keep their order remain to be checked.
+//! Most steps treat some servers alike: swapping those gives the same node and input. Every renaming is some swaps of
+//! neighbours among these, followed by a renaming that keeps their order. So only those two kinds are needed.
+//!
+//! The reads matter because a step stands for all values of the guesses that it has not read. A renamed step that reads
+//! more could agree on the one value that is tried, and differ on another.
 
 use std::mem::discriminant;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use itertools::Itertools as _;
-use raft_core::{Effect, Input, NodeId};
-use raft_explore::control::Control;
-use raft_view::protocol::Protocol;
+use raft_core::{Effect, Input};
+use raft_view::protocol::{Protocol, are_equal};
+use rustc_hash::FxHashMap;
 
-use super::noted_steps::{Step, Table, Volatile};
-use crate::cluster::rename::Renaming;
-
-/// A step that depends on the names of the servers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asymmetry {
-    /// The server that takes it, and another that does not do the same in its place. They are equal if the ids of its
-    /// peers make the difference.
-    pub servers: [NodeId; 2],
-    /// The input, or `None` for a restart.
-    pub input: Option<Input>,
-}
-
-/// A renaming that exchanges two servers, and those servers in ascending order.
-type Swap<'a> = (&'a Renaming, [NodeId; 2]);
+use super::noted_steps::{Before, Volatile};
+use crate::cluster::guesses::{self, Flaw, Guesses, Left, Reads, Values};
+use crate::cluster::rename::{ALL_APART, Alike, PLACES, Renaming, peer_of, set_apart};
+use crate::cluster::{id, place};
 
 pub(super) struct Repetition<'a> {
-    pub(super) protocol: &'a (dyn Protocol + Send + Sync),
-    pub(super) renamings: &'a [Renaming],
-    pub(super) threads: usize,
-    pub(super) control: &'a Control,
+    protocol: &'a (dyn Protocol + Send + Sync),
+    servers: usize,
+    /// All renamings. The first is the identity.
+    group: &'a [Renaming],
+    /// The renamings that exchange two places, by those places in ascending order.
+    swaps: FxHashMap<[usize; 2], &'a Renaming>,
+    /// For each way in which servers can be alike, the renamings that are needed.
+    needed: Mutex<FxHashMap<Alike, Arc<[&'a Renaming]>>>,
 }
 
-impl Repetition<'_> {
-    /// Returns an asymmetry among the unchecked steps, unless it is stopped first.
-    pub(super) fn check(&self, table: &mut Table) -> Option<Asymmetry> {
-        let swaps = self.renamings.iter().filter_map(|it| Some((it, it.swapped()?))).collect_vec();
-        let alike = self.complete_inputs(table, &swaps)?;
-        table.unchecked.sort_unstable();
-        let (table, next) = (&*table, AtomicUsize::new(0));
-        let work = || {
-            let mut renamings =
-                std::iter::from_fn(|| self.renamings.get(next.fetch_add(1, Relaxed)));
-            renamings.find_map(|it| self.check_under(it, table, (&swaps, &alike)))
-        };
-        std::thread::scope(|scope| {
-            let spawn = |_| std::thread::Builder::new().spawn_scoped(scope, work).ok();
-            let others =
-                (1..self.threads.min(self.renamings.len())).filter_map(spawn).collect_vec();
-            let joined = |it: std::thread::ScopedJoinHandle<'_, _>| {
-                it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            };
-            others.into_iter().fold(work(), |found, it| found.or(joined(it)))
+/// A step of a state: its input, and the values of the guesses.
+pub(super) type Step<'i> = (&'i Input, Values);
+
+/// What a step has done, apart from the node that it leaves.
+struct Done {
+    effects: Vec<Effect>,
+    reads: Reads,
+    left: Left,
+}
+
+impl Done {
+    fn is_renaming_of(&self, original: &Done, by: &Renaming) -> bool {
+        (self.reads, self.left) == (original.reads, original.left)
+            && are_renamed(&self.effects, &original.effects, by)
+    }
+}
+
+fn are_same(one: &Volatile, other: &Volatile) -> bool {
+    are_equal((&one.0, &one.1), (&other.0, &other.1))
+}
+
+impl<'a> Repetition<'a> {
+    pub(super) fn new(
+        protocol: &'a (dyn Protocol + Send + Sync),
+        servers: usize,
+        group: &'a [Renaming],
+    ) -> Repetition<'a> {
+        let swaps = group.iter().filter_map(|it| Some((it.swapped()?.map(place), it))).collect();
+        Repetition { protocol, servers, group, swaps, needed: Mutex::default() }
+    }
+
+    /// Returns a step that does not commute with a renaming, and that renaming.
+    pub(super) fn check<'i>(
+        &self,
+        before: &Before,
+        inputs: impl Iterator<Item = &'i Input>,
+    ) -> Option<(Step<'i>, &'a Renaming)> {
+        let (alike, guesses) = (self.alike(&before.volatile), self.guesses(before));
+        let inputs = inputs.sorted_by_key(|it| peer_of(it)).collect_vec();
+        inputs.chunk_by(|a, b| peer_of(a) == peer_of(b)).find_map(|inputs| {
+            let alike = peer_of(inputs[0]).map_or(alike, |peer| set_apart(alike, place(peer)));
+            self.repeat(&before.volatile, guesses.as_ref(), inputs, &self.needed(alike))
         })
     }
 
-    /// Returns for each node with unchecked steps the swaps that keep it, as bits, and adds its steps under them.
-    fn complete_inputs(&self, table: &mut Table, swaps: &[Swap<'_>]) -> Option<Vec<Option<u32>>> {
-        let (mut alike, mut done) = (vec![None; table.nodes.items.len()], 0);
-        while let Some(&Step { before, input, .. }) = table.unchecked.get(done) {
-            self.control.stopped().is_none().then_some(())?;
-            let node = &table.nodes.items[before];
-            let keeps = |(renaming, ids): &Swap<'_>| {
-                !ids.contains(&node.0.id()) && volatile(renaming, node) == *node
-            };
-            let bits = *alike[before].get_or_insert_with(|| bits_of(swaps, keeps));
-            if let Some(peer) = peer_of(&table.inputs.items[input]) {
-                for (bit, (renaming, ids)) in swaps.iter().enumerate() {
-                    if bits >> bit & 1 == 1 && ids.contains(&peer) {
-                        table.add(
-                            self.protocol,
-                            before,
-                            renaming.input(&table.inputs.items[input]),
-                        );
-                    }
-                }
-            }
-            done += 1;
-        }
-        Some(alike)
+    /// Returns whether a step, once it is renamed `by`, commutes with a further renaming.
+    pub(super) fn commutes(
+        &self,
+        before: &Before,
+        step: Step<'_>,
+        [by, further]: [&Renaming; 2],
+    ) -> bool {
+        let guesses = self.guesses(before);
+        let [(one, first), (other, second)] = [by, &by.then(further)].map(|by| {
+            let mut node = by.volatile(&before.volatile);
+            let done = self.take(&mut node, guesses.as_ref(), step, by, Vec::new());
+            (node, done)
+        });
+        second.is_renaming_of(&first, further) && are_same(&further.volatile(&one), &other)
     }
 
-    fn check_under(
+    fn guesses(&self, before: &Before) -> Option<Guesses> {
+        before.has_all_guesses.then(|| Guesses::of(&before.volatile.0, self.servers))
+    }
+
+    fn alike(&self, node: &Volatile) -> Alike {
+        let mut alike = ALL_APART;
+        for at in (0..self.servers).filter(|at| id(*at) != node.0.id()) {
+            let keeps = |first: &usize| {
+                let swap = self.swaps.get(&[*first, at]);
+                swap.is_some_and(|it| are_same(&it.volatile(node), node))
+            };
+            let mut firsts = (0..at).filter(|it| alike[*it] == *it && id(*it) != node.0.id());
+            alike[at] = firsts.find(keeps).unwrap_or(at);
+        }
+        alike
+    }
+
+    fn needed(&self, alike: Alike) -> Arc<[&'a Renaming]> {
+        let mut all = self.needed.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.entry(alike).or_insert_with(|| {
+            let neighbours = |at: usize| Some([(0..at).rfind(|it| alike[*it] == alike[at])?, at]);
+            let pairs = (0..PLACES).filter_map(neighbours).collect_vec();
+            let keeps_order =
+                |by: &&Renaming| pairs.iter().all(|[a, b]| by.id(id(*a)) < by.id(id(*b)));
+            let swaps = pairs.iter().map(|it| self.swaps[it]);
+            swaps.chain(self.group[1..].iter().filter(keeps_order)).collect()
+        }))
+    }
+
+    /// Takes a step of a node that is renamed `by`.
+    fn take(
         &self,
-        renaming: &Renaming,
-        table: &Table,
-        (swaps, alike): (&[Swap<'_>], &[Option<u32>]),
-    ) -> Option<Asymmetry> {
-        let itself = bits_of(swaps, |(it, _)| *it == renaming);
-        let reordered = bits_of(swaps, |(_, [low, high])| renaming.id(*low) > renaming.id(*high));
-        let renamed = vec![std::cell::OnceCell::new(); table.nodes.items.len()];
-        let renamed = |node: usize| {
-            renamed[node].get_or_init(|| Box::new(volatile(renaming, &table.nodes.items[node])))
+        (node, memory): &mut Volatile,
+        guesses: Option<&Guesses>,
+        (input, values): Step<'_>,
+        by: &Renaming,
+        mut effects: Vec<Effect>,
+    ) -> Done {
+        effects.clear();
+        let Some(guesses) = guesses else {
+            self.protocol.step(node, memory, by.input(input), &mut effects);
+            return Done { effects, reads: 0, left: Ok(values) };
         };
-        let mut effects = Vec::new();
-        for steps in table.unchecked.chunk_by(|a, b| a.before == b.before) {
-            let (before, alike) = (steps[0].before, alike[steps[0].before].unwrap_or_default());
-            if alike & reordered != 0 && alike & itself == 0 {
-                continue;
-            }
-            self.control.stopped().is_none().then_some(())?;
-            let mut scratch = None;
-            for step in steps {
-                let input = &table.inputs.items[step.input];
-                let node = scratch.get_or_insert_with(|| Volatile::clone(renamed(before)));
-                effects.clear();
-                self.protocol.step(&mut node.0, &mut node.1, renaming.input(input), &mut effects);
-                if *node != **renamed(step.after)
-                    || !are_renamed(&effects, &table.effects.items[step.effects], renaming)
-                {
-                    let servers = [table.nodes.items[before].0.id(), renamed(before).0.id()];
-                    return Some(Asymmetry { servers, input: Some(input.clone()) });
+        let has_led = node.is_leader();
+        guesses.fill(node, &values, by);
+        let ((), reads) =
+            guesses.watch(|| self.protocol.step(node, memory, by.input(input), &mut effects));
+        let left = guesses.left(node, reads, by);
+        guesses::forget(node);
+        let has_strays = has_led && !node.is_leader() && guesses.has_strays(node);
+        Done { effects, reads, left: if has_strays { Err(Flaw::Moved) } else { left } }
+    }
+
+    fn repeat<'i>(
+        &self,
+        node: &Volatile,
+        guesses: Option<&Guesses>,
+        inputs: &[&'i Input],
+        renamings: &[&'a Renaming],
+    ) -> Option<(Step<'i>, &'a Renaming)> {
+        // The distinct nodes after the steps, each with its steps. Most steps leave the first, which is the node before.
+        let (mut results, mut open) = (vec![(node.clone(), Vec::new())], Vec::new());
+        let mut spare = None;
+        for input in inputs {
+            open.push(Values::default());
+            while let Some(values) = open.pop() {
+                let (mut after, step) =
+                    (spare.take().unwrap_or_else(|| node.clone()), (*input, values));
+                let done = self.take(&mut after, guesses, step, &self.group[0], Vec::new());
+                guesses.inspect(|it| it.add_others(values, done.reads, &ALL_APART, &mut open));
+                let known = results.iter().position(|it| are_same(&it.0, &after));
+                match known {
+                    Some(at) => results[at].1.push((step, done)),
+                    None => results.push((after.clone(), vec![(step, done)])),
                 }
-                // Most steps leave the node as it is.
-                scratch.take_if(|_| step.after != before);
+                spare = (known == Some(0)).then_some(after);
+            }
+        }
+        let mut effects = Vec::new();
+        for by in renamings {
+            let before = by.volatile(node);
+            for (at, (after, steps)) in results.iter().enumerate() {
+                let (changed, mut spare) = ((at > 0).then(|| by.volatile(after)), None);
+                for (step, original) in steps {
+                    let mut node = spare.take().unwrap_or_else(|| before.clone());
+                    let done = self.take(&mut node, guesses, *step, by, effects);
+                    let expected = changed.as_ref().unwrap_or(&before);
+                    if !done.is_renaming_of(original, by) || !are_same(&node, expected) {
+                        return Some((*step, by));
+                    }
+                    (effects, spare) = (done.effects, (at == 0).then_some(node));
+                }
             }
         }
         None
     }
 }
 
-fn bits_of(swaps: &[Swap<'_>], applies: impl Fn(&Swap<'_>) -> bool) -> u32 {
-    swaps.iter().positions(applies).map(|bit| 1 << bit).sum()
-}
-
-fn volatile(renaming: &Renaming, (node, memory): &Volatile) -> Volatile {
-    renaming.volatile(node, memory)
-}
-
-/// Returns the one id of an input that a renaming can change. All of them keep the sets of a membership change.
-fn peer_of(input: &Input) -> Option<NodeId> {
-    match input {
-        Input::Receive { from: peer, .. } | Input::TransferLeadership { to: peer } => Some(*peer),
-        _ => None,
-    }
-}
-
 /// Returns whether effects are the renamed ones of another step. The order of messages does not matter.
-pub(super) fn are_renamed(effects: &[Effect], originals: &[Effect], renaming: &Renaming) -> bool {
+fn are_renamed(effects: &[Effect], originals: &[Effect], renaming: &Renaming) -> bool {
     let is_send = |it: &&Effect| matches!(it, Effect::Send { .. });
     let agree = |(effect, original): (&Effect, &Effect)| is_renamed(effect, original, renaming);
     let is_sent_as_often = |send: &Effect| {

@@ -236,7 +236,7 @@ fn no_heartbeat_in_flight(moment: &Moment<'_>, outcome: Outcome<'_>) {
         leadership
             .followers
             .get(to)
-            .is_some_and(|it| it.pace == Pace::Replicate && it.next_index > it.match_index.next())
+            .is_some_and(|it| it.pace == Pace::Replicate && *it.next_index > it.match_index.next())
     };
     outcome.effects.retain(|effect| !matches!(effect, Effect::Send { to, .. } if waits(to)));
 }

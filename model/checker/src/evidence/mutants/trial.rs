@@ -12,13 +12,15 @@ use raft_explore::bounded_network::path;
 use raft_explore::control::Control;
 use raft_trace::{Action, ClusterTrace};
 use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::SharedProtocol;
 use raft_view::verdict::Network;
 use serde::Serialize;
 
 use super::Mutant;
 use crate::check::trace;
+use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::config::BoundedConfig;
-use crate::search::bounded_cluster::{BoundedCluster, bounded_model, broken_properties};
+use crate::search::bounded_cluster::{BoundedCluster, bounded_model, broken_properties, model_of};
 use crate::search::run_translation::{actions, any_network_actions};
 
 /// The result of model-checking one mutant.
@@ -236,30 +238,48 @@ fn kill_over_any_network(
     config: &BoundedConfig,
     control: &Control,
 ) -> Option<Kill> {
-    let system = Arc::new(BoundedCluster::new(config.clone(), Network::Any, mutant.clone()));
-    let all = Options::default();
-    let few = Options {
-        order: Order::Breadth,
-        max_expanded: if mutant.survives.is_none() { MAX_BREADTH_FIRST_STATES } else { 0 },
-        ..all
+    let search = |config: &BoundedConfig, check: &Arc<SymmetryCheck>| {
+        let system = BoundedCluster::new(config.clone(), Network::Any, mutant.clone());
+        search_any_network(&Arc::new(system.watched_by(check, true)), mutant, control)
     };
-    let mut outcome = any_network::search(&system, few, control);
-    if outcome.violation.is_none() && !outcome.complete {
-        outcome = any_network::search(&system, all, control);
-    }
-    if !outcome.removals_hold {
-        // The mutant reacts to messages that correct Raft ignores, so pruning them as dead is unsound. Search again
-        // without pruning.
-        outcome = any_network::search(&system, Options { prune: false, ..all }, control);
-    }
+    let (_, outcome) = config
+        .with_checked_symmetry((shared(mutant), 1, control), search, |it| it.violation.is_some());
     let Some((steps, bit)) = outcome.violation else {
-        if outcome.complete && outcome.findings.broken == 0 {
+        if outcome.complete && outcome.findings.broken == 0 && control.stopped().is_none() {
             survived.push((config.name.clone(), outcome.kept.states));
         }
         return None;
     };
     let actions = any_network_actions(config, mutant, steps);
     Some(Kill::of(mutant, config, &actions, bit, outcome.findings.broken, outcome.kept.states))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "`None` would stand for raft-core")]
+fn shared(mutant: &Mutant) -> Option<SharedProtocol> {
+    Some(Arc::new(mutant.clone()))
+}
+
+fn search_any_network(
+    system: &Arc<BoundedCluster>,
+    mutant: &Mutant,
+    control: &Control,
+) -> any_network::Outcome<BoundedCluster> {
+    let all = Options::default();
+    let few = Options {
+        order: Order::Breadth,
+        max_expanded: if mutant.survives.is_none() { MAX_BREADTH_FIRST_STATES } else { 0 },
+        ..all
+    };
+    let mut outcome = any_network::search(system, few, control);
+    if outcome.violation.is_none() && !outcome.complete {
+        outcome = any_network::search(system, all, control);
+    }
+    if !outcome.removals_hold {
+        // The mutant reacts to messages that correct Raft ignores, so pruning them as dead is unsound. Search again
+        // without pruning.
+        outcome = any_network::search(system, Options { prune: false, ..all }, control);
+    }
+    outcome
 }
 
 /// Returns whether an action counts towards [`Kill::essential`]. Other Raft models may lack syncs, applies and drops.
@@ -276,12 +296,19 @@ fn kill(
     threads: usize,
     control: &Control,
 ) -> Result<Option<Kill>, (u64, PropertySet)> {
-    let model = || bounded_model(config, true, mutant.clone());
-    let outcome = level_bfs::search(&model(), goal, threads, control);
+    let search = |config: &BoundedConfig, check: &Arc<SymmetryCheck>| {
+        let system =
+            BoundedCluster::new(config.for_shortest_runs(), Network::Bounded, mutant.clone());
+        level_bfs::search(&model_of(system.watched_by(check, true), true), goal, threads, control)
+    };
+    let how = (shared(mutant), threads, control);
+    let (config, outcome) = &config.with_checked_symmetry(how, search, |it| it.found_at.is_some());
     let Some(depth) = outcome.found_at else {
         return Err((outcome.counts.distinct, broken_properties(outcome.noted)));
     };
-    let Some(run) = path::shortest(&model(), goal, depth, control) else {
+    let Some(run) =
+        path::shortest(&bounded_model(config, true, mutant.clone()), goal, depth, control)
+    else {
         return Ok(None);
     };
     let actions = actions(config, mutant, run.steps);

@@ -70,14 +70,23 @@ impl System for BoundedCluster {
 
     fn actions(&self, server: &ViewedServer, used: Used) -> Vec<(NumberedAction, Used)> {
         let mut actions = self.allowed_actions(&server.server, used);
-        actions.retain(|(it, _)| self.offers(&server.server, &*self.protocol, *it));
+        actions.retain(|(it, _)| {
+            self.offers(&server.server, &*self.protocol, &it.of(server.server.id))
+        });
         actions
     }
 
     fn step(&self, server: &ViewedServer, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let action = as_action(server.server.id, &input);
-        let (after, Reaction { sent, facts }, findings) =
-            self.checked_step(&server.server, &*self.protocol, &action)?;
+        let mut after = server.server.clone();
+        let (Reaction { sent, facts }, findings) =
+            self.checked_step((&server.server, &mut after), &*self.protocol, &action)?;
+        // A script may leave more writes than the bound allows.
+        let [was, is] =
+            [&server.server, &after].map(|it| it.process.as_ref().map_or(0, |it| it.writes.len()));
+        if is > was && self.config.bounds.exceeds_pending_writes(is as u64) {
+            return None;
+        }
         if let Some(growth) = self.growth.as_ref().filter(|_| after != server.server) {
             growth.watch(&after, |server| self.repeat(server, &action));
         }

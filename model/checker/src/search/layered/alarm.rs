@@ -7,8 +7,6 @@ pub enum Alarm {
     Broken(u64),
     /// A step breaks a condition of the search.
     Unsortable(Condition),
-    /// A step depends on the ids of the servers.
-    Asymmetric,
     /// A limit or a signal has ended the search.
     Stopped,
 }
@@ -16,7 +14,7 @@ pub enum Alarm {
 /// A condition under which every run can be sorted by term. Each is checked on every step, also if properties are skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Condition {
-    /// After a step, a server's term is on its disk and in each message that it has sent.
+    /// After a step, a server's term is on its disk or in a lost write, and in each message that it has sent.
     #[error("a server's term differs from that on its disk, or in a message that it sends")]
     CarriesTerm,
     /// A message of a later term makes its receiver enter that term, unless it is ignored or only answered. No term falls.
@@ -40,6 +38,30 @@ pub enum Condition {
     /// A server has finitely many states.
     #[error("a term, a log or a counter grows beyond the bounds")]
     Bounded,
+    /// If a query asks about reads, none is stale. That would depend on the order of the steps.
+    #[error("a query asks about reads, and one may be stale")]
+    ReadsAreFresh,
+    /// A node numbers its writes consecutively, and takes just those for durable that it has heard of.
+    #[error("a server loses count of its writes")]
+    NumbersWrites,
+    /// A message waits only for a write that has been issued.
+    #[error("a message waits for a write that is not issued yet")]
+    WaitsForIssuedWrite,
+    /// While its term is not going to be durable, a server only asks for pre-votes. So a crash undoes all that it did.
+    #[error("a server acts in a term that is not on its disk")]
+    LostTermIsSilent,
+    /// Nor does it give a task to a state machine that can outlast a crash.
+    #[error("a server applies or restores in a term that is not on its disk")]
+    LostTermAppliesNothing,
+    /// With a queued disk, a request for a pre-vote is among those that every state gets.
+    #[error("a request for a pre-vote names a log beyond the bounds")]
+    KnownPreVote,
+    /// A `next_index` is above the match index and at most one beyond the log, and each guess is about another server.
+    #[error("a leader's next index leaves its range")]
+    GuessInRange,
+    /// No guess is moved or copied to another follower or another field.
+    #[error("a leader's guess about a follower is kept in another place")]
+    GuessStaysInPlace,
 }
 
 /// Raises an alarm if any bit is set.

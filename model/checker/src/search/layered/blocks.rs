@@ -1,13 +1,16 @@
 //! Symmetry reduction. A *block* is a set of servers that no membership or query tells apart. A state stands for all its
 //! renamings within the blocks, so a set of states never has to be renamed.
 
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
+
 use raft_core::{Index, NodeId, Pace, ReadRound, Role};
 use rustc_hash::FxHashMap;
 
 use super::ghost::{Ghost, Link, MAX_SERVERS, State, saturated};
-use crate::cluster::place;
-use crate::cluster::rename::Renaming;
+use crate::cluster::rename::{ALL_APART, Alike, Renaming};
 use crate::cluster::server::Server;
+use crate::cluster::{id, place};
 
 /// The first place of a block.
 pub(super) type Block = u8;
@@ -27,8 +30,12 @@ pub(super) struct Blocks {
     by_places: FxHashMap<Places, usize>,
 }
 
-pub(super) fn id(place: usize) -> NodeId {
-    NodeId(place as u64 + 1)
+/// What the steps of a state have found out about it.
+#[derive(Default)]
+pub(super) struct Memo {
+    pub(super) alike: OnceLock<Alike>,
+    /// Whether a step that left the node as it is has passed all checks, and left the server as it is too.
+    pub(super) is_settled: AtomicBool,
 }
 
 fn identity() -> Places {
@@ -73,7 +80,17 @@ impl Blocks {
     }
 
     /// Returns the places of the peers, without those that the state cannot tell from an earlier one.
-    pub(super) fn distinct_peers(&self, server: &Server, ghost: &Ghost) -> Vec<usize> {
+    pub(super) fn distinct_peers(
+        &self,
+        server: &Server,
+        alike: Alike,
+    ) -> impl Iterator<Item = usize> + use<> {
+        let own = place(server.id);
+        (0..self.size).filter(move |at| *at != own && alike[*at] == *at)
+    }
+
+    /// Returns the peers that the state cannot tell apart.
+    pub(super) fn alike(&self, server: &Server, ghost: &Ghost) -> Alike {
         let describe = |at: usize| -> (Block, Link, _) {
             (self.of[at], ghost[at], Relation::of(server, id(at)))
         };
@@ -82,13 +99,12 @@ impl Blocks {
             swap.swap(a, b);
             describe(a) == describe(b) && self.renaming(&swap).server(server) == *server
         };
-        let mut peers = Vec::new();
+        let mut alike = ALL_APART;
         for peer in (0..self.size).filter(|it| id(*it) != server.id) {
-            if !peers.iter().any(|earlier| are_alike(*earlier, peer)) {
-                peers.push(peer);
-            }
+            let mut earlier = self.distinct_peers(server, alike).take_while(|it| *it < peer);
+            alike[peer] = earlier.find(|it| are_alike(*it, peer)).unwrap_or(peer);
         }
-        peers
+        alike
     }
 }
 
@@ -96,8 +112,8 @@ impl Blocks {
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Relation {
     progress: Option<(Index, Index, bool, ReadRound)>,
-    /// Whether the peer is named by the role, as a transfer's target, by the vote on disk, and by the released vote.
-    is_named: [bool; 4],
+    /// Whether the peer is named by the role, as a transfer's target, and by the votes: in memory, on disk and released.
+    is_named: (bool, bool, [bool; 3]),
     memory: Option<Index>,
 }
 
@@ -116,11 +132,15 @@ impl Relation {
                 leadership.answered.contains(&peer)
             }
         };
-        let votes = [server.disk.voted_for, server.released_vote.map(|(_, candidate)| candidate)];
+        let votes = [
+            server.node().and_then(|it| it.voted_for),
+            server.disk.voted_for,
+            server.released_vote.map(|(_, candidate)| candidate),
+        ];
         Relation {
             progress: progress
-                .map(|it| (it.match_index, it.next_index, it.pace == Pace::Probe, it.acked_round)),
-            is_named: [in_role, is_target, votes[0] == Some(peer), votes[1] == Some(peer)],
+                .map(|it| (it.match_index, *it.next_index, it.pace == Pace::Probe, it.acked_round)),
+            is_named: (in_role, is_target, votes.map(|it| it == Some(peer))),
             memory: server.process.as_ref().and_then(|it| it.memory.get(&peer).copied()),
         }
     }

@@ -134,8 +134,13 @@ impl<'a> Closures<'a> {
     fn naming_winner(&mut self, element: Id, winner: Block) -> Option<Vec<Id>> {
         let state = self.graph.state(element).filter(|it| !it.knows_winner())?;
         let blocks = self.graph.context.sorter.blocks;
-        let peers = blocks.distinct_peers(&state.server, &state.ghost);
-        let peers = peers.into_iter().filter(|it| blocks.of[*it] == winner);
+        let alike = self
+            .graph
+            .memo(element)
+            .alike
+            .get_or_init(|| blocks.alike(&state.server, &state.ghost));
+        let peers =
+            blocks.distinct_peers(&state.server, *alike).filter(|it| blocks.of[*it] == winner);
         Some(peers.map(|it| self.with_winner(element, it)).collect())
     }
 

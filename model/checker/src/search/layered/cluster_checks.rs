@@ -13,17 +13,18 @@ use raft_view::history::History;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::alarm::{Alarm, unless_broken};
-use super::blocks::{Block, Blocks, id};
+use super::blocks::{Block, Blocks};
 use super::ghost::{Ghost, Link, MAX_SERVERS};
 use super::graph::Context;
 use super::key::{Cell, Key};
 use super::layer::Layer;
+use super::prophecy::is_in_lost_term;
 use super::sets::{Bits, Id, SetId, Sets};
 use crate::cluster::interner::Interner;
-use crate::cluster::place;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
 use crate::cluster::unfolded_server::UnfoldedServer;
+use crate::cluster::{id, place};
 use crate::node_properties::property_checks::check_cluster;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -65,7 +66,9 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
     } = UnfoldedServer::of(server);
     let feature = |kind, link: Link, view| Feature { kind, link: ghost.map(|_| link), view };
     let (mut all, blank) = (Vec::new(), || UnfoldedServer::blank(id(0)));
-    for peer in (0..blocks.size).filter(|it| id(*it) != own) {
+    // The disk of a server in a lost term was checked in its state before that term.
+    let has_disk = !is_in_lost_term(server) || !votes.is_empty();
+    for peer in (0..blocks.size).filter(|it| id(*it) != own && has_disk) {
         let (block, link) = (blocks.of[peer], ghost.map_or_else(Link::default, |it| it[peer]));
         let Link { is_winner, acked, credited, .. } = link;
         let matches =
@@ -85,7 +88,7 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
         let view = UnfoldedServer { disk_term, disk_vote, term, votes, ..blank() };
         all.push(feature(
             Kind::Votes(block),
-            Link { acked: 0, credited: 0, confirmed: 0, ..link },
+            Link { acked: 0, credited: 0, confirmed: 0, waits: 0, ..link },
             view,
         ));
     }
@@ -200,7 +203,7 @@ fn check(
     servers: &[&UnfoldedServer],
     history: &History,
 ) -> Result<(), Alarm> {
-    unless_broken(context.system.reported(check_cluster(servers, history).0.bits()))
+    unless_broken(context.system().reported(check_cluster(servers, history).0.bits()))
 }
 
 /// Checks each single feature among servers that have every decided entry, and then the worst disks for each such entry.

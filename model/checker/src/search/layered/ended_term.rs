@@ -5,10 +5,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::blocks::Blocks;
 use super::key::{Cell, Key};
+use super::label::Taken;
 use super::layer::Layer;
 use super::past::{OldMessage, Past};
 use super::sets::{Bits, Id, SetId};
-use super::sorting::Taken;
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 

@@ -26,6 +26,9 @@ pub(super) struct Link {
     pub(super) credited: u8,
     /// The latest read after whose start the peer has sent a message. In a leader's link to itself: its latest read.
     pub(super) confirmed: u8,
+    /// In a candidate's link to itself: of how many writes it has to hear before its requests for votes really leave. No vote
+    /// reaches it before that.
+    pub(super) waits: u8,
 }
 
 impl Link {
@@ -81,8 +84,10 @@ impl State {
         let (server, knows_winner) = (&self.server, self.knows_winner());
         let has_won = self.ghost[place(server.id)].is_winner;
         let campaigns = server.node().is_some_and(|it| matches!(it.role, Role::Candidate { .. }));
+        let own_vote = server.node().and_then(|it| it.disk.unsynced_vote).filter(|_| campaigns);
         for link in &mut self.ghost {
             link.counted &= campaigns;
+            link.waits = link.waits.min(own_vote.map_or(0, |it| saturated(it.0)));
             if !server.is_leader() {
                 (link.credited, link.confirmed) = (0, 0);
             }

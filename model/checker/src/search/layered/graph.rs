@@ -10,16 +10,17 @@ use raft_explore::parallel;
 use raft_view::history::Fact;
 
 use super::alarm::{Alarm, Condition, require};
+use super::blocks::Memo;
 use super::ghost::{Ghost, State};
-use super::label::{Exit, Label, Letter};
+use super::label::{Exit, Label, Letter, Taken};
+use super::outcomes::Method;
 use super::past::Past;
 use super::real_steps::{Answer, Found, Request, Stepper};
 use super::sets::{Bits, Id, SetId, Sets};
-use super::sorting::{Cause, Sorted, Sorter, Taken};
+use super::sorting::{Cause, Sorted, Sorter};
 use crate::cluster::budget::Used;
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
-use crate::cluster::symmetry_check::SymmetryCheck;
 use crate::search::bounded_cluster::BoundedCluster;
 
 /// The number of states whose steps the threads take at once. Limits are checked in between.
@@ -39,6 +40,7 @@ struct Element {
     /// The letters that were delivered, and the edges of those that do something.
     tried: Bits,
     by_letter: Vec<(Id, Edge)>,
+    memo: Memo,
 }
 
 /// A [`Label`] whose parts are numbered.
@@ -52,11 +54,16 @@ pub(super) struct Outputs {
 /// What does not change during a term.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
-    pub(super) system: &'a BoundedCluster,
-    pub(super) symmetry: &'a SymmetryCheck,
+    pub(super) method: Method<'a>,
     pub(super) control: &'a Control,
     pub(super) sorter: Sorter<'a>,
     pub(super) past: &'a Past,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn system(&self) -> &'a BoundedCluster {
+        self.method.prophecy.system
+    }
 }
 
 pub(super) struct Graph<'a> {
@@ -73,7 +80,9 @@ pub(super) struct Graph<'a> {
     pub(super) exits: Interner<Exit>,
     /// The steps that enter a later term, each with its element.
     pub(super) postponed: Interner<(Id, Taken)>,
-    /// The number of actions and deliveries that were tried.
+    /// The servers before and after each step, if a query asks about steps.
+    pub(super) steps: Interner<[Server; 2]>,
+    /// The number of steps that were tried.
     pub(super) tried: u64,
 }
 
@@ -100,6 +109,7 @@ impl<'a> Graph<'a> {
             facts: Interner::default(),
             exits: Interner::default(),
             postponed: Interner::default(),
+            steps: Interner::default(),
             tried: 0,
         }
     }
@@ -107,6 +117,10 @@ impl<'a> Graph<'a> {
     /// Returns `None` for a group.
     pub(super) fn state(&self, element: Id) -> Option<&State> {
         Some(&self.states[element.checked_sub(self.groups)?])
+    }
+
+    pub(super) fn memo(&self, element: Id) -> &Memo {
+        &self.elements[element as usize].memo
     }
 
     /// Returns the servers that an element stands for.
@@ -126,7 +140,7 @@ impl<'a> Graph<'a> {
         let element = self.groups + self.states.add(state);
         if element as usize == self.elements.len() {
             self.elements.push(Element::default());
-            self.context.system.watch_growth(&self.states[element - self.groups].server);
+            self.context.system().watch_growth(&self.states[element - self.groups].server);
         }
         element
     }
@@ -183,7 +197,7 @@ impl<'a> Graph<'a> {
             wanted.iter().flat_map(|it| members(it).into_iter().map(move |m| (it, m))).collect();
         for batch in all.chunks(BATCH) {
             let answers = self.answers(batch)?;
-            batch.iter().zip(answers).for_each(|((wanted, _), answer)| self.store(wanted, answer));
+            batch.iter().zip(answers).for_each(|(request, answer)| self.store(*request, answer));
         }
         for it in &wanted {
             let edges = &mut self.elements[it.element as usize].by_letter;
@@ -191,38 +205,39 @@ impl<'a> Graph<'a> {
             edges.dedup();
             edges.shrink_to_fit();
         }
-        require(!self.context.system.is_endless(), Condition::Bounded)
+        require(!self.context.system().is_endless(), Condition::Bounded)
+    }
+
+    /// Returns a member of a group, or else the state of an element.
+    fn origin(&self, element: Id, member: Option<Id>) -> (&Server, Option<&Ghost>, &Memo) {
+        let past = self.context.past;
+        if let Some(member) = member {
+            return (&past.servers[member], None, &past.memos[member as usize]);
+        }
+        let State { server, ghost } = &self.states[element - self.groups];
+        (server, Some(ghost), self.memo(element))
     }
 
     fn answers(&self, batch: &[(&Wanted, Option<Id>)]) -> Result<Vec<Answer>, Alarm> {
-        let Context { system, symmetry, control, sorter, past } = self.context;
+        let Context { method, control, sorter, past } = self.context;
         if control.stopped().is_some() {
             return Err(Alarm::Stopped);
         }
         let Graph { states, labels, letters, .. } = self;
-        let stepper = Stepper { system, symmetry, sorter, past, states, labels, letters };
-        let answer =
-            |&(Wanted { element, free, counted, letters }, member): &(&Wanted, Option<Id>)| {
-                let (server, ghost) = if let Some(member) = member {
-                    (&past.servers[member], None)
-                } else {
-                    let State { server, ghost } = &states[element - self.groups];
-                    (server, Some(ghost))
-                };
-                let seed = self.tried ^ u64::from(member.unwrap_or(*element)) << 32;
-                stepper.answer(&Request {
-                    server,
-                    ghost,
-                    free: *free,
-                    counted: *counted,
-                    letters,
-                    seed,
-                })
-            };
+        let stepper = Stepper { method, sorter, past, states, labels, letters };
+        let answer = |&(wanted, member): &(&Wanted, Option<Id>)| {
+            let Wanted { element, free, counted, ref letters } = *wanted;
+            let (server, ghost, memo) = self.origin(element, member);
+            stepper.answer(&Request { server, ghost, memo, free, counted, letters })
+        };
         parallel::map(batch, answer).into_iter().collect()
     }
 
-    fn store(&mut self, &Wanted { element, free, counted, .. }: &Wanted, answer: Answer) {
+    fn store(&mut self, (wanted, member): (&Wanted, Option<Id>), answer: Answer) {
+        let Wanted { element, free, counted, .. } = *wanted;
+        for after in answer.successors {
+            self.steps.add([self.origin(element, member).0.clone(), after]);
+        }
         let mut edge = |(state, label): (Option<Found<State>>, Found<Label>)| Edge {
             to: match state {
                 None => element,
@@ -259,7 +274,8 @@ impl<'a> Graph<'a> {
     fn enter_term(&mut self, group: Id) -> Result<(), Alarm> {
         let (Context { sorter, past, .. }, mut edges) = (self.context, Vec::new());
         let postponed = past.groups[group as usize].postponed.values();
-        for taken in postponed.filter(|it| it.after.disk.current_term == sorter.term) {
+        let enters = |it: &&Taken| it.after.iter().any(|it| it.current_term() == sorter.term);
+        for taken in postponed.filter(enters) {
             let sorted = sorter.sort((None, &Ghost::default()), Cause::Free, taken.clone())?;
             if let Sorted::Now(Some(state), label) = sorted {
                 edges.push(Edge { to: self.add_state(state), label: self.add_label(label) });

@@ -1,11 +1,42 @@
-//! What a step means for the other servers and for the key of its cell. Nothing here names a server.
+//! The result of a step, and what it means for the other servers and for the key of its cell. No label names a server.
 
 use raft_core::{Entry, Message};
+use raft_trace::Envelope;
 use raft_view::history::Fact;
 
 use super::blocks::Block;
 use super::ghost::Link;
 use crate::cluster::budget::Used;
+use crate::cluster::server::Server;
+
+/// The result of a real step.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Taken {
+    /// `None` if the server stays as it is.
+    pub(super) after: Option<Server>,
+    pub(super) sent: Vec<Envelope>,
+    pub(super) facts: Vec<Fact>,
+    pub(super) broken: u64,
+    /// The number of writes that the node has heard of.
+    pub(super) notices: u8,
+    /// If the step asks for votes: of how many writes the node has to hear before the requests really leave.
+    pub(super) asks_after: Option<u8>,
+}
+
+impl Taken {
+    /// Returns whether the step does no more than send what changes no ghost variable.
+    pub(super) fn only_sends(&self) -> bool {
+        let is_plain = |it: &Envelope| {
+            let mut link = Link::default();
+            link.send(&it.message);
+            link == Link::default()
+        };
+        self.after.is_none()
+            && self.facts.is_empty()
+            && self.broken == 0
+            && self.sent.iter().all(is_plain)
+    }
+}
 
 /// A message. Of its sender and its receiver, it has only the block, and whether they are known to have won the term.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -44,6 +75,8 @@ pub(super) struct Exit {
     pub(super) accepts: u8,
     /// For a commit: how often the voters had changed in the log before the step. It is odd in a joint configuration.
     pub(super) commit_epoch: Option<u8>,
+    /// How much of that commit is on the leader's own disk.
+    pub(super) own_share: Share,
     /// One for each peer, sorted.
     pub(super) needs: Vec<Need>,
     /// The properties that the step violates. That counts only if the peers can meet the needs.

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use itertools::Itertools as _;
 use raft_view::checks::broken_by;
 use raft_view::history::{Fact, Finding};
-use raft_view::properties::Property;
+use raft_view::properties::{Property, PropertySet};
 use rustc_hash::FxHashMap;
 
 use super::alarm::{Alarm, Condition, require, unless_broken};
@@ -17,7 +17,7 @@ use super::closure::{Closure, Closures, Departure, Reliance, Start};
 use super::ghost::Link;
 use super::graph::{Context, Graph};
 use super::key::{Cell, Key, Values};
-use super::label::{Exit, Need, Share};
+use super::label::{Exit, Need};
 use super::sets::{EMPTY, Id, SetId};
 use crate::cluster::interner::Interner;
 
@@ -182,7 +182,10 @@ impl<'a> Layer<'a> {
                 !matches!(fact, Fact::ReadServed(read, _) if !after.reads.contains_key(read));
             let decided = after.decided.len();
             let finding = after.record(fact);
-            unless_broken(self.context.system.reported(broken_by(finding).bits()))?;
+            self.unless_broken(broken_by(finding))?;
+            if self.context.system().records_reads() {
+                after.record_served_read(fact, false);
+            }
             require(finding != Some(Finding::DecidedOtherwise), Condition::DecidesOnce)?;
             require(has_begun, Condition::ServesInTerm)?;
             let commits = matches!(fact, Fact::Committed { .. });
@@ -191,6 +194,15 @@ impl<'a> Layer<'a> {
         let after = self.values.histories.add(after);
         self.recorded.insert((history, facts), after);
         Ok(after)
+    }
+
+    fn unless_broken(&self, broken: PropertySet) -> Result<(), Alarm> {
+        let system = self.context.system();
+        unless_broken(system.reported(broken.bits()))?;
+        require(
+            !system.records_reads() || !broken.contains(Property::Reads),
+            Condition::ReadsAreFresh,
+        )
     }
 
     fn depart(
@@ -253,7 +265,7 @@ impl<'a> Layer<'a> {
         key.history = self.record(key.history, facts)?;
         require(!exit.wins || winner.is_none(), Condition::OneWinner)?;
         if exit.commit_epoch.is_some() && key.follows_read() && !bars {
-            unless_broken(self.context.system.reported(Property::Reads.bit()))?;
+            self.unless_broken([Property::Reads].into_iter().collect())?;
         }
         key.used = exit.used.unwrap_or(key.used);
         key.log = exit.log.as_ref().map(|it| self.values.logs.id(it)).or(key.log);
@@ -261,7 +273,7 @@ impl<'a> Layer<'a> {
         let slot = &mut key.slots[place];
         slot.is_barred |= bars;
         slot.is_winner |= exit.wins;
-        exit.commit_epoch.inspect(|epoch| slot.note_commit(*epoch, Share::All));
+        exit.commit_epoch.inspect(|epoch| slot.note_commit(*epoch, exit.own_share));
         self.arrive(key, cell);
         Ok(())
     }

@@ -4,9 +4,8 @@
 //! stable sort by these terms turns a run into another real run with the same final state. The search therefore finishes a
 //! term before it begins the next, and a server of an earlier term does nothing but enter the current one.
 //!
-//! As in the [merged search](raft_explore::merged), a *cell* has a key, a set of states for each server, and a set of messages.
-//! But its key has no disks. Instead, a server that wins or commits cuts the sets of the servers that it has counted down to
-//! the states that have sent what it relied on.
+//! A *cell* has a key, a set of states for each server, and a set of messages. It stands for every combination of them. A server
+//! that wins or commits cuts the sets of the servers that it has counted down to the states that have sent what it relied on.
 //!
 //! # Invariants
 //!
@@ -23,6 +22,7 @@
 //! | `layer`, `key` | the cells of one term |
 //! | `closure`, `graph` | what one server can do with a set of messages; its stored steps |
 //! | `real_steps`, `sorting`, `label` | the real steps of a state; their terms; their outputs |
+//! | `outcomes`, `prophecy` | one action with every value of a leader's guesses; and with every fate of its writes |
 //! | `ended_term`, `past` | the states and messages of ended terms |
 //! | `blocks`, `ghost` | symmetry reduction; what a server has sent and relied on |
 
@@ -36,7 +36,9 @@ mod graph;
 mod key;
 mod label;
 mod layer;
+mod outcomes;
 mod past;
+mod prophecy;
 mod query_checks;
 mod real_steps;
 mod sets;
@@ -53,6 +55,8 @@ use crate::cluster::Cluster;
 use crate::cluster::budget::Used;
 use crate::cluster::server::Server;
 use crate::cluster::symmetry_check::SymmetryCheck;
+use crate::query::Query;
+use crate::query::footprint::Aspect;
 use crate::search::bounded_cluster::BoundedCluster;
 pub use alarm::{Alarm, Condition};
 use blocks::Blocks;
@@ -62,7 +66,9 @@ use ghost::{Ghost, State};
 use graph::Context;
 use key::{Cell, Key, Values};
 use layer::Layer;
+use outcomes::Method;
 use past::Past;
+use prophecy::Prophecy;
 use query_checks::QueryChecks;
 use sets::SetId;
 use sorting::Sorter;
@@ -74,6 +80,8 @@ pub struct Options<'a> {
     pub threads: usize,
     /// Whether to use symmetry reduction.
     pub symmetry: bool,
+    /// Whether a leader's guesses take every value, unless a query reads them. That is far faster, but less precise.
+    pub all_guesses: bool,
     /// Gets each cell at the end of its term.
     pub look: Option<&'a (dyn Fn(ShownCell<'_>) + Sync)>,
 }
@@ -84,8 +92,8 @@ pub struct ShownCell<'a> {
     pub used: Used,
     /// The history. It may keep reads that have ended, and lacks those of earlier terms.
     pub history: &'a History,
-    /// The states of each server. Each stands for all its renamings.
-    pub servers: Vec<Vec<&'a Server>>,
+    /// The states of each server. Each stands for all its renamings. Its pending writes are empty, and it has no outbox.
+    pub servers: Vec<Vec<Server>>,
 }
 
 /// The result of a search.
@@ -95,14 +103,14 @@ pub struct Outcome {
     pub alarm: Option<(Alarm, Term)>,
     /// The number of cells, over all terms.
     pub cells: u64,
-    /// The number of actions and deliveries that were tried.
+    /// The number of steps that were tried.
     pub steps: u64,
     /// The witnesses of queries that a cell may have, as bits. No run has another.
     pub possible: u64,
 }
 
 /// Searches a cluster over the unbounded network model. Its configuration must have no
-/// [obstacle](crate::config::BoundedConfig::obstacle_to_layers). `symmetry` repeats the steps, and keeps an asymmetry.
+/// [obstacle](crate::config::BoundedConfig::obstacle_to_layers). The result stands only if `symmetry` holds afterwards.
 ///
 /// # Panics
 ///
@@ -118,22 +126,33 @@ pub fn search(
     let renamings = system.usable_renamings();
     let renamings = if options.symmetry { renamings } else { &renamings[..1] };
     let blocks = &Blocks::new(start.servers.len(), renamings.to_vec());
+    let (footprint, pre_votes) =
+        (Query::footprint(&config.queries), &prophecy::all_pre_votes(config));
+    let method = Method {
+        prophecy: Prophecy { system, keeps_disks: footprint.sees(Aspect::Disks) },
+        symmetry,
+        has_all_guesses: options.all_guesses && !footprint.sees(Aspect::Guesses),
+    };
+    for server in &start.servers {
+        symmetry.note_restart(server.id, &server.disk, server.applied());
+    }
     parallel::in_pool(&parallel::pool(options.threads), || {
         let (mut past, mut values, mut outcome) =
             (Past::default(), Values::default(), Outcome::default());
         let (mut queries, mut seeds) = (QueryChecks::new(system, &start.servers), Vec::new());
         for term in (0..=config.bounds.max_term).map(Term) {
             control.progress.depth.store(term.0, Relaxed);
-            let sorter = Sorter { config, blocks, term };
+            let sorter = Sorter { system, blocks, pre_votes, term };
             let mut layer =
-                Layer::new(Context { system, symmetry, control, sorter, past: &past }, &mut values);
+                Layer::new(Context { method, control, sorter, past: &past }, &mut values);
             let mut checks = ClusterChecks::default();
             queries.begin_term();
             let result = seed(&mut layer, &start, seeds).and_then(|()| {
                 layer.run(|layer, key, cell| {
                     checks.check(layer, key, cell)?;
                     queries.check(layer, key, cell)
-                })
+                })?;
+                queries.check_steps(&layer)
             });
             outcome.cells += layer.cells.len() as u64;
             outcome.steps += layer.closures.graph.tried;
@@ -151,12 +170,13 @@ pub fn search(
 
 /// Gives a term its first cells. In term 0, that is the cluster as it boots.
 fn seed(layer: &mut Layer<'_>, start: &Cluster, mut seeds: Vec<Seed>) -> Result<(), Alarm> {
-    let Context { sorter, symmetry, .. } = layer.closures.graph.context;
+    let sorter = layer.closures.graph.context.sorter;
     if sorter.term == Term::ZERO {
         let mut sets = Vec::new();
         for server in &start.servers {
             let terms = [server.current_term(), server.disk.current_term];
             alarm::require(terms == [Term::ZERO; 2], Condition::CarriesTerm)?;
+            alarm::require(!server.is_leader(), Condition::OneWinner)?;
             let state =
                 sorter.normal_form(State { server: server.clone(), ghost: Ghost::default() });
             sets.push(vec![layer.closures.graph.add_state(state)]);
@@ -171,12 +191,18 @@ fn seed(layer: &mut Layer<'_>, start: &Cluster, mut seeds: Vec<Seed>) -> Result<
             .for_each(|(set, elements)| *set = layer.closures.sets.of(elements));
         layer.arrive(key, cell);
     }
-    if symmetry.asymmetry().is_some() { Err(Alarm::Asymmetric) } else { Ok(()) }
+    Ok(())
 }
 
 fn show(layer: &Layer<'_>, look: &dyn Fn(ShownCell<'_>)) {
     let (graph, sets) = (&layer.closures.graph, &layer.closures.sets);
-    let servers = |set: &SetId| sets.get(*set).iter().flat_map(|it| graph.servers(*it)).collect();
+    let servers = |set: &SetId| {
+        sets.get(*set)
+            .iter()
+            .flat_map(|it| graph.servers(*it))
+            .filter_map(prophecy::as_real)
+            .collect()
+    };
     for (key, cell) in layer.keys.values().zip(&layer.cells).filter(|it| !it.0.follows_read()) {
         let servers = cell.sets[..graph.context.sorter.blocks.size].iter().map(servers).collect();
         look(ShownCell { used: key.used, history: &layer.values.histories[key.history], servers });

@@ -3,15 +3,15 @@
 use raft_core::{Entry, Index, Message, Term};
 use rustc_hash::FxHashSet;
 
-use super::blocks::{Block, Blocks};
+use super::blocks::{Block, Blocks, Memo};
 use super::ghost::{Ghost, State};
+use super::label::Taken;
 use super::sets::Id;
-use super::sorting::Taken;
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 use crate::cluster::unfolded_server::UnfoldedServer;
 
-/// States of an ended term that a set has all or none of. They agree on their block, term, log, commit index and leadership.
+/// States of an ended term that a set has all or none of. They agree on their [`Traits`].
 #[derive(Default)]
 pub(super) struct Group {
     /// The ids of the states in [`Past::servers`].
@@ -19,6 +19,9 @@ pub(super) struct Group {
     /// The steps of members that enter a later term.
     pub(super) postponed: Interner<Taken>,
 }
+
+/// The block, the term on disk, the logs in memory and on disk, the commit index, and whether the server leads.
+type Traits = (Block, Term, [Vec<Entry>; 2], Index, bool);
 
 /// A message of an ended term, with the blocks of its sender and its receiver.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -30,8 +33,10 @@ pub(super) struct OldMessage {
 #[derive(Default)]
 pub(super) struct Past {
     pub(super) servers: Interner<Server>,
+    /// By the id of the state.
+    pub(super) memos: Vec<Memo>,
     pub(super) groups: Vec<Group>,
-    group_ids: Interner<(Block, Term, Vec<Entry>, Index, bool)>,
+    group_ids: Interner<Traits>,
     /// All messages that any run has sent, sorted.
     messages: Vec<OldMessage>,
 }
@@ -40,14 +45,16 @@ impl Past {
     /// Adds a state of the term that ends, and returns its group.
     pub(super) fn add_server(&mut self, blocks: &Blocks, server: Server) -> Id {
         let State { server, .. } = blocks.canonical(State { server, ghost: Ghost::default() });
-        let UnfoldedServer { id, disk_term, log, commit, leads, .. } = UnfoldedServer::of(&server);
-        let group =
-            self.group_ids.add((blocks.of_server(id), disk_term, log, commit, leads.is_some()));
+        let UnfoldedServer { id, disk_term, log, durable, commit, leads, .. } =
+            UnfoldedServer::of(&server);
+        let traits = (blocks.of_server(id), disk_term, [log, durable], commit, leads.is_some());
+        let group = self.group_ids.add(traits);
         self.groups.resize_with(self.group_ids.len(), Group::default);
         let known = self.servers.len();
         let member = self.servers.add(server);
         if member as usize == known {
             self.groups[group as usize].members.push(member);
+            self.memos.push(Memo::default());
         }
         group
     }

@@ -1,23 +1,29 @@
 //! Evaluates the users' formulas in a cell. A formula may compare any two servers, so it sees every member of a group, and
 //! every naming of a server's peers. Sorting a run can exchange its commands, so it also sees every naming of those.
+//!
+//! A formula with `old` is about a step. The state after that step lies in a cell, and so the step is among those that have
+//! led to a state of that cell.
 
 use itertools::Itertools as _;
 use raft_explore::Findings;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::alarm::{Alarm, unless_broken};
-use super::blocks::id;
 use super::key::{Cell, Key};
 use super::layer::Layer;
-use super::sets::{Id, SetId, Sets};
+use super::prophecy::as_real;
+use super::sets::{EMPTY, Id, SetId, Sets};
 use crate::cluster::budget::value;
 use crate::cluster::interner::Interner;
+use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
 use crate::cluster::viewed_server::ViewedServer;
+use crate::cluster::{id, place};
 use crate::query::possibility::Choices;
 use crate::query::projection::{Parts, Projection};
 use crate::search::bounded_cluster::BoundedCluster;
 
+#[derive(Default)]
 pub(super) struct QueryChecks {
     parts: Parts,
     /// Each server as it boots.
@@ -28,6 +34,8 @@ pub(super) struct QueryChecks {
     sets: Sets,
     /// By a projection and a place: the projections of its renamings to that place.
     renamed: FxHashMap<(Id, usize), SetId>,
+    /// By a projection: the others from which a step has led to it.
+    earlier: FxHashMap<Id, Vec<Id>>,
     checked: FxHashSet<(Vec<SetId>, Id, u8)>,
     /// These two refer to the elements of the current term.
     of_elements: FxHashMap<Id, SetId>,
@@ -40,53 +48,100 @@ impl QueryChecks {
     pub(super) fn new(system: &BoundedCluster, booted: &[Server]) -> QueryChecks {
         let parts = Parts::of(system.goals().formulas());
         let booted = booted.iter().cloned().map(ViewedServer::from).collect();
-        let (projections, servers, sets, renamed, checked, of_elements, of_sets, possible) =
-            Default::default();
-        QueryChecks {
-            parts,
-            booted,
-            projections,
-            servers,
-            sets,
-            renamed,
-            checked,
-            of_elements,
-            of_sets,
-            possible,
-        }
+        QueryChecks { parts, booted, ..QueryChecks::default() }
     }
 
     pub(super) fn begin_term(&mut self) {
         (self.of_elements, self.of_sets) = Default::default();
     }
 
+    /// Evaluates the formulas in the states of a cell, and in their stuttering steps.
     pub(super) fn check(&mut self, layer: &Layer<'_>, key: &Key, cell: &Cell) -> Result<(), Alarm> {
-        let context = layer.closures.graph.context;
-        if context.system.goals().is_empty() || key.follows_read() {
-            return Ok(());
-        }
-        let sets =
-            (0..self.booted.len()).map(|at| self.of_set(layer, cell.sets[at], at)).collect_vec();
+        let Some(sets) = self.of_cell(layer, key, cell) else { return Ok(()) };
         if !self.checked.insert((sets.clone(), key.history, key.used.proposals)) {
             return Ok(());
         }
-        let servers =
-            |set| self.sets.get(set).iter().map(|it| &self.servers[*it as usize]).collect();
+        self.evaluate(layer, key, &sets, None)
+    }
+
+    /// Evaluates the formulas about steps, once all steps of a term are known.
+    pub(super) fn check_steps(&mut self, layer: &Layer<'_>) -> Result<(), Alarm> {
+        if !layer.closures.graph.context.system().goals().has_action_property() {
+            return Ok(());
+        }
+        self.add_steps(layer);
+        let mut checked = FxHashSet::default();
+        for (key, cell) in layer.keys.values().zip(&layer.cells) {
+            let Some(sets) = self.of_cell(layer, key, cell) else { continue };
+            if !checked.insert((sets.clone(), key.history, key.used.proposals)) {
+                continue;
+            }
+            for after in sets.iter().flat_map(|it| self.sets.get(*it)).copied().collect_vec() {
+                for before in self.earlier.get(&after).cloned().into_iter().flatten() {
+                    self.evaluate(layer, key, &sets, Some([before, after]))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_steps(&mut self, layer: &Layer<'_>) {
+        let steps = layer.closures.graph.steps.values().unique_by(|step| {
+            step.each_ref().map(|it| (it.id, self.parts.project(&ViewedServer::from(it.clone()))))
+        });
+        for step in steps.collect_vec() {
+            for at in 0..self.booted.len() {
+                for renaming in self.renamings(layer, &step[0], at) {
+                    let [before, after] =
+                        step.each_ref().map(|it| self.project(renaming.server(it)));
+                    let earlier = self.earlier.entry(after).or_default();
+                    earlier
+                        .extend((before != after && !earlier.contains(&before)).then_some(before));
+                }
+            }
+        }
+    }
+
+    fn evaluate(
+        &mut self,
+        layer: &Layer<'_>,
+        key: &Key,
+        sets: &[SetId],
+        step: Option<[Id; 2]>,
+    ) -> Result<(), Alarm> {
+        let (context, server) =
+            (layer.closures.graph.context, |it: &Id| &self.servers[*it as usize]);
+        let mut servers =
+            sets.iter().map(|it| self.sets.get(*it).iter().map(server).collect_vec()).collect_vec();
+        if let Some(after) = step.map(|it| server(&it[1])) {
+            servers[place(after.server.id)] = vec![after];
+        }
         let choices = Choices {
-            servers: &sets.into_iter().map(servers).collect_vec(),
+            servers: &servers,
+            before_step: step.map(|it| server(&it[0])),
+            sees_roles: self.parts.has_roles(),
             booted: &self.booted,
             commands: &(0..key.used.proposals).map(value).collect_vec(),
             history: &layer.values.histories[key.history],
             control: context.control,
         };
         let Findings { broken, witnessed } =
-            context.system.goals().possible_findings(&choices, self.possible);
+            context.system().goals().possible_findings(&choices, self.possible);
         self.possible |= witnessed;
         if context.control.stopped().is_some() {
             Err(Alarm::Stopped)
         } else {
             unless_broken(broken)
         }
+    }
+
+    /// Returns the projections of each place, unless the cell has no real state or there is nothing to evaluate.
+    fn of_cell(&mut self, layer: &Layer<'_>, key: &Key, cell: &Cell) -> Option<Vec<SetId>> {
+        if layer.closures.graph.context.system().goals().is_empty() || key.follows_read() {
+            return None;
+        }
+        let sets = (0..self.booted.len()).map(|at| self.of_set(layer, cell.sets[at], at));
+        Some(sets.collect_vec()).filter(|it| !it.contains(&EMPTY))
     }
 
     fn project(&mut self, server: Server) -> Id {
@@ -106,7 +161,7 @@ impl QueryChecks {
         for &element in layer.closures.sets.get(set) {
             if !self.of_elements.contains_key(&element) {
                 let servers = layer.closures.graph.servers(element).into_iter();
-                let projections = servers.map(|it| self.project(it.clone())).collect();
+                let projections = servers.filter_map(as_real).map(|it| self.project(it)).collect();
                 self.of_elements.insert(element, self.sets.of(projections));
             }
             canonical.extend_from_slice(self.sets.get(self.of_elements[&element]));
@@ -126,12 +181,22 @@ impl QueryChecks {
             return *known;
         }
         let server = self.servers[projection as usize].server.clone();
-        let renamings = layer.closures.graph.context.sorter.blocks.renamings.iter();
-        let renamings = renamings.filter(|it| it.id(server.id) == id(place));
-        let needed = if self.parts.name_peers() { usize::MAX } else { 1 };
-        let all = renamings.take(needed).map(|it| self.project(it.server(&server))).collect();
+        let renamings = self.renamings(layer, &server, place);
+        let all = renamings.map(|it| self.project(it.server(&server))).collect();
         let all = self.sets.of(all);
         self.renamed.insert((projection, place), all);
         all
+    }
+
+    /// Returns the renamings that move a server to a place, as far as the formulas can tell them apart.
+    fn renamings<'a>(
+        &self,
+        layer: &Layer<'a>,
+        server: &Server,
+        place: usize,
+    ) -> impl Iterator<Item = &'a Renaming> + use<'a> {
+        let (all, own) = (&layer.closures.graph.context.sorter.blocks.renamings, server.id);
+        let needed = if self.parts.name_peers() { usize::MAX } else { 1 };
+        all.iter().filter(move |it| it.id(own) == id(place)).take(needed)
     }
 }

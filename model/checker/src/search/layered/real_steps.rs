@@ -1,43 +1,39 @@
-//! Takes the real steps of one state. The threads run this code, and only read what the search has stored.
-//!
-//! Most deliveries repeat an earlier one: thousands of old messages are refused alike. So each message first goes to
-//! raft-core alone, which is cheap. The model's runtime and its checks run only if the result is new. That first step is
-//! taken by a renamed server, and the renaming changes from state to state, so it also samples the symmetry of raft-core.
+//! Takes the real steps of one state: its actions, the messages of earlier terms, and the letters of this one. The threads run
+//! this code, and only read what the search has stored.
 
 use std::mem::{Discriminant, discriminant};
+use std::ops::Range;
 
-use raft_core::{Effect, Input, Message};
+use raft_core::{Effect, Message};
 use raft_trace::{Action, Envelope};
-use raft_view::protocol::{Protocol, are_equal};
 
 use super::alarm::Alarm;
-use super::blocks::id;
+use super::blocks::Memo;
 use super::ghost::{Ghost, Link, Response, State, acknowledged, is_grant};
-use super::label::{Label, Letter};
+use super::label::{Label, Letter, Taken};
+use super::outcomes::{Actor, Method, Outcomes, Raw};
 use super::past::Past;
+use super::prophecy;
 use super::sets::Id;
-use super::sorting::{Cause, Sorted, Sorter, Taken};
+use super::sorting::{Cause, Sorted, Sorter};
 use crate::cluster::budget::Used;
 use crate::cluster::interner::Interner;
-use crate::cluster::place;
-use crate::cluster::rename::Renaming;
-use crate::cluster::server::{Process, Server};
-use crate::cluster::symmetry_check::{Mirror, Reflection, SymmetryCheck, Volatile};
+use crate::cluster::rename::{Alike, set_apart};
+use crate::cluster::server::Server;
+use crate::cluster::{id, place};
 use crate::node_properties::property_checks::reads_whole;
-use crate::search::bounded_cluster::BoundedCluster;
 
 /// The steps that a state has not taken yet.
 pub(super) struct Request<'a> {
     pub(super) server: &'a Server,
     /// `None` for a member of a group, which takes no step but to receive a letter.
     pub(super) ghost: Option<&'a Ghost>,
+    pub(super) memo: &'a Memo,
     /// Whether the free actions and the messages of earlier terms are wanted.
     pub(super) free: bool,
     /// The budgets from which the counted actions are wanted.
     pub(super) counted: Option<Used>,
     pub(super) letters: &'a [Id],
-    /// Chooses the renamings.
-    pub(super) seed: u64,
 }
 
 /// A value, or its id if the search has stored it already.
@@ -61,14 +57,15 @@ pub(super) struct Answer {
     pub(super) counted: Vec<usize>,
     pub(super) by_letter: Vec<(Id, usize)>,
     pub(super) postponed: Vec<Taken>,
-    /// The number of actions and deliveries that were tried.
+    /// The servers after the steps, before any renaming, if a query asks about steps.
+    pub(super) successors: Vec<Server>,
+    /// The number of steps that were tried.
     pub(super) tried: u64,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct Stepper<'a> {
-    pub(super) system: &'a BoundedCluster,
-    pub(super) symmetry: &'a SymmetryCheck,
+    pub(super) method: Method<'a>,
     pub(super) sorter: Sorter<'a>,
     pub(super) past: &'a Past,
     pub(super) states: &'a Interner<State>,
@@ -76,7 +73,7 @@ pub(super) struct Stepper<'a> {
     pub(super) letters: &'a Interner<Letter>,
 }
 
-/// All that the runtime, the checks and the ghost variables read of a delivery, beside the state before it.
+/// All that the runtime, the checks and the ghost variables read of a delivery, beside the state before it and its result.
 #[derive(PartialEq)]
 struct Delivery {
     kind: Discriminant<Message>,
@@ -87,190 +84,180 @@ struct Delivery {
     acknowledged: u8,
 }
 
-/// An earlier delivery on a channel, with its result.
-struct Known {
-    delivery: Delivery,
-    /// The node, if it has changed.
-    changed: Option<Volatile>,
-    effects: Vec<Effect>,
-    /// The position of its move, if it has one.
-    found: Option<usize>,
+impl Delivery {
+    fn of(message: &Message, cause: Cause<'_>, is_from_winner: bool, raw: &Raw) -> Delivery {
+        let is_vote = |it: &Effect| matches!(it, Effect::Send { message, .. } if is_grant(message));
+        let (mut link, grants_vote) = (Link::default(), raw.effects.iter().any(is_vote));
+        link.receive(message, 0, Response { grants_vote, changes_server: raw.changed.is_some() });
+        Delivery {
+            kind: discriminant(message),
+            after_read: if let Cause::Letter { after_read, .. } = cause {
+                Some(after_read)
+            } else {
+                None
+            },
+            is_from_winner,
+            link,
+            acknowledged: if raw.effects.is_empty() { 0 } else { acknowledged(message) },
+        }
+    }
 }
 
-/// Deliveries from one peer to one state.
-struct Channel<'a> {
-    peer: usize,
-    process: &'a Process,
-    renaming: &'a Renaming,
-    /// The renamed node, and a copy that takes the steps.
-    before: Volatile,
-    scratch: Volatile,
-    effects: Vec<Effect>,
-    known: Vec<Known>,
-}
+/// Positions in [`Answer::moves`].
+type Moves = Range<usize>;
 
 /// A request in progress.
 struct Work<'a> {
     stepper: Stepper<'a>,
     server: &'a Server,
-    rng: fastrand::Rng,
+    alike: Alike,
+    actor: Actor<'a>,
+    /// The earlier deliveries from the present peer that have read no guess.
+    known: Vec<(Delivery, Raw, Moves)>,
+    /// What the messages of earlier terms make the server send without changing it.
+    refusals: Taken,
     answer: Answer,
 }
 
 impl<'a> Stepper<'a> {
     pub(super) fn answer(self, request: &Request<'a>) -> Result<Answer, Alarm> {
-        let Request { server, free, counted, letters, seed, .. } = *request;
+        let Request { server, memo, free, counted, letters, .. } = *request;
         let (blocks, ghost) = (self.sorter.blocks, request.ghost.copied().unwrap_or_default());
-        let rng = fastrand::Rng::with_seed(seed);
-        let mut work = Work { stepper: self, server, rng, answer: Answer::default() };
+        let alike = *memo.alike.get_or_init(|| blocks.alike(server, &ghost));
+        let actor = Actor::new(self.method, server, &memo.is_settled);
+        let (known, refusals, answer) = Default::default();
+        let mut work = Work { stepper: self, server, alike, actor, known, refusals, answer };
         if free {
             work.answer.free = work.actions(&ghost, Used::default(), false)?;
         }
         if let Some(used) = counted {
             work.answer.counted = work.actions(&ghost, used, true)?;
         }
-        if !free && letters.is_empty() {
-            return Ok(work.answer);
-        }
-        for peer in blocks.distinct_peers(server, &ghost) {
-            let Some(channel) = &mut work.channel(peer) else { break };
+        for peer in blocks.distinct_peers(server, alike).filter(|_| server.process.is_some()) {
+            work.known.clear();
             let ends = (blocks.of[peer], blocks.of_server(server.id));
-            for message in self.past.messages(ends).take_while(|_| free) {
-                let found = work.deliver(channel, &ghost, message, None)?;
-                work.answer.free.extend(found);
+            for message in
+                self.past.messages(ends).chain(self.sorter.pre_votes).take_while(|_| free)
+            {
+                let moves = work.deliver(&ghost, peer, message, Cause::Free)?;
+                work.answer.free.extend(moves);
             }
-            for (number, letter) in letters.iter().map(|it| (*it, &self.letters[*it])) {
-                // A server of an earlier term learns from the letter who has won.
-                let mut ghost = ghost;
-                ghost[peer].is_winner |= request.ghost.is_none() && letter.from_winner;
-                let (link, own) = (ghost[peer], ghost[place(server.id)]);
-                // A letter of an earlier term answers a question of this term, which no member of a group has asked.
-                let is_current = letter.message.term() == self.sorter.term;
-                if (letter.from, letter.to) == ends
-                    && letter.from_winner <= link.is_winner
-                    && letter.to_winner <= own.is_winner
-                    && letter.heard <= link.asked
-                    && (is_current || request.ghost.is_some())
-                {
-                    let after_read = is_current.then_some(letter.after_read);
-                    let found = work.deliver(channel, &ghost, &letter.message, after_read)?;
-                    work.answer.by_letter.extend(found.map(|it| (number, it)));
-                }
+            for number in
+                letters.iter().filter(|it| (self.letters[**it].from, self.letters[**it].to) == ends)
+            {
+                let moves = work.deliver_letter(request.ghost, peer, &self.letters[*number])?;
+                work.answer.by_letter.extend(moves.map(|it| (*number, it)));
             }
         }
-        work.answer.free.sort_unstable();
-        work.answer.free.dedup();
-        Ok(work.answer)
+        let refusals = std::mem::take(&mut work.refusals);
+        let moves = work.sort(&ghost, Cause::Free, vec![refusals])?;
+        work.answer.free.extend(moves);
+        Ok(Answer { tried: work.actor.tried, ..work.answer })
     }
 }
 
-impl<'a> Work<'a> {
-    fn next_renaming(&mut self) -> &'a Renaming {
-        let all = &self.stepper.sorter.blocks.renamings;
-        &all[self.rng.usize(usize::from(all.len() > 1)..all.len())]
-    }
-
+impl Work<'_> {
     /// Takes either the actions that a bound counts, or the others.
     fn actions(&mut self, ghost: &Ghost, used: Used, counted: bool) -> Result<Vec<usize>, Alarm> {
-        let (Stepper { system, symmetry, .. }, mut found) = (self.stepper, Vec::new());
-        let allowed = system.allowed_actions(self.server, used).into_iter();
-        for (action, after) in allowed.filter(|it| (it.1 != used) == counted) {
-            let mirror = symmetry.mirror(self.next_renaming(), None);
-            if system.offers(self.server, &mirror, action) {
-                self.answer.tried += 1;
+        let (system, mut found) = (self.stepper.method.prophecy.system, Vec::new());
+        for (action, after) in system.allowed_actions(self.server, used) {
+            let action = action.of(self.server.id);
+            if (after != used) != counted || !prophecy::has_action(self.server, &action) {
+                continue;
+            }
+            let alike = match action {
+                Action::TransferLeadership { to, .. } => set_apart(self.alike, place(to)),
+                _ => self.alike,
+            };
+            if let Outcomes::New(taken, _) = self.actor.take(&action, &alike, |_| None::<()>)? {
                 let cause = if counted { Cause::Counted(after) } else { Cause::Free };
-                found.extend(self.take(&mirror, ghost, &action.of(self.server.id), cause)?);
+                found.extend(self.sort(ghost, cause, taken)?);
             }
         }
         Ok(found)
     }
 
-    /// Returns `None` if the server is down.
-    fn channel(&mut self, peer: usize) -> Option<Channel<'a>> {
-        let (process, renaming) = (self.server.process.as_ref()?, self.next_renaming());
-        let before = renaming.volatile(&process.node, &process.memory);
-        let (scratch, effects, known) = (before.clone(), Vec::new(), Vec::new());
-        Some(Channel { peer, process, renaming, before, scratch, effects, known })
+    /// Delivers a letter from a peer, if that can have sent it to this state.
+    fn deliver_letter(
+        &mut self,
+        of_state: Option<&Ghost>,
+        peer: usize,
+        letter: &Letter,
+    ) -> Result<Moves, Alarm> {
+        let Letter { message, after_read, .. } = letter;
+        // A server of an earlier term learns from the letter who has won.
+        let mut ghost = of_state.copied().unwrap_or_default();
+        ghost[peer].is_winner |= of_state.is_none() && letter.from_winner;
+        let (link, own) = (ghost[peer], ghost[place(self.server.id)]);
+        // A letter of an earlier term answers a question of this term, which no member of a group has asked.
+        let is_current = message.term() == self.stepper.sorter.term;
+        let fits = letter.from_winner <= link.is_winner
+            && letter.to_winner <= own.is_winner
+            && letter.heard <= link.asked
+            && (letter.heard == 0 || own.waits == 0)
+            && (is_current || of_state.is_some());
+        let cause = Cause::Letter { from: peer, message, after_read: *after_read };
+        match (fits, is_current) {
+            (false, _) => Ok(0..0),
+            (true, true) => self.deliver(&ghost, peer, message, cause),
+            (true, false) => self.deliver(&ghost, peer, message, Cause::OldAnswer),
+        }
     }
 
     fn deliver(
         &mut self,
-        channel: &mut Channel<'_>,
         ghost: &Ghost,
+        peer: usize,
         message: &Message,
-        after_read: Option<u8>,
-    ) -> Result<Option<usize>, Alarm> {
-        let Channel { peer, process, renaming, before, scratch, effects, known } = channel;
-        self.answer.tried += 1;
-        effects.clear();
-        let input = Input::Receive { from: renaming.id(id(*peer)), message: message.clone() };
-        self.stepper.system.protocol().step(&mut scratch.0, &mut scratch.1, input, effects);
-        let same = |a: &Volatile, b: &Volatile| are_equal((&a.0, &a.1), (&b.0, &b.1));
-        let changed = (!same(scratch, before)).then(|| std::mem::replace(scratch, before.clone()));
-
-        let is_vote = |it: &Effect| matches!(it, Effect::Send { message, .. } if is_grant(message));
-        let changes_server = changed.is_some();
-        let (mut link, grants_vote) = (Link::default(), effects.iter().any(is_vote));
-        link.receive(message, 0, Response { grants_vote, changes_server });
-        let delivery = Delivery {
-            kind: discriminant(message),
-            after_read,
-            is_from_winner: ghost[*peer].is_winner,
-            link,
-            acknowledged: if effects.is_empty() { 0 } else { acknowledged(message) },
+        cause: Cause<'_>,
+    ) -> Result<Moves, Alarm> {
+        let envelope = Envelope { from: id(peer), to: self.server.id, message: message.clone() };
+        let delivery = |raw: &Raw| Delivery::of(message, cause, ghost[peer].is_winner, raw);
+        let is_whole =
+            |raw: &Raw| reads_whole(message, self.server.current_term(), raw.changed.is_some());
+        let recognise = |raw: &Raw| {
+            let own = (!is_whole(raw)).then(|| delivery(raw))?;
+            let is_same = |(other, result, _): &&(_, Raw, _)| {
+                *other == own && result.effects == raw.effects && result.has_node_of(raw)
+            };
+            self.known.iter().rev().find(is_same).map(|it| it.2.clone())
         };
-        let is_same = |it: &&Known| {
-            it.delivery == delivery
-                && it.effects == *effects
-                && it.changed.is_some() == changes_server
-                && it.changed.iter().zip(&changed).all(|(a, b)| same(a, b))
-        };
-        if let Some(earlier) = known.iter().rev().find(is_same) {
-            return Ok(earlier.found);
+        let alike = set_apart(self.alike, peer);
+        let (mut taken, raw) =
+            match self.actor.take(&Action::Deliver(envelope), &alike, recognise)? {
+                Outcomes::Known(moves) => return Ok(moves),
+                Outcomes::New(taken, raw) => (taken, raw.filter(|it| !is_whole(it))),
+            };
+        // Every cell has these messages, so their answers can be one step.
+        if let (Cause::Free, None, [only]) = (cause, &raw, &mut taken[..])
+            && only.only_sends()
+        {
+            only.sent.retain(|it| !self.refusals.sent.contains(it));
+            self.refusals.sent.append(&mut only.sent);
+            return Ok(0..0);
         }
-        let result = match &changed {
-            Some(after) => Reflection::Changed(after, effects),
-            None => Reflection::Unchanged(process, effects),
-        };
-        let mirror = self.stepper.symmetry.mirror(renaming, Some(result));
-        let envelope = Envelope { from: id(*peer), to: self.server.id, message: message.clone() };
-        let cause = after_read.map_or(Cause::Free, |after_read| Cause::Letter {
-            from: *peer,
-            message,
-            after_read,
-        });
-        let found = self.take(&mirror, ghost, &Action::Deliver(envelope), cause)?;
-        if !reads_whole(message, process.node.current_term, changes_server) {
-            known.push(Known { delivery, changed, effects: effects.clone(), found });
-        }
-        Ok(found)
+        let moves = self.sort(ghost, cause, taken)?;
+        self.known.extend(raw.map(|raw| (delivery(&raw), raw, moves.clone())));
+        Ok(moves)
     }
 
-    /// Takes a step with the model's runtime and checks. Returns the position of its move, if it does anything in this term.
-    fn take(
-        &mut self,
-        mirror: &Mirror<'_>,
-        ghost: &Ghost,
-        action: &Action,
-        cause: Cause<'_>,
-    ) -> Result<Option<usize>, Alarm> {
-        let Stepper { system, symmetry, sorter, states, labels, .. } = self.stepper;
-        let step = system.checked_step(self.server, mirror as &dyn Protocol, action);
-        if symmetry.asymmetry().is_some() {
-            return Err(Alarm::Asymmetric);
-        }
-        let Some((after, reaction, findings)) = step else { return Ok(None) };
-        let taken =
-            Taken { after, sent: reaction.sent, facts: reaction.facts, broken: findings.broken };
-        match sorter.sort((Some(self.server), ghost), cause, taken)? {
-            Sorted::Later(taken) => self.answer.postponed.push(taken),
-            Sorted::Now(None, label) if label == Label::default() => {}
-            Sorted::Now(state, label) => {
-                let state = state.map(|it| Found::in_table(states, it));
-                self.answer.moves.push((state, Found::in_table(labels, label)));
-                return Ok(Some(self.answer.moves.len() - 1));
+    /// Returns the positions of the moves of those outcomes that do anything in this term.
+    fn sort(&mut self, ghost: &Ghost, cause: Cause<'_>, all: Vec<Taken>) -> Result<Moves, Alarm> {
+        let Stepper { method, sorter, states, labels, .. } = self.stepper;
+        let first = self.answer.moves.len();
+        for taken in all.into_iter().filter(|it| *it != Taken::default() || cause.is_counted()) {
+            if method.prophecy.system.goals().has_action_property() {
+                self.answer.successors.extend(taken.after.clone());
+            }
+            match sorter.sort((Some(self.server), ghost), cause, taken)? {
+                Sorted::Later(taken) => self.answer.postponed.push(taken),
+                Sorted::Now(None, label) if label == Label::default() => {}
+                Sorted::Now(state, label) => {
+                    let state = state.map(|it| Found::in_table(states, it));
+                    self.answer.moves.push((state, Found::in_table(labels, label)));
+                }
             }
         }
-        Ok(None)
+        Ok(first..self.answer.moves.len())
     }
 }

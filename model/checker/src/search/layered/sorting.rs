@@ -1,37 +1,38 @@
 //! Assigns each real step to a term, and checks the [conditions](Condition) under which that sorts a run.
 
 use raft_core::{Entry, Message, Term};
-use raft_trace::Envelope;
+use raft_trace::{DiskMode, Envelope};
 use raft_view::history::Fact;
+use raft_view::properties::Property;
 
 use super::alarm::{Alarm, Condition, require, unless_broken};
 use super::blocks::Blocks;
 use super::ghost::{Ghost, Link, Response, State, grants_vote, is_grant, saturated};
-use super::label::{Exit, Label, Letter, Need, Share};
+use super::label::{Exit, Label, Letter, Need, Share, Taken};
+use super::prophecy::{breaks_earlier_promise, is_in_lost_term, loses_writes};
 use crate::cluster::budget::Used;
 use crate::cluster::place;
 use crate::cluster::server::Server;
 use crate::cluster::unfolded_server::unfolded;
-use crate::config::BoundedConfig;
-
-/// The result of a real step.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(super) struct Taken {
-    pub(super) after: Server,
-    pub(super) sent: Vec<Envelope>,
-    pub(super) facts: Vec<Fact>,
-    pub(super) broken: u64,
-}
+use crate::search::bounded_cluster::BoundedCluster;
 
 /// The cause of a step.
 #[derive(Clone, Copy)]
 pub(super) enum Cause<'a> {
-    /// An action that no bound counts, or a message of an earlier term.
+    /// An action that no bound counts, or a message that every cell has.
     Free,
+    /// What a server of an earlier term has answered to a question of this term.
+    OldAnswer,
     /// An action after which these budgets are used.
     Counted(Used),
     /// A message of the current term.
     Letter { from: usize, message: &'a Message, after_read: u8 },
+}
+
+impl Cause<'_> {
+    pub(super) fn is_counted(self) -> bool {
+        matches!(self, Cause::Counted(_))
+    }
 }
 
 /// A step with its term.
@@ -44,8 +45,10 @@ pub(super) enum Sorted {
 
 #[derive(Clone, Copy)]
 pub(super) struct Sorter<'a> {
-    pub(super) config: &'a BoundedConfig,
+    pub(super) system: &'a BoundedCluster,
     pub(super) blocks: &'a Blocks,
+    /// The requests for pre-votes that every state gets, sorted. If there are any, such requests are no letters.
+    pub(super) pre_votes: &'a [Message],
     /// The current term.
     pub(super) term: Term,
 }
@@ -55,14 +58,14 @@ impl Sorter<'_> {
     pub(super) fn is_question(&self, message: &Message) -> bool {
         match message {
             Message::PreVote(_) => true,
-            Message::RequestVote(_) => self.config.settings.stability.check_quorum,
+            Message::RequestVote(_) => self.system.config().settings.stability.check_quorum,
             _ => false,
         }
     }
 
     /// Forgets what no longer matters in a state, and renames it to its canonical form.
     pub(super) fn normal_form(&self, mut state: State) -> State {
-        state.forget(self.config.bounds.changes > 0);
+        state.forget(self.system.config().bounds.changes > 0);
         self.blocks.canonical(state)
     }
 
@@ -71,13 +74,16 @@ impl Sorter<'_> {
         &self,
         (before, ghost): (Option<&Server>, &Ghost),
         cause: Cause<'_>,
-        taken: Taken,
+        mut taken: Taken,
     ) -> Result<Sorted, Alarm> {
-        let (term, changes_server) = (taken.after.disk.current_term, before != Some(&taken.after));
+        let server = taken.after.as_ref().or(before).expect("a step that has waited has changed");
+        let (term, broken) = (server.current_term(), taken.broken);
         // A violation explains more than the condition that it breaks too.
-        let broken = taken.broken;
-        self.check_conditions(cause, &taken, changes_server)
-            .map_err(|alarm| unless_broken(broken).err().unwrap_or(alarm))?;
+        let explained = |alarm| unless_broken(broken).err().unwrap_or(alarm);
+        self.check_conditions(cause, server, &taken).map_err(explained)?;
+        if !self.pre_votes.is_empty() {
+            taken.sent.retain(|it| !matches!(it.message, Message::PreVote(_)));
+        }
         if term > self.term {
             return Ok(Sorted::Later(taken));
         }
@@ -86,48 +92,59 @@ impl Sorter<'_> {
             let sent = self.letters(&Ghost::default(), taken.sent, 0);
             return Ok(Sorted::Now(None, Label { sent, ..Label::default() }));
         }
-        let (mut next, mut after_read) = (*ghost, 0);
-        if let Cause::Letter { from, message, after_read: read } = cause {
-            let response = Response { grants_vote: grants_vote(&taken.sent, from), changes_server };
-            next[from].receive(message, read, response);
-            after_read = read;
+        let mut next = ghost_after(ghost, place(server.id), cause, &taken);
+        if self.system.config().settings.disk == DiskMode::Queued
+            && let Some((before, after)) = before.zip(taken.after.as_ref())
+            && breaks_earlier_promise((before, ghost), (after, &next))
+        {
+            unless_broken(self.system.reported(Property::PromiseIsDurable.bit()))?;
         }
-        taken.sent.iter().for_each(|it| next[place(it.to)].send(&it.message));
-        let exit = self.exit(before, &mut next, cause, &taken);
+        let exit = self.exit((before, server), &mut next, cause, &taken);
+        let has_won = next[place(server.id)].is_winner;
+        require(has_won || !server.is_leader(), Condition::OneWinner).map_err(explained)?;
         let Taken { after, sent, mut facts, .. } = taken;
         if exit.is_none() {
             unless_broken(broken)?;
             // It does no harm if the history keeps a read that has ended, and the step can stay in its cell.
             facts.retain(|it| !matches!(it, Fact::ReadEnded(_)));
         }
+        let after_read = if let Cause::Letter { after_read, .. } = cause { after_read } else { 0 };
         let label = Label { sent: self.letters(&next, sent, after_read), facts, exit };
-        let state = (changes_server || next != *ghost)
-            .then(|| self.normal_form(State { server: after, ghost: next }));
-        Ok(Sorted::Now(state, label))
+        let after = after.or_else(|| before.filter(|_| next != *ghost).cloned());
+        Ok(Sorted::Now(after.map(|server| self.normal_form(State { server, ghost: next })), label))
     }
 
     fn check_conditions(
         &self,
         cause: Cause<'_>,
+        after: &Server,
         taken: &Taken,
-        changes: bool,
     ) -> Result<(), Alarm> {
-        let (Taken { after, sent, facts, .. }, bounds) = (taken, &self.config.bounds);
-        let term = after.disk.current_term;
+        let (Taken { sent, facts, .. }, bounds) = (taken, &self.system.config().bounds);
+        let (term, changes) = (after.current_term(), taken.after.is_some());
         let is_proper = |it: &Envelope| {
             let has_receiver = (1..=self.blocks.size as u64).contains(&it.to.0) && it.to != it.from;
             has_receiver && it.message.term() == term
         };
-        require(
-            after.current_term() == term && sent.iter().all(is_proper),
-            Condition::CarriesTerm,
-        )?;
+        let is_lost = is_in_lost_term(after) && after.process.as_ref().is_some_and(loses_writes);
+        let has_term = after.disk.current_term == term || is_lost;
+        require(has_term && sent.iter().all(is_proper), Condition::CarriesTerm)?;
+        let is_known = |it: &Envelope| self.pre_votes.binary_search(&it.message).is_ok();
+        let mut asks = sent.iter().filter(|it| matches!(it.message, Message::PreVote(_)));
+        require(self.pre_votes.is_empty() || asks.all(is_known), Condition::KnownPreVote)?;
+        if is_lost {
+            let is_public = |it: &Fact| {
+                matches!(it, Fact::Won(_) | Fact::Committed { .. } | Fact::ReadServed(..))
+            };
+            let is_silent = sent.iter().all(is_known) && !facts.iter().any(is_public);
+            let has_voted = after.released_vote.is_some();
+            require(is_silent && !has_voted && !after.is_leader(), Condition::LostTermIsSilent)?;
+        }
         // A variant of Raft may append more than raft-core does.
         let entries = bounds.max_term + u64::from(bounds.proposals) + 2 * u64::from(bounds.changes);
         let is_bounded = term.0 <= bounds.max_term && after.log().last_index().0 <= entries + 2;
         require(is_bounded, Condition::Bounded)?;
-        let is_counted = matches!(cause, Cause::Counted(_));
-        require(term <= self.term || !is_counted, Condition::RaisesTermFreely)?;
+        require(term <= self.term || !cause.is_counted(), Condition::RaisesTermFreely)?;
         let ignores_or_answers = || {
             let Cause::Letter { from, message, .. } = cause else { return false };
             let answers = |it: &Envelope| self.is_question(message) && place(it.to) == from;
@@ -158,10 +175,10 @@ impl Sorter<'_> {
     /// Returns how a step changes the key, if it does, and updates the server's link to itself.
     fn exit(
         &self,
-        before: Option<&Server>,
+        (before, after): (Option<&Server>, &Server),
         ghost: &mut Ghost,
         cause: Cause<'_>,
-        Taken { after, facts, broken, .. }: &Taken,
+        Taken { facts, broken, .. }: &Taken,
     ) -> Option<Exit> {
         let (own, news) = (place(after.id), News::of(facts));
         let appends =
@@ -192,9 +209,35 @@ impl Sorter<'_> {
             serves_read: served.is_some(),
             accepts: accepted.map_or(0, |read| 1 << (read % 8)),
             commit_epoch,
+            own_share: share(commit, saturated(after.disk.log.last_index().0)),
             needs,
             broken: *broken,
         })
+    }
+}
+
+/// Returns the ghost variables of the server at the place `own` after a step in the current term.
+fn ghost_after(ghost: &Ghost, own: usize, cause: Cause<'_>, taken: &Taken) -> Ghost {
+    let mut next = *ghost;
+    if let Cause::Letter { from, message, after_read } = cause {
+        let (grants_vote, changes_server) = (grants_vote(&taken.sent, from), taken.after.is_some());
+        next[from].receive(message, after_read, Response { grants_vote, changes_server });
+    }
+    let waits = next[own].waits.saturating_sub(taken.notices);
+    next[own].waits = match taken.asks_after {
+        Some(new) if next.iter().all(|it| it.asked == 0) => new,
+        new => waits.min(new.unwrap_or(waits)),
+    };
+    taken.sent.iter().for_each(|it| next[place(it.to)].send(&it.message));
+    next
+}
+
+/// Returns how much of a commit, from its lowest to its last index, is within an index.
+fn share(commit: Option<(u8, u8)>, index: u8) -> Share {
+    match commit {
+        Some((_, last)) if index >= last => Share::All,
+        Some((lowest, _)) if index >= lowest => Share::Part,
+        _ => Share::Nothing,
     }
 }
 
@@ -241,7 +284,7 @@ impl News {
         }
         if let Some((_, last)) = self.commit.filter(|(lowest, _)| link.credited >= *lowest) {
             need.link.credited = link.credited.min(last);
-            need.share = if link.credited >= last { Share::All } else { Share::Part };
+            need.share = share(self.commit, link.credited);
         }
         need
     }

@@ -121,5 +121,10 @@ impl Archive {
 }
 
 fn kind(detail: Detail, walk: &Walk) -> u64 {
-    walk.servers().map(|it| detail.kind(it)).fold(0, u64::wrapping_add)
+    // Servers that the protocol tells apart cannot stand in for each other.
+    let kinds = walk
+        .servers()
+        .zip(walk.blocks)
+        .map(|(it, block)| detail.kind(it).rotate_left(block.into()));
+    kinds.fold(0, u64::wrapping_add)
 }

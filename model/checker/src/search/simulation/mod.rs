@@ -23,6 +23,7 @@ use raft_trace::Action;
 use raft_view::properties::Witness;
 
 use crate::cluster::server::Server;
+use crate::runs::generator::Phase;
 use crate::search::bounded_cluster::BoundedCluster;
 use guidance::Guidance;
 use walk::Walk;
@@ -42,6 +43,8 @@ const AIM_INTERVAL: u64 = 32;
 pub(crate) struct Simulated {
     pub(crate) steps: u64,
     pub(crate) findings: Findings,
+    /// The number of steps at the latest new witness.
+    pub(crate) steps_at_witness: u64,
     /// For each violated property or query, identified by its bit in `Findings`, a shrunk run that violates it. The run
     /// starts after the configuration's script (the fixed prefix of every run).
     pub(crate) runs: Vec<(u64, Vec<Action>)>,
@@ -60,6 +63,9 @@ impl Simulated {
 pub(crate) struct Aim<'a> {
     /// The most steps that all threads take together.
     pub(crate) max_steps: u64,
+    /// Whether a search has raised an alarm. Then a share of the steps goes to short runs from the start, which find the
+    /// races that guided runs are too orderly for.
+    pub(crate) has_alarm: bool,
     pub(crate) is_enough: &'a (dyn Fn(&Simulated) -> bool + Sync),
 }
 
@@ -92,6 +98,7 @@ impl Simulation<'_> {
         let mut all = Simulated::default();
         for part in parts {
             all.steps += part.steps;
+            all.steps_at_witness += part.steps_at_witness;
             all.findings.extend(part.findings);
             all.runs.extend(part.runs);
             all.effective.extend(part.effective);
@@ -122,6 +129,9 @@ impl Simulation<'_> {
                     return seen;
                 }
                 self.extend(&mut guidance, rng, &mut seen);
+                if self.aim.is_some_and(|it| it.has_alarm) {
+                    self.race(start.clone(), rng, &mut seen);
+                }
             }
         }
         seen
@@ -147,6 +157,16 @@ impl Simulation<'_> {
         self.control.progress.add(seen.steps - before, seen.steps - before);
     }
 
+    fn race(&self, mut walk: Walk, rng: &mut Rng, seen: &mut Simulated) {
+        let mut phase = Phase::of_races(rng.u64(..), &self.system.config().settings);
+        while seen.findings.broken & !self.examples == 0
+            && let Some(findings) = walk.go_on(self.system, &mut phase)
+        {
+            seen.steps += 1;
+            self.note(&walk, findings, seen);
+        }
+    }
+
     fn note(&self, walk: &Walk, findings: Findings, seen: &mut Simulated) {
         let new = findings.broken & !seen.findings.broken;
         let serves_first_read =
@@ -162,6 +182,9 @@ impl Simulation<'_> {
             if serves_first_read || !seen.effective.iter().any(is_alike) {
                 seen.effective.push((server.clone(), action.clone()));
             }
+        }
+        if findings.witnessed & !seen.findings.witnessed != 0 {
+            seen.steps_at_witness = seen.steps;
         }
         seen.findings.extend(findings);
         if new != 0 {

@@ -12,6 +12,7 @@ use raft_view::history::History;
 
 use crate::cluster::budget::Used;
 use crate::cluster::place;
+use crate::cluster::rename::PLACES;
 use crate::cluster::server::Server;
 use crate::cluster::viewed_server::ViewedServer;
 use crate::query::closeness::Closeness;
@@ -26,6 +27,8 @@ use crate::search::bounded_cluster::{BoundedCluster, NumberedAction};
 #[derive(Clone)]
 pub(super) struct Walk {
     servers: Vec<Rc<ViewedServer>>,
+    /// The number of each server's block, if the protocol is known to depend on ids.
+    pub(super) blocks: [u8; PLACES],
     network: BTreeMap<Rc<Envelope>, usize>,
     history: Rc<History>,
     used: Used,
@@ -47,8 +50,15 @@ impl Walk {
         let Initial { servers, sent, mut used, history, findings } = system.initial();
         used.duplicates = system.duplicates_of_script();
         let servers = servers.into_iter().map(Rc::new).collect();
+        let mut blocks = [0; PLACES];
+        for (number, block) in (0..).zip(&system.config().blocks) {
+            for server in block {
+                blocks[place(*server)] = number;
+            }
+        }
         let mut walk = Walk {
             servers,
+            blocks,
             network: BTreeMap::new(),
             history: history.into(),
             used,
@@ -173,7 +183,7 @@ impl Walk {
         let mut possible = system.allowed_actions(server, self.used);
         possible.retain(|(it, _)| {
             discriminant(&it.of(id)) == discriminant(wanted)
-                && system.offers(server, system.protocol(), *it)
+                && system.offers(server, system.protocol(), &it.of(id))
         });
         let same = possible.iter().position(|(it, _)| it.of(id) == *wanted);
         let is_named_by_bounds = matches!(

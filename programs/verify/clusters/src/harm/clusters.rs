@@ -107,6 +107,7 @@ impl Needs {
             transfers: self.transfers.into(),
             changes: if members.len() > 1 { 2 } else { u8::from(!members.is_empty()) },
             members,
+            pending_writes: None,
             in_flight: usize::try_from(servers - 1).unwrap_or(0).max(2),
         };
         self.cluster(servers, founders, bounds)
@@ -127,6 +128,7 @@ impl Needs {
             transfers: any_if(self.transfers),
             changes: 3 * u8::from(has_changes),
             members: if has_changes { usual_requests(servers, founders) } else { Vec::new() },
+            pending_writes: None,
             in_flight: usize::MAX,
         };
         self.cluster(servers, founders, bounds)
