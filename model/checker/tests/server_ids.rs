@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use itertools::Itertools as _;
 use raft_checker::check::{self, Options, Report, Verdict};
+use raft_checker::cluster::symmetry_check::is_recorded;
 use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::control::Control;
 use raft_checker::query::Kind;
@@ -11,6 +13,8 @@ use raft_core::{
     Rule, Rules,
 };
 use raft_steps::{Fault, Scale as Sizes, Watch, enumerate, slices};
+use raft_testing::repository;
+use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::{Memory, Protocol, SharedProtocol};
 
 use crate::invariants::{config, exhaustive_searches, with_query};
@@ -64,6 +68,10 @@ enum Special {
     Tires,
     /// A follower remembers the last sender in a place that no renaming knows. That is safe.
     HidesAnId,
+    /// n2 takes for stored what it has sent to n3, once a vote of n3 arrives. With the lowest guess, that changes nothing.
+    PairReadsGuess,
+    /// A candidate of the first term asks all but its first peer. That is safe.
+    SkipsFirstPeer,
 }
 
 impl Protocol for Special {
@@ -92,9 +100,21 @@ impl Protocol for Special {
             {
                 memory.insert(node.id(), Index(from.0));
             }
+            (
+                Special::PairReadsGuess,
+                Input::Receive { from: NodeId(3), message: Message::RequestVoteReply(_) },
+            ) if node.id() == NodeId(2) => {
+                if let Role::Leader(leadership) = &mut node.role {
+                    let known = leadership.followers.get_mut(&NodeId(3)).unwrap();
+                    known.match_index = known.next_index.prev();
+                }
+            }
             _ => {}
         }
+        let skips = matches!((self, &input), (Special::SkipsFirstPeer, Input::ElectionTimeout));
         Paper.step(node, memory, input, effects);
+        let skipped = node.peers().next().filter(|_| skips && node.current_term.0 == 1);
+        effects.retain(|it| !matches!(it, Effect::Send { to, .. } if Some(*to) == skipped));
     }
 
     fn restart(
@@ -145,20 +165,86 @@ fn a_bug_that_depends_on_ids_is_found_by_every_search_with_a_run() {
 }
 
 #[test]
-fn right_code_that_depends_on_ids_holds_and_the_check_says_why_it_has_no_symmetry() {
-    for right in [Special::NeverCampaigns, Special::HidesAnId] {
-        // The layered search repeats each step under only one renaming, so it can miss these.
-        for search in exhaustive_searches().filter(|it| it.1 != Strategy::Layered) {
-            let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
-            let checked = check(&file, &(Arc::new(right) as _), search);
-            assert_eq!(
-                (checked.summary.verdict, checked.summary.symmetry),
-                (Verdict::Holds, None),
-                "{search:?}"
-            );
-            assert!(checked.asymmetry.unwrap().starts_with("Symmetry reduction is off, because"));
+#[ignore = "merge: random runs to bugs that few ids have"]
+fn the_layered_search_finds_a_bug_of_one_pair_also_with_its_property_alone() {
+    let one_pair = Partial(Rule::CountVotesOfThisTerm, |own, from| (own, from) == (2, 5));
+    let preferred = Partial(Rule::RefuseStaleCandidate, |_, from| from == 3);
+    let bugs: [(SharedProtocol, _, _); 4] = [
+        (Arc::new(one_pair), "servers = 5", Property::VotesAreFacts),
+        (
+            Arc::new(Partial(Rule::CountVotesOfThisTerm, |own, from| from > own)),
+            "",
+            Property::VotesAreFacts,
+        ),
+        (Arc::new(preferred), "servers = 5", Property::VotesAreFacts),
+        (Arc::new(Special::PairReadsGuess), "", Property::MatchIsFact),
+    ];
+    for (number, (bug, servers, property)) in bugs.into_iter().enumerate() {
+        let mut file =
+            config(&format!("{servers}\nbounds = {{ terms = 2, commands = 1, crashes = 0 }}"));
+        for except in
+            [PropertySet::default(), PropertySet::all().without([property].into_iter().collect())]
+        {
+            file.settings.except = except;
+            let report = check(&file, &bug, (Network::Any, Strategy::Layered)).summary;
+            assert_eq!(report.verdict, Verdict::Violated, "bug {number}");
         }
     }
+}
+
+#[test]
+fn right_code_that_depends_on_ids_holds_and_the_check_says_which_symmetry_is_left() {
+    let file = config("bounds = { terms = 1, commands = 0, crashes = 0, heartbeats = 0 }");
+    for (right, left) in [
+        (Special::NeverCampaigns, "Symmetry reduction renames only among n1 n2, because"),
+        (Special::HidesAnId, "Symmetry reduction is off, because"),
+        (Special::SkipsFirstPeer, "Symmetry reduction is off, because"),
+    ] {
+        for search in exhaustive_searches() {
+            let checked = check(&file, &(Arc::new(right) as _), search);
+            assert_eq!(checked.summary.verdict, Verdict::Holds, "{search:?}");
+            let said = checked.asymmetry.unwrap();
+            assert!(said.starts_with(left), "{search:?}: {said}");
+        }
+    }
+}
+
+#[test]
+fn a_check_that_requires_symmetry_does_not_hold_without_it() {
+    let mutant: Option<SharedProtocol> = Some(Arc::new(Special::NeverCampaigns));
+    let options = Options { mutant, requires_symmetry: true, ..Options::default() };
+    let report = check::check(&config(ELECTION), &options, &Control::default()).unwrap();
+    assert_eq!(report.summary.verdict, Verdict::Incomplete);
+}
+
+/// The record is compared with the text inside the program, so this also covers an incremental build and an installed program.
+#[test]
+fn the_linked_sources_are_all_files_of_raft_core() {
+    let files = std::fs::read_dir(repository("model/core/src")).unwrap().map(|it| it.unwrap());
+    let read = |it: std::fs::DirEntry| {
+        (it.file_name().into_string().unwrap(), std::fs::read_to_string(it.path()).unwrap())
+    };
+    let linked = raft_core::sources().iter().map(|it| (it.0.to_owned(), it.1.to_owned()));
+    let files = files.filter(|it| it.file_name() != "Cargo.toml");
+    assert!(files.map(read).sorted().eq(linked), "list each file in model/core/src/sources.rs");
+}
+
+#[test]
+fn no_edit_of_any_file_of_raft_core_keeps_the_record() {
+    let sources = raft_core::sources();
+    for (at, (name, text)) in sources.iter().enumerate() {
+        let (mut edited, longer) = (sources.to_vec(), format!("{text} "));
+        edited[at].1 = &longer;
+        assert!(!is_recorded(&edited), "{name}");
+        edited.remove(at);
+        assert!(!is_recorded(&edited), "without {name}");
+    }
+}
+
+#[test]
+fn a_mutant_is_checked_although_its_raft_core_is_recorded() {
+    let file = config(ELECTION);
+    assert!(file.symmetry_check(Some(Arc::new(Paper)), file.renamings(), 1).is_needed());
 }
 
 #[test]

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use itertools::Itertools as _;
 use raft_checker::check::{Options, Verdict};
 use raft_checker::config::{BoundedConfig, Catalog, Strategy};
+use raft_checker::evidence::mutants::Mutant;
 use raft_checker::runs::replay::Replay;
 use raft_checker::search::layered::{Alarm, Condition};
 use raft_core::{
-    Config, Effect, HaltReason, Index, Input, Message, Node, Pace, Paper, PersistentState, ReadId,
+    Config, Effect, HaltReason, Index, Input, Node, Pace, Paper, PersistentState, ReadId,
     ReadRefusal, Role, Term, TermAt,
 };
 use raft_testing::by_tier;
@@ -26,8 +27,6 @@ enum Bug {
     ParkedRead,
     /// A leader applies its log when it is elected.
     ApplyOnElection,
-    /// A server forgets its vote for a candidate with a lower id than its own.
-    LowerId,
     /// A deposed leader takes for committed what any follower has acknowledged.
     CommitOnLeaving,
     /// At a heartbeat, a leader commits what it has sent to all followers.
@@ -39,10 +38,6 @@ enum Bug {
 impl Protocol for Bug {
     fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
         let (before, is_heartbeat) = (node.clone(), input == Input::Heartbeat);
-        if matches!((self, &input), (Bug::LowerId, Input::Receive { from, message: Message::RequestVote(_) }) if *from < node.id())
-        {
-            node.voted_for = None;
-        }
         Paper.step(node, memory, input, effects);
         let is_elected = node.is_leader() && !before.is_leader();
         match (self, &before.role, &node.role) {
@@ -106,7 +101,7 @@ fn bounds(servers: u64, bounds: &str) -> BoundedConfig {
     config(&format!("servers = {servers}\nbounds = {{ {bounds} }}"))
 }
 
-fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 6] {
+fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 5] {
     let unsortable = |it| Some(Alarm::Unsortable(it));
     [
         (
@@ -119,7 +114,6 @@ fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 6] {
             bounds(3, "terms = 2, commands = 0"),
             unsortable(Condition::DecidesByCommit),
         ),
-        (Bug::LowerId, bounds(3, "terms = 2, commands = 0"), Some(Alarm::Asymmetric)),
         (Bug::CommitOnLeaving, bounds(4, "terms = 2, commands = 0"), None),
         (Bug::SentIsStored, bounds(3, "terms = 2, commands = 1"), None),
         (Bug::AppliesOther, bounds(3, "terms = 1, commands = 0"), None),
@@ -130,7 +124,7 @@ fn aimed_bugs() -> [(Bug, BoundedConfig, Option<Alarm>); 6] {
 fn a_broken_assumption_raises_an_alarm_even_if_all_properties_are_skipped() {
     for (bug, config, alarm) in aimed_bugs().into_iter().filter(|it| it.2.is_some()) {
         assert_eq!(
-            search(&config, &bug, PropertySet::all(), ONE_THREAD).alarm.map(|it| it.0),
+            search(&config, Arc::new(bug), PropertySet::all(), ONE_THREAD).alarm.map(|it| it.0),
             alarm,
             "{bug:?}"
         );
@@ -141,7 +135,7 @@ fn a_broken_assumption_raises_an_alarm_even_if_all_properties_are_skipped() {
 fn each_bug_that_is_aimed_at_the_search_is_violated_with_a_run_that_replays() {
     for (bug, config, _) in aimed_bugs() {
         assert!(
-            search(&config, &bug, PropertySet::default(), ONE_THREAD).alarm.is_some(),
+            search(&config, Arc::new(bug), PropertySet::default(), ONE_THREAD).alarm.is_some(),
             "{bug:?}"
         );
         let options =
@@ -157,7 +151,7 @@ fn each_bug_that_is_aimed_at_the_search_is_violated_with_a_run_that_replays() {
 /// Returns the term of the alarm if only one property is checked.
 fn alarm_of_only(property: Property, id: &str, config: &BoundedConfig) -> Option<Term> {
     let skipped = PropertySet::all().without([property].into_iter().collect());
-    let (alarm, term) = search(config, &mutant(id), skipped, ONE_THREAD).alarm?;
+    let (alarm, term) = search(config, Arc::new(mutant(id)), skipped, ONE_THREAD).alarm?;
     assert_eq!(alarm, Alarm::Broken(property.bit()), "{id}");
     Some(term)
 }
@@ -181,12 +175,11 @@ fn a_stale_read_is_found_although_sorting_moves_it_before_the_commit() {
 }
 
 /// Returns the kills that the search can try. A run from empty disks can take the steps of a script.
-fn kills(section: &str) -> Vec<(raft_checker::evidence::mutants::Mutant, BoundedConfig)> {
+fn kills(section: &str) -> Vec<(Mutant, BoundedConfig)> {
     let mut all = safety_kills(section);
     for (_, config) in &mut all {
         config.script.clear();
     }
-    all.retain(|(_, config)| config.obstacle_to_layers().is_none());
     all
 }
 
@@ -195,7 +188,9 @@ fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
     let kills = kills(SMOKE);
     assert!(kills.len() >= 50, "only {} mutants were tried", kills.len());
     let holds = |(mutant, config): &&(_, _)| {
-        search(config, mutant, PropertySet::default(), ONE_THREAD).alarm.is_none()
+        search(config, Arc::new(Mutant::clone(mutant)), PropertySet::default(), ONE_THREAD)
+            .alarm
+            .is_none()
     };
     let missed = kills.iter().filter(holds).map(|(mutant, _)| &mutant.id).collect_vec();
     assert!(missed.is_empty(), "{missed:?}");

@@ -2,7 +2,7 @@
 //! so the configurations have at most one of each.
 
 use std::cell::RefCell;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use fastrand::Rng;
 use itertools::Itertools as _;
@@ -18,14 +18,14 @@ use raft_explore::any_network;
 use raft_testing::by_tier;
 use raft_view::history::History;
 use raft_view::properties::PropertySet;
-use raft_view::protocol::Protocol;
+use raft_view::protocol::SharedProtocol;
 use rustc_hash::FxHashMap;
 
 use super::{ONE_THREAD, cluster, search};
 use crate::invariants::config;
 use crate::merged::mutants::{SMOKE, safety_kills};
 use crate::merged::samples::{FEATURES, draw, hash};
-use crate::reached::cells::fit;
+use crate::reached::cells::{as_in_cells, fit};
 
 fn shared(used: Used, history: &History) -> u64 {
     hash((used, History { reads: [].into(), ..history.clone() }))
@@ -33,36 +33,33 @@ fn shared(used: Used, history: &History) -> u64 {
 
 /// Returns a hash that a server has in common with its renamings.
 fn class(server: &Server, renamings: &[Renaming], known: &mut FxHashMap<u64, u64>) -> u64 {
-    let lowest = || renamings.iter().map(|it| hash(it.server(server))).min().unwrap();
+    let lowest = || renamings.iter().map(|it| hash(it.server(&as_in_cells(server)))).min().unwrap();
     *known.entry(hash(server)).or_insert_with(lowest)
 }
 
 /// Returns how many states of the exact search lie in no cell, or `None` if the layered search has given up.
 fn missing(
     config: &BoundedConfig,
-    protocol: &(impl Protocol + Clone + Send + Sync + 'static),
+    protocol: SharedProtocol,
     skipped: PropertySet,
     max_expanded: u64,
 ) -> Option<usize> {
     let (renamings, seen) = (config.renamings(), Mutex::new((FxHashMap::default(), Vec::new())));
     let look = |cell: ShownCell<'_>| {
         let (classes, cells) = &mut *seen.lock().unwrap();
-        let set =
-            |all: &Vec<&Server>| all.iter().map(|it| class(it, &renamings, classes)).collect();
+        let set = |all: &Vec<Server>| all.iter().map(|it| class(it, &renamings, classes)).collect();
         cells.push((shared(cell.used, cell.history), cell.servers.iter().map(set).collect_vec()));
     };
-    let outcome = search(config, protocol, skipped, Options { look: Some(&look), ..ONE_THREAD });
+    let options = Options { look: Some(&look), ..ONE_THREAD };
+    let outcome = search(config, Arc::clone(&protocol), skipped, options);
     outcome.alarm.is_none().then_some(())?;
     let (classes, cells) = seen.into_inner().unwrap();
     let (classes, cells, mut missing) =
         (RefCell::new(classes), cells.into_iter().into_group_map(), 0);
     let options =
         any_network::Options { max_expanded, prune: false, ..any_network::Options::default() };
-    let exact = over_any_network(
-        cluster(config, protocol.clone()).skipping(skipped),
-        options,
-        &Control::default(),
-    );
+    let exact =
+        over_any_network(cluster(config, protocol).skipping(skipped), options, &Control::default());
     exact.for_each_tuple(|servers, used, history| {
         let servers = servers
             .iter()
@@ -80,9 +77,9 @@ fn every_state_of_a_random_configuration_lies_in_a_cell() {
     let (each, states) = by_tier([(1, 2_000), (2, 5_000), (10, 40_000)]);
     let files =
         FEATURES.iter().flat_map(|it| std::iter::repeat_n(it, each)).map(|it| draw(it, &mut rng));
-    for file in files.filter(|it| config(it).obstacle_to_layers().is_none()) {
+    for file in files {
         assert_eq!(
-            missing(&config(&file), &Paper, PropertySet::default(), states),
+            missing(&config(&file), Arc::new(Paper), PropertySet::default(), states),
             Some(0),
             "{file}"
         );
@@ -94,10 +91,16 @@ fn every_state_with_leaders_of_several_terms_lies_in_a_cell() {
     for file in [
         "servers = 3\nbounds = { terms = 2, commands = 0 }",
         "servers = 2\nbounds = { terms = 4, commands = 0 }",
+        "servers = 2\ndisk = 'queued'\nbounds = { terms = 2, commands = 0, pending_writes = 3 }",
         "servers = 2\nstability = { pre_vote = true, check_quorum = true }\nbounds = { terms = 3, commands = 0 }",
     ] {
         assert_eq!(
-            missing(&config(file), &Paper, PropertySet::default(), by_tier([20_000, 100_000])),
+            missing(
+                &config(file),
+                Arc::new(Paper),
+                PropertySet::default(),
+                by_tier([20_000, 100_000])
+            ),
             Some(0),
             "{file}"
         );
@@ -110,7 +113,7 @@ fn every_state_of_a_mutant_beyond_its_violation_lies_in_a_cell() {
     let asked = config("servers = 2\nbounds = { terms = 2, commands = 1, crashes = 1 }");
     let mut compared = 0;
     for (mutant, _) in safety_kills(SMOKE).into_iter().step_by(by_tier([3, 3, 1])) {
-        let found = missing(&asked, &mutant, PropertySet::all(), 3_000);
+        let found = missing(&asked, Arc::new(mutant.clone()), PropertySet::all(), 3_000);
         assert_eq!(found.unwrap_or(0), 0, "{}", mutant.id);
         compared += usize::from(found.is_some());
     }

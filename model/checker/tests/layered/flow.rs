@@ -1,5 +1,7 @@
 //! The layered search within a check.
 
+use std::sync::Arc;
+
 use raft_checker::check::{Options, Verdict};
 use raft_checker::config::Strategy;
 use raft_checker::query::Kind;
@@ -15,7 +17,12 @@ use crate::merged::{checked, tiny};
 fn the_result_does_not_depend_on_the_threads() {
     let asked = config("servers = 4\nbounds = { terms = 2, commands = 1, crashes = 1 }");
     let outcome = |threads| {
-        search(&asked, &Paper, PropertySet::default(), layered::Options { threads, ..ONE_THREAD })
+        search(
+            &asked,
+            Arc::new(Paper),
+            PropertySet::default(),
+            layered::Options { threads, ..ONE_THREAD },
+        )
     };
     assert_eq!(outcome(1).alarm, None);
     assert_eq!(outcome(3), outcome(1));
@@ -25,7 +32,7 @@ fn the_result_does_not_depend_on_the_threads() {
 fn without_symmetry_reduction_it_raises_no_alarm_either() {
     let (asked, options) =
         (config("bounds = { terms = 2 }"), layered::Options { symmetry: false, ..ONE_THREAD });
-    let outcome = search(&asked, &Paper, PropertySet::default(), options);
+    let outcome = search(&asked, Arc::new(Paper), PropertySet::default(), options);
     assert!(outcome.alarm.is_none() && outcome.cells > of_raft_core(&asked).cells, "{outcome:?}");
 }
 
@@ -60,14 +67,38 @@ fn a_false_alarm_with_seven_servers_is_incomplete_and_described() {
 }
 
 #[test]
-fn what_sorting_can_hide_goes_to_the_merged_search() {
-    let small = "servers = 2\nbounds = { terms = 1, commands = 2, reads = 1 }";
+fn it_decides_scripts_and_queries_about_steps_reads_commands_and_leaders() {
+    let small = "bounds = { terms = 2, commands = 0, reads = 1 }";
+    let one_leader = "forall server s, t: s leads and t leads and s term = t term implies s = t";
+    let grows = "forall server s: s is up and old s is up implies s commit >= old s commit";
     for asked in [
         config("servers = 2\ndisk = 'queued'\nbounds = { terms = 1, commands = 0 }"),
         config("servers = 2\nscript = ['n1 election timeout']\nbounds = { terms = 1 }"),
-        with_query(small, Kind::Invariant, "old n1 term <= n1 term"),
-        with_query(small, Kind::Invariant, "not (n1 at 2 = b1)"),
-        with_query(small, Kind::Reachable, "read served"),
+        with_query(small, Kind::Invariant, one_leader),
+        with_query(small, Kind::Invariant, grows),
+        with_query(small, Kind::Invariant, "never stale read served"),
+        with_query("bounds = { terms = 2, commands = 2 }", Kind::Invariant, "not (n1 at 1 = b1)"),
+    ] {
+        let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Layered) });
+        let verdict = (found.summary.verdict, found.strategy);
+        assert_eq!(verdict, (Verdict::Holds, Strategy::Layered), "{}", asked.to_toml());
+    }
+}
+
+#[test]
+fn what_sorting_can_hide_goes_to_the_merged_search() {
+    let small = "servers = 2\nbounds = { terms = 1, commands = 0 }";
+    for asked in [
+        with_query(
+            &format!("disk = 'queued'\n{small}"),
+            Kind::Invariant,
+            "old n1 disk term <= n1 disk term",
+        ),
+        with_query(
+            small,
+            Kind::Invariant,
+            "old committed 1 = nothing or old committed 1 = committed 1",
+        ),
     ] {
         let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Layered) });
         assert_eq!(found.strategy, Strategy::Merged, "{:?}", asked.obstacle_to_layers());
@@ -87,7 +118,11 @@ fn two_commits_at_one_index_end_the_search_although_every_property_is_skipped() 
     use raft_checker::search::layered::{Alarm, Condition};
     let (asked, all) =
         (config("bounds = { terms = 2, commands = 0 }"), raft_view::properties::PropertySet::all());
-    let outcome =
-        super::search(&asked, &crate::merged::mutant("commit-quorum"), all, super::ONE_THREAD);
+    let outcome = super::search(
+        &asked,
+        Arc::new(crate::merged::mutant("commit-quorum")),
+        all,
+        super::ONE_THREAD,
+    );
     assert_eq!(outcome.alarm.map(|it| it.0), Some(Alarm::Unsortable(Condition::DecidesOnce)));
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use fastrand::Rng;
+use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::query::{Kind, Query};
@@ -69,9 +70,16 @@ impl Case {
             let feature = (rng.u8(..by_tier([3, 3, 1])) == 0).then(|| any_feature(rng));
             [&[][..]].into_iter().chain(feature).map(|feature| sized(*it, feature))
         });
-        // No search takes more than five servers with a queued disk.
-        let is_valid = |it: &String| BoundedConfig::parse("test.toml".as_ref(), it).is_ok();
-        files.filter(is_valid).map(|it| Case::of(&it)).collect()
+        files.map(|it| Case::of(&it)).collect()
+    }
+
+    /// Returns a cluster with a queued disk and some other feature, in which a crash can lose a term.
+    pub(super) fn queued(rng: &mut Rng) -> Case {
+        let sizes = [["2", "3", "0"], ["2", "2", "1"], ["3", "2", "0"], ["3", "2", "1"]];
+        let size = sizes[rng.usize(..by_tier([3, 3, 4]))];
+        let bound = [("bounds.pending_writes", "2")].into_iter().filter(|_| rng.bool());
+        let disk = bound.chain([("disk", "'queued'"), ("bounds.crashes", "'any'")]).collect_vec();
+        Case::of(&sized(size, &[any_feature(rng), &disk].concat()))
     }
 
     pub(super) fn of_mutant(mutant: Mutant, rng: &mut Rng) -> Case {
@@ -126,7 +134,7 @@ fn any_feature(rng: &mut Rng) -> Feature {
     all[rng.usize(..all.len())]
 }
 
-fn sized([servers, terms, commands]: [&'static str; 3], feature: Feature) -> String {
+fn sized([servers, terms, commands]: [&str; 3], feature: &[(&str, &str)]) -> String {
     let size = [("servers", servers), ("bounds.terms", terms), ("bounds.commands", commands)];
     file(&feature.iter().copied().chain(size).collect())
 }

@@ -1,6 +1,7 @@
 //! Whether reached states lie in the cells of a search, up to a renaming of each server.
 
 use std::collections::BTreeSet;
+use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Mutex;
 
@@ -11,6 +12,7 @@ use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::query::Kind;
 use raft_checker::search::bounded_cluster::BoundedCluster;
 use raft_checker::search::layered::ShownCell;
+use raft_core::{Guess, Pace, PersistentState, Role, Write};
 use raft_explore::merged::Cell;
 use raft_view::history::History;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -25,8 +27,7 @@ use crate::merged::samples::hash;
 struct Classes(FxHashMap<u64, u64>);
 
 impl Classes {
-    fn add(&mut self, server: &Server, renamings: &[Renaming]) -> u64 {
-        let mut server = server.clone();
+    fn add(&mut self, mut server: Server, renamings: &[Renaming]) -> u64 {
         // Over any network, only the earliest copy of a message waits for the disk.
         if let Some(process) = &mut server.process {
             let mut seen = BTreeSet::new();
@@ -39,9 +40,31 @@ impl Classes {
         self.0[&class]
     }
 
-    fn of<'s>(&self, set: impl Iterator<Item = &'s Server>) -> FxHashSet<u64> {
+    fn of(&self, set: impl Iterator<Item = impl Hash>) -> FxHashSet<u64> {
         set.filter_map(|it| self.0.get(&hash(it)).copied()).collect()
     }
+}
+
+/// Removes what a cell of the layered search need not have: a leader's guesses, what pending writes hold and what waits for
+/// them, and the disk of a server whose term is not on it. The queries about `next`, `writes` and `disk` test those. In a
+/// cell, a vote has also left if a crash has kept its write and lost the message.
+pub(crate) fn as_in_cells(server: &Server) -> Server {
+    let mut server = server.clone();
+    server.released_vote = None;
+    if server.current_term() > server.disk.current_term {
+        server.disk = PersistentState::default();
+    }
+    if let Some(process) = &mut server.process {
+        process.outbox.clear();
+        process.writes.iter_mut().for_each(|(_, write)| *write = Write::default());
+        if let Role::Leader(leadership) = &mut process.node.role {
+            leadership.answered = Guess::default();
+            for it in leadership.followers.values_mut() {
+                (it.next_index, it.pace) = (it.match_index.next().into(), Pace::Probe.into());
+            }
+        }
+    }
+    server
 }
 
 /// Hashes the part of a history that every cell keeps.
@@ -70,7 +93,8 @@ pub(super) fn outside<'r>(
     let states = states.map_while(|state| {
         let now = if is_layered { state.sorted_by_term(case) } else { Rc::clone(&state.now) };
         let Moment { servers, history } = &*now;
-        let servers = servers.iter().map(|it| classes.add(it, &renamings)).collect_vec();
+        let seen = if is_layered { as_in_cells } else { Server::clone };
+        let servers = servers.iter().map(|it| classes.add(seen(it), &renamings)).collect_vec();
         (classes.0.len() < 200_000).then(|| (state, shared(history), servers))
     });
     let states = states.collect_vec();
@@ -79,7 +103,7 @@ pub(super) fn outside<'r>(
     let config = BoundedConfig { queries, ..case.config.clone() };
     let findings = if is_layered {
         let look = |cell: ShownCell<'_>| {
-            let sets = cell.servers.iter().map(|it| classes.of(it.iter().copied()));
+            let sets = cell.servers.iter().map(|it| classes.of(it.iter().map(as_in_cells)));
             cells.lock().unwrap().push((shared(cell.history), sets.collect_vec()));
         };
         searches::layered(case, &config, Some(&look))

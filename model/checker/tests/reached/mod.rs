@@ -28,6 +28,7 @@ use raft_testing::{by_tier, repository, seed};
 use crate::invariants::strategies;
 use crate::merged::samples::FEATURES;
 use cases::Case;
+use facts::Part;
 use notations::Notation;
 use runs::{Reached, State};
 
@@ -121,6 +122,21 @@ fn no_search_misses_a_state_of_a_large_cluster() {
         let factor = 1 + usize::from(case.config.bounds.proposals);
         let notations = others.chain(vec![Notation::of_whole_states(); factor]).collect_vec();
         answers.test(&case, &Reached::of(&case, 200 * factor, rng), &notations, rng);
+    }
+    assert!(answers.of(Strategy::Layered) >= 10);
+}
+
+#[test]
+#[ignore = "merge: several searches of each cluster"]
+fn no_search_misses_a_pending_write_a_disk_or_a_next_index() {
+    let mut answers = Answers::default();
+    let rng = &mut Rng::with_seed(seed());
+    for _ in 0..by_tier([3, 3, 40]) {
+        let case = Case::queued(rng);
+        let parts =
+            [&[Part::Disk][..], &[Part::Progress], &[Part::Disk, Part::Role, Part::Entries]];
+        let notations = parts.map(|it| Notation::of_parts(it, rng));
+        answers.test(&case, &Reached::of(&case, 200, rng), &notations, rng);
     }
     assert!(answers.of(Strategy::Layered) >= 10);
 }

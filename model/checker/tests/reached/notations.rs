@@ -51,6 +51,15 @@ impl Notation {
         Notation { naming: Naming::Exists, parts: vec![Part::Whole], is_step: false }
     }
 
+    /// Returns a notation for these parts of a state, with a random naming.
+    pub(super) fn of_parts(parts: &[Part], rng: &mut Rng) -> Notation {
+        Notation {
+            naming: NAMINGS[rng.usize(..NAMINGS.len())],
+            parts: parts.to_vec(),
+            is_step: false,
+        }
+    }
+
     pub(super) fn write(&self, state: &State, rng: &mut Rng) -> String {
         let mut places = (0..state.now.servers.len()).collect_vec();
         rng.shuffle(&mut places);

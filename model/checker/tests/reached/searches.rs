@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
 use raft_checker::check::{self, Verdict};
-use raft_checker::cluster::symmetry_check::SymmetryCheck;
 use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::query::{Kind, Query};
@@ -99,8 +98,9 @@ pub(super) fn layered(
     look: Option<&(dyn Fn(ShownCell<'_>) + Sync)>,
 ) -> Option<Findings> {
     config.obstacle_to_layers().is_none().then_some(())?;
-    let symmetry = SymmetryCheck::new(case.protocol(), config.settings.founders(), &[], 1);
-    let options = layered::Options { threads: 1, symmetry: case.symmetry, look };
+    let symmetry = config.symmetry_check(None, Vec::new(), 1);
+    let all_guesses = !hash(config.to_toml()).is_multiple_of(4);
+    let options = layered::Options { threads: 1, symmetry: case.symmetry, all_guesses, look };
     let search = |it: &Control| layered::search(&cluster(case, config), &symmetry, options, it);
     let outcome = limited(Strategy::Layered, search);
     match outcome.alarm {
