@@ -82,10 +82,19 @@ impl Drop for Guesses {
     }
 }
 
+/// Returns whether the followers that have answered take every value. Without check quorum they stay in the state, where
+/// they cost nothing, because raft-core notes none.
+fn varies_answers(node: &Node) -> bool {
+    node.config.stability.check_quorum
+}
+
 /// Gives a node its lowest guesses, without watchers.
 pub(crate) fn forget(node: &mut Node) {
+    let varies_answers = varies_answers(node);
     let Role::Leader(leadership) = &mut node.role else { return };
-    leadership.answered = Guess::default();
+    if varies_answers {
+        leadership.answered = Guess::default();
+    }
     for progress in leadership.followers.values_mut() {
         progress.next_index = progress.match_index.next().into();
         progress.pace = Pace::Probe.into();
@@ -122,6 +131,7 @@ impl Guesses {
 
     /// Gives watched values to the node, or to its renaming `by`. Values and reads keep the places of the original.
     pub(crate) fn fill(&self, node: &mut Node, values: &Values, by: &Renaming) {
+        let varies_answers = varies_answers(node);
         let Role::Leader(leadership) = &mut node.role else { return };
         for (follower, progress) in &mut leadership.followers {
             let at = place(by.original(*follower));
@@ -131,9 +141,11 @@ impl Guesses {
             progress.next_index = Guess::watched(next_index, &self.watchers[at]);
             progress.pace = Guess::watched(pace, &self.watchers[PACES + at]);
         }
-        let mut answered = BTreeSet::new();
-        answered.extend(places(values.answered).map(|at| by.id(id(at))));
-        leadership.answered = Guess::watched(answered, &self.watchers[ANSWERED]);
+        if varies_answers {
+            let mut answered = BTreeSet::new();
+            answered.extend(places(values.answered).map(|at| by.id(id(at))));
+            leadership.answered = Guess::watched(answered, &self.watchers[ANSWERED]);
+        }
     }
 
     /// Returns what some work returns, and the guesses that it reads.
