@@ -83,7 +83,7 @@ def with_opaque_ids(core: Sources) -> Sources:
 @functools.cache
 def serde_flags() -> list[str]:
     """Returns the flags with which rustc finds the serde that the workspace has built."""
-    build = "cargo build --quiet --locked -p workspace-hack -p checked-raft-core --message-format json".split()
+    build = ["cargo", "build", "--quiet", "--locked", "--message-format=json", "-pworkspace-hack", "-pchecked-raft-core"]
     output = subprocess.run(build, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout
     messages = map(json.loads, output.splitlines())
     built = [(it["target"]["name"], it["filenames"]) for it in messages if it["reason"] == "compiler-artifact"]

@@ -11,7 +11,7 @@ use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::runs::transitions_file::Transitions;
+use raft_checker::search::transitions_file::Transitions;
 use raft_cli::file::{Destination, FileError};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;

@@ -7,7 +7,7 @@ use raft_checker::check::{self, Options};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::runs::transitions_file::Transitions;
+use raft_checker::search::transitions_file::Transitions;
 use raft_conform::{CompletedTests, Progress, Sample, conform_sample};
 use raft_trace::Action;
 
@@ -32,10 +32,13 @@ fn known(config: &BoundedConfig, explored: Option<&Path>) -> u64 {
     conform_sample(config, sample, &tried, 1, &Control::default(), &progress).0.known()
 }
 
+/// Which dead messages a search delivers before it removes them depends on its order, so the counts need not be equal.
 #[test]
-fn the_search_of_a_check_has_the_transitions_of_the_search_that_it_replaces() {
+fn the_search_of_a_check_has_about_the_transitions_of_the_search_that_it_replaces() {
     let config = config("election-2");
-    assert_eq!(known(&config, Some(kept(&config, usize::MAX).path())), known(&config, None));
+    let (kept, own) =
+        (known(&config, Some(kept(&config, usize::MAX).path())), known(&config, None));
+    assert!(kept.abs_diff(own) * 50 < own, "{kept} and {own}");
 }
 
 #[test]

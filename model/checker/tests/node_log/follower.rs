@@ -10,7 +10,7 @@ use proptest::test_runner::TestRunner;
 use proptest_state_machine::{ReferenceStateMachine, StateMachineTest, prop_state_machine};
 use raft_core::{
     AppendEntries, AppendOutcome, Config, Entry, Index, Input, InstallOutcome, InstallSnapshot,
-    Limits, Message, NodeId, PersistentState, ReadRound, Rejection, Snapshot, Term,
+    Limits, Message, NodeId, PersistentState, ReadRound, Snapshot, Term,
 };
 
 use super::figure_2::{append, entry, install, place, position};
@@ -179,7 +179,7 @@ impl World {
             }
             Commit { index } => self.newest().commit = index,
             Append { leader, prev, count, commit } => {
-                self.reply = self.on_append(leader, prev, count, commit);
+                self.reply = Some(self.on_append(leader, prev, count, commit));
             }
             Install { leader, index } => self.reply = Some(self.on_install(leader, index)),
             Sync { writes } => {
@@ -212,23 +212,16 @@ impl World {
         // snapshot.
         let ready = self.commit.min(self.crash_proof());
         let ready = if ready >= self.now.base { ready } else { self.durable.base };
-        self.applied = self.applied.max(ready);
+        // Nothing else is applied in a term that a crash can lose.
+        let is_term_durable = self.now.term == self.durable.term;
+        self.applied = self.applied.max(if is_term_durable { ready } else { self.durable.base });
     }
 
-    /// Does AppendEntries of Figure 2. Returns none if the node must refuse the message.
-    fn on_append(
-        &mut self,
-        leader: usize,
-        prev: usize,
-        count: usize,
-        commit: usize,
-    ) -> Option<Reply> {
+    /// Does AppendEntries of Figure 2.
+    fn on_append(&mut self, leader: usize, prev: usize, count: usize, commit: usize) -> Reply {
         let Leader { term, log, .. } = &self.leaders[leader];
         if *term < self.now.term {
-            return Some(Reply::Append(AppendOutcome::StaleTerm));
-        }
-        if self.forgot_a_later_term(&log[..prev + count], prev) {
-            return None;
+            return Reply::Append(AppendOutcome::StaleTerm);
         }
         self.now.term = *term;
         let entries = &log[prev..prev + count];
@@ -236,15 +229,7 @@ impl World {
         if let AppendOutcome::Matched { .. } = outcome {
             self.commit = self.commit.max(commit.min(prev + count));
         }
-        Some(Reply::Append(outcome))
-    }
-
-    /// Returns whether the entries committed here contradict the log of a message. The message is
-    /// then from a deposed leader: a crash lost the later term in which the commit index was
-    /// learned, and kept the entries that the state machine had applied.
-    fn forgot_a_later_term(&self, log: &[Entry], prev: usize) -> bool {
-        let compared = prev.max(self.now.base).max(1)..=log.len().min(self.commit);
-        compared.into_iter().any(|index| log[index - 1].term != self.now.log[index - 1].term)
+        Reply::Append(outcome)
     }
 
     /// Does InstallSnapshot of Figure 13.
@@ -397,10 +382,6 @@ impl Follower {
         let waiting = self.node.waiting.iter().skip(waiting).map(|(_, to, message)| (to, message));
         let answers: Vec<_> = sent.chain(waiting).collect();
         let refused = self.node.refused.take();
-        if world.reply.is_none() {
-            assert_eq!((refused, &answers[..]), (Some(Rejection::ContradictsCommitted), &[][..]));
-            return;
-        }
         assert_eq!(refused, None);
         let [(to, answer)] = answers[..] else {
             panic!("one answer to one message, not {answers:?}");
@@ -508,10 +489,10 @@ prop_state_machine! {
     fn a_follower_does_to_its_log_what_figure_2_says(sequential 1..200 => Follower);
 }
 
-/// A crash loses the term in which the commit index was learned, and keeps the applied entries. The
-/// node refuses a message of an earlier term's leader that contradicts these entries.
+/// A crash loses the term in which the commit index was learned. Nothing was applied in it, so the
+/// node can follow an earlier term's leader that contradicts those entries.
 #[test]
-fn what_a_deposed_leader_says_against_committed_entries_is_refused() {
+fn a_deposed_leader_is_answered_after_a_crash_has_lost_the_term_of_a_commit() {
     let history = [
         NewLeader { heir_of: 0, kept: 1 },
         Append { leader: 1, prev: 0, count: 2, commit: 0 },
@@ -520,7 +501,7 @@ fn what_a_deposed_leader_says_against_committed_entries_is_refused() {
         NewLeader { heir_of: 1, kept: 2 },
         Commit { index: 3 },
         Append { leader: 3, prev: 2, count: 0, commit: 3 },
-        Crash { writes_kept: 0, applied_kept: 2 },
+        Crash { writes_kept: 0, applied_kept: 0 },
         Append { leader: 2, prev: 2, count: 0, commit: 0 },
     ];
     let first = Leader { term: Term(1), log: vec![entry(1, 1)], commit: 0 };
@@ -531,8 +512,9 @@ fn what_a_deposed_leader_says_against_committed_entries_is_refused() {
         world.happen(&transition);
         follower = Follower::apply(follower, &world, transition);
         Follower::check_invariants(&follower, &world);
+        assert_eq!(world.applied, 0);
     }
-    assert_eq!((world.reply, world.now.term, world.commit), (None, Term(2), 2));
+    assert_eq!((world.reply.is_some(), world.now.term), (true, Term(3)));
 }
 
 /// The transitions of the test above reach these situations; otherwise it would show little.
