@@ -39,16 +39,16 @@ const BATCH: usize = 256;
 
 /// Something that depends on the ids of the servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asymmetry {
+pub(crate) struct Asymmetry {
     /// What it is.
-    pub origin: Origin,
+    pub(crate) origin: Origin,
     /// The sets of servers that it treats alike. Each server is in one.
-    pub blocks: Vec<BTreeSet<NodeId>>,
+    pub(crate) blocks: Vec<BTreeSet<NodeId>>,
 }
 
 /// Where ids make a difference.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub(crate) enum Origin {
     /// The step for an input. The first server takes it, and the second does not do the same in its place. They are equal if
     /// the ids of its peers make the difference.
     Step([NodeId; 2], Input),
@@ -75,7 +75,7 @@ struct Watched(SharedProtocol, Arc<SymmetryCheck>);
 impl SymmetryCheck {
     /// Creates the check of a mutant, or else of raft-core, for a group of renamings. `members` are those that an operator
     /// can ask for.
-    pub fn new(
+    pub(crate) fn new(
         mutant: Option<SharedProtocol>,
         (settings, members): (&Settings, &[Members]),
         mut group: Vec<Renaming>,
@@ -104,7 +104,7 @@ impl SymmetryCheck {
     }
 
     /// Returns the protocol that a search has to run. `protocol` must behave like the one that is checked.
-    pub fn watch(self: &Arc<Self>, protocol: SharedProtocol) -> SharedProtocol {
+    pub(crate) fn watch(self: &Arc<Self>, protocol: SharedProtocol) -> SharedProtocol {
         if self.is_needed() { Arc::new(Watched(protocol, Arc::clone(self))) } else { protocol }
     }
 
@@ -121,7 +121,7 @@ impl SymmetryCheck {
 
     /// Repeats the steps since the last call, and returns whether all steps so far commute with the renamings. It is false
     /// also if the check is stopped. No search may run meanwhile.
-    pub fn holds(&self, control: &Control) -> bool {
+    pub(crate) fn holds(&self, control: &Control) -> bool {
         let table = &mut *self.steps.table();
         let unchecked = table.steps.iter().positions(|it| !it.unchecked.is_clear()).collect_vec();
         let restarts = table.restarts.values().skip(table.checked_restarts).collect_vec();
@@ -144,12 +144,12 @@ impl SymmetryCheck {
     }
 
     /// Returns the asymmetry that is known.
-    pub fn asymmetry(&self) -> Option<&Asymmetry> {
+    pub(crate) fn asymmetry(&self) -> Option<&Asymmetry> {
         self.asymmetry.get()
     }
 
     /// Forgets the steps of a search whose result is not used.
-    pub fn forget(&self) {
+    pub(crate) fn forget(&self) {
         self.steps.forget();
     }
 
