@@ -3,7 +3,7 @@
 //! A search takes the steps of one state of each class, and lets them stand for all renamings. So each step that raft-core
 //! takes in the search is noted (`noted_steps`), and afterwards repeated under every renaming (`repetition`). If all agree,
 //! then by induction over a run every reachable state is a renaming of an explored one. Code that compares ids fails this
-//! check, and so does a new field with an id that [`Renaming`] does not know. The [`Asymmetry`] then says which servers can
+//! check, and so does a new field with an id that [`Renaming`] does not know. The check then says which servers can
 //! still be renamed into each other.
 //!
 //! Only the recorded raft-core (`record`) needs none of this.
