@@ -42,6 +42,16 @@ fn a_query_that_is_never_reached_fails_both_engines() {
 }
 
 #[test]
+fn random_runs_keep_to_a_bound_on_pending_writes() {
+    let config = |most: u8| {
+        let keys = "disk = 'queued'\ninvariants = ['forall server s: s writes < 2']";
+        format!("{keys}\nbounds = {{ terms = 2, pending_writes = {most} }}")
+    };
+    anything().check_runs_in(&config(1));
+    assert!(failure(|| anything().check_runs_in(&config(2))).contains("s writes < 2"));
+}
+
+#[test]
 fn a_required_property_that_is_never_exercised_fails_a_search() {
     let message = failure(|| anything().search(&with("properties = ['leader-completeness']")));
     assert!(message.starts_with("VACUOUS") && message.contains("leader-completeness"), "{message}");

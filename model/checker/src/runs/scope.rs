@@ -37,9 +37,12 @@ impl Scope {
                 |it| it == action,
             );
             used = self.bounds.count(used, action);
+            let before = cluster.clone();
             is_permitted
                 && cluster.act(&self.settings, protocol, action).is_ok()
-                && (scripted.is_some() || cluster.in_flight().count() <= self.bounds.in_flight)
+                && (scripted.is_some()
+                    || cluster.in_flight().count() <= self.bounds.in_flight
+                        && self.allows_writes(&before, &cluster))
         })
     }
 
@@ -58,11 +61,12 @@ impl Scope {
             action = changes.swap_remove(random.checked_rem(changes.len())?);
         }
         self.permits((cluster, used), protocol, &action).then_some(())?;
-        if self.bounds.in_flight == usize::MAX {
+        if self.bounds.in_flight == usize::MAX && self.bounds.pending_writes.is_none() {
             return Some(vec![action]);
         }
         let mut after = cluster.clone();
         after.act(&self.settings, protocol, &action).ok()?;
+        self.allows_writes(cluster, &after).then_some(())?;
         let excess = after.in_flight().count().saturating_sub(self.bounds.in_flight);
         let mut others: Vec<&Envelope> = cluster.in_flight().collect();
         if let Action::Deliver(own) | Action::Duplicate(own) = &action {
@@ -74,7 +78,11 @@ impl Scope {
         Some(losses.chain([action]).collect_vec())
     }
 
-    /// Returns whether the bounds permit an action, apart from the limit on messages in flight.
+    fn allows_writes(&self, before: &Cluster, after: &Cluster) -> bool {
+        before.servers.iter().zip(&after.servers).all(|(was, is)| self.bounds.allow_writes(was, is))
+    }
+
+    /// Returns whether the bounds permit an action, apart from the limits on messages in flight and on pending writes.
     fn permits(&self, state: (&Cluster, Used), protocol: &dyn Protocol, action: &Action) -> bool {
         let is_same = |enabled: &Action| match (enabled, action) {
             (Action::Propose { .. }, Action::Propose { .. })

@@ -67,12 +67,7 @@ impl Reached {
                 actions = reordered(case, &actions, scope.script.len(), rng);
             }
             let states = replay(case, &actions, &|step| step, &mut broken);
-            // These runs know the budgets, but not the bound on pending writes.
-            let most = config.bounds.pending_writes.map_or(usize::MAX, usize::from);
-            let is_within = |it: &State| {
-                it.now.servers.iter().flat_map(|it| &it.process).all(|it| it.writes.len() <= most)
-            };
-            for state in states.into_iter().take_while(is_within).skip(scope.script.len()) {
+            for state in states.into_iter().skip(scope.script.len()) {
                 if seen.insert(hash((&state.before, &state.now))) {
                     let groups = &mut groups[usize::from(state.has_sorted_requests())];
                     groups.entry(state.now.group()).or_default().push(state);

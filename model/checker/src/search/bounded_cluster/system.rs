@@ -81,10 +81,7 @@ impl System for BoundedCluster {
         let mut after = server.server.clone();
         let (Reaction { sent, facts }, findings) =
             self.checked_step((&server.server, &mut after), &*self.protocol, &action)?;
-        // A script may leave more writes than the bound allows.
-        let [was, is] =
-            [&server.server, &after].map(|it| it.process.as_ref().map_or(0, |it| it.writes.len()));
-        if is > was && self.config.bounds.exceeds_pending_writes(is as u64) {
+        if !self.config.bounds.allow_writes(&server.server, &after) {
             return None;
         }
         if let Some(growth) = self.growth.as_ref().filter(|_| after != server.server) {
