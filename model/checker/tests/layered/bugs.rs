@@ -18,7 +18,9 @@ use raft_view::protocol::{Memory, Protocol};
 
 use super::{ONE_THREAD, search};
 use crate::invariants::config;
-use crate::merged::mutants::{NIGHTLY, SMOKE, assert_violated_with_runs, safety_kills};
+use crate::merged::mutants::{
+    NIGHTLY, SMOKE, assert_violated_with_runs, safety_kills, safety_violations,
+};
 use crate::merged::{checked, mutant, over_any_network};
 
 #[derive(Clone, Copy, Debug)]
@@ -194,6 +196,21 @@ fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
     };
     let missed = kills.iter().filter(holds).map(|(mutant, _)| &mutant.id).collect_vec();
     assert!(missed.is_empty(), "{missed:?}");
+}
+
+#[test]
+#[ignore = "merge: a search for each property of each mutant"]
+fn every_safety_mutant_raises_an_alarm_with_each_of_its_properties_alone() {
+    let all = [SMOKE, NIGHTLY].into_iter().flat_map(safety_violations).collect_vec();
+    assert!(all.len() >= 100, "only {} violations were understood", all.len());
+    let mut missed = Vec::new();
+    for (mutant, property, config) in all {
+        let (id, others) =
+            (mutant.id.clone(), PropertySet::all().without([property].into_iter().collect()));
+        let alarm = search(&config, Arc::new(mutant), others, ONE_THREAD).alarm;
+        missed.extend(alarm.is_none().then_some((id, property)));
+    }
+    assert_eq!(missed, []);
 }
 
 #[test]
