@@ -38,7 +38,7 @@ pub(crate) fn failed_clause(
             let waiting = process_after.outbox.iter().map(|(_, envelope)| envelope);
             let answers: Vec<bool> =
                 sent.iter().chain(waiting).filter_map(granted(*from)).collect();
-            if node != node_after {
+            if !std::ptr::eq(node, node_after) && node != node_after {
                 return Some("a PreVote changes the server that answers it");
             }
             dishonest(node, *from, request, &answers).then(|| match answers.first() {

@@ -120,38 +120,52 @@ impl<'a> Repetition<'a> {
         }))
     }
 
-    /// Takes a step of a node that is renamed `by`.
-    fn take(
+    /// Takes a step of a node that is renamed `by`, with the guesses that the node has.
+    fn step(
         &self,
         (node, memory): &mut Volatile,
         guesses: Option<&Guesses>,
-        (input, values): Step<'_>,
+        input: &Input,
         by: &Renaming,
         mut effects: Vec<Effect>,
     ) -> Done {
         effects.clear();
+        let mut step = || self.protocol.step(node, memory, by.input(input), &mut effects);
         let Some(guesses) = guesses else {
-            self.protocol.step(node, memory, by.input(input), &mut effects);
-            return Done { effects, reads: 0, left: Ok(values) };
+            step();
+            return Done { effects, reads: 0, left: Ok(Values::default()) };
         };
-        let has_led = node.is_leader();
-        guesses.fill(node, &values, by);
-        let ((), reads) =
-            guesses.watch(|| self.protocol.step(node, memory, by.input(input), &mut effects));
-        let left = guesses.left(node, reads, by);
-        guesses::forget(node);
-        let has_strays = has_led && !node.is_leader() && guesses.has_strays(node);
-        Done { effects, reads, left: if has_strays { Err(Flaw::Moved) } else { left } }
+        let ((), reads) = guesses.watch(step);
+        Done { effects, reads, left: guesses.left(node, reads, by) }
     }
 
-    fn repeat<'i>(
+    /// The same with the guesses of the step, which the node has forgotten again afterwards.
+    fn take(
+        &self,
+        node: &mut Volatile,
+        guesses: Option<&Guesses>,
+        (input, values): Step<'_>,
+        by: &Renaming,
+        effects: Vec<Effect>,
+    ) -> Done {
+        guesses.inspect(|it| it.fill(&mut node.0, &values, by));
+        let mut done = self.step(node, guesses, input, by, effects);
+        if let Some(guesses) = guesses {
+            guesses::forget(&mut node.0);
+            if !node.0.is_leader() && guesses.has_strays(&node.0) {
+                done.left = Err(Flaw::Moved);
+            }
+        }
+        done
+    }
+
+    /// Returns each distinct node after the steps, with its steps. The first is the node before, which most steps leave.
+    fn originals<'i>(
         &self,
         node: &Volatile,
         guesses: Option<&Guesses>,
         inputs: &[&'i Input],
-        renamings: &[&'a Renaming],
-    ) -> Option<(Step<'i>, &'a Renaming)> {
-        // The distinct nodes after the steps, each with its steps. Most steps leave the first, which is the node before.
+    ) -> Vec<(Volatile, Vec<(Step<'i>, Done)>)> {
         let (mut results, mut open) = (vec![(node.clone(), Vec::new())], Vec::new());
         let mut spare = None;
         for input in inputs {
@@ -161,19 +175,53 @@ impl<'a> Repetition<'a> {
                     (spare.take().unwrap_or_else(|| node.clone()), (*input, values));
                 let done = self.take(&mut after, guesses, step, &self.group[0], Vec::new());
                 guesses.inspect(|it| it.add_others(values, done.reads, &ALL_APART, &mut open));
-                let known = results.iter().position(|it| are_same(&it.0, &after));
-                match known {
-                    Some(at) => results[at].1.push((step, done)),
-                    None => results.push((after.clone(), vec![(step, done)])),
+                match results.iter().position(|it| are_same(&it.0, &after)) {
+                    Some(at) => {
+                        results[at].1.push((step, done));
+                        spare = (at == 0).then_some(after);
+                    }
+                    None => results.push((after, vec![(step, done)])),
                 }
-                spare = (known == Some(0)).then_some(after);
             }
         }
+        results
+    }
+
+    fn repeat<'i>(
+        &self,
+        node: &Volatile,
+        guesses: Option<&Guesses>,
+        inputs: &[&'i Input],
+        renamings: &[&'a Renaming],
+    ) -> Option<(Step<'i>, &'a Renaming)> {
+        let mut results = self.originals(node, guesses, inputs);
+        let with_lowest_guesses = |node: &Volatile, by| {
+            let mut node = node.clone();
+            guesses.inspect(|it| it.fill(&mut node.0, &Values::default(), by));
+            node
+        };
+        // A step that leaves even the guesses as they are can follow another one on the same node.
+        let untouched = guesses.map_or(Ok(Values::default()), |it| {
+            it.left(&with_lowest_guesses(node, &self.group[0]).0, 0, &self.group[0])
+        });
+        let is_idle = |((_, values), done): &mut (Step<'_>, Done)| {
+            *values == Values::default() && done.left == untouched
+        };
+        let idle = results[0].1.extract_if(.., is_idle).collect_vec();
         let mut effects = Vec::new();
         for by in renamings {
             let before = by.volatile(node);
+            let mut node = with_lowest_guesses(&before, by);
+            for (step, original) in &idle {
+                let done = self.step(&mut node, guesses, step.0, by, effects);
+                if !done.is_renaming_of(original, by) || !are_same(&node, &before) {
+                    return Some((*step, by));
+                }
+                effects = done.effects;
+            }
+            let mut spare = Some(node);
             for (at, (after, steps)) in results.iter().enumerate() {
-                let (changed, mut spare) = ((at > 0).then(|| by.volatile(after)), None);
+                let changed = (at > 0).then(|| by.volatile(after));
                 for (step, original) in steps {
                     let mut node = spare.take().unwrap_or_else(|| before.clone());
                     let done = self.take(&mut node, guesses, *step, by, effects);

@@ -12,8 +12,8 @@ use crate::cluster::server::Server;
 /// The result of a real step.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Taken {
-    /// `None` if the server stays as it is.
-    pub(super) after: Option<Server>,
+    /// `None` if the server stays as it is. Most do, and then the box keeps this small.
+    pub(super) after: Option<Box<Server>>,
     pub(super) sent: Vec<Envelope>,
     pub(super) facts: Vec<Fact>,
     pub(super) broken: u64,

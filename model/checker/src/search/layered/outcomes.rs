@@ -36,7 +36,7 @@ pub(super) struct Method<'a> {
 /// What raft-core alone has made of an input.
 pub(super) struct Raw {
     /// The node without its guesses, if it has changed.
-    pub(super) changed: Option<Volatile>,
+    pub(super) changed: Option<Box<Volatile>>,
     pub(super) effects: Vec<Effect>,
 }
 
@@ -67,10 +67,6 @@ fn request(effect: &Effect) -> Option<(NodeId, &Message)> {
 }
 
 /// The outcomes of an action.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "it is only returned, and a box would slow every step"
-)]
 pub(super) enum Outcomes<T> {
     /// The caller has recognised the raw result.
     Known(T),
@@ -86,7 +82,7 @@ pub(super) struct Actor<'a> {
     is_settled: &'a AtomicBool,
     guesses: Option<Guesses>,
     /// A copy of the node, and a buffer.
-    scratch: Option<Volatile>,
+    scratch: Option<Box<Volatile>>,
     effects: Vec<Effect>,
     open: Vec<Values>,
     /// The inputs of the raw steps, if the check of symmetry needs them.
@@ -183,8 +179,8 @@ impl<'a> Actor<'a> {
         let (mut effects, protocol) =
             (std::mem::take(&mut self.effects), self.method.prophecy.system.protocol());
         effects.clear();
-        let (node, memory) =
-            self.scratch.get_or_insert_with(|| (process.node.clone(), process.memory.clone()));
+        let copy = || Box::new((process.node.clone(), process.memory.clone()));
+        let (node, memory) = &mut **self.scratch.get_or_insert_with(copy);
         let (mut reads, mut is_plain) = (0, true);
         if let Some(guesses) = self.guesses.as_ref().filter(|_| node.is_leader()) {
             guesses.fill(node, values, &Renaming::IDENTITY);
@@ -202,7 +198,7 @@ impl<'a> Actor<'a> {
         let (stays, stray_reads) =
             self.guesses.as_ref().map_or_else(|| (stays(), 0), |it| it.watch(stays));
         let changed = self.scratch.take_if(|_| !stays || stray_reads != 0);
-        if let Some(((node, _), guesses)) = changed.as_ref().zip(self.guesses.as_ref()) {
+        if let Some(((node, _), guesses)) = changed.as_deref().zip(self.guesses.as_ref()) {
             is_plain &= !process.node.is_leader() || !guesses.has_strays(node);
         }
         (is_plain.then_some(Raw { changed, effects }), reads)
@@ -275,7 +271,7 @@ impl<'a> Actor<'a> {
         raw: Option<&Raw>,
     ) -> Result<(Vec<Taken>, StepReads), Alarm> {
         let (Method { prophecy, .. }, guesses) = (self.method, self.guesses.as_ref());
-        let mut server = self.server.clone();
+        let mut server = Box::new(self.server.clone());
         if let Some((guesses, process)) = guesses.zip(server.process.as_mut()) {
             guesses.fill(&mut process.node, values, &Renaming::IDENTITY);
         }
@@ -287,7 +283,7 @@ impl<'a> Actor<'a> {
         // `no-captive-leader` compares the answers with those before the step.
         let filled = (!values.has_no_answers()).then(|| server.clone());
         let mut all =
-            prophecy.act(&protocol, (filled.as_ref().unwrap_or(self.server), server), action)?;
+            prophecy.act(&protocol, (filled.as_deref().unwrap_or(self.server), server), action)?;
         let mut reads = protocol.seen.get();
         for taken in &mut all {
             let process = taken.after.as_mut().and_then(|it| it.process.as_mut());
@@ -297,7 +293,7 @@ impl<'a> Actor<'a> {
                     reads.flaw = Some(Flaw::Moved);
                 }
             }
-            taken.after.take_if(|it| it == self.server);
+            taken.after.take_if(|it| **it == *self.server);
         }
         if let Some(flaw) = reads.flaw {
             all.iter().try_for_each(|it| unless_broken(it.broken))?;

@@ -109,7 +109,7 @@ impl Prophecy<'_> {
     pub(super) fn act(
         self,
         protocol: &dyn Protocol,
-        (before, mut server): (&Server, Server),
+        (before, mut server): (&Server, Box<Server>),
         action: &Action,
     ) -> Result<Vec<Taken>, Alarm> {
         let BoundedConfig { settings, bounds, .. } = self.system.config();
@@ -154,7 +154,7 @@ impl Prophecy<'_> {
         self,
         writes: &[Write],
         before: &Server,
-        mut server: Server,
+        mut server: Box<Server>,
         mut taken: Taken,
     ) -> Result<Taken, Alarm> {
         let mut broken = PropertySet::default();

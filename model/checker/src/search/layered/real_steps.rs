@@ -247,7 +247,7 @@ impl Work<'_> {
         let first = self.answer.moves.len();
         for taken in all.into_iter().filter(|it| *it != Taken::default() || cause.is_counted()) {
             if method.prophecy.system.goals().has_action_property() {
-                self.answer.successors.extend(taken.after.clone());
+                self.answer.successors.extend(taken.after.as_deref().cloned());
             }
             match sorter.sort((Some(self.server), ghost), cause, taken)? {
                 Sorted::Later(taken) => self.answer.postponed.push(taken),

@@ -76,7 +76,7 @@ impl Sorter<'_> {
         cause: Cause<'_>,
         mut taken: Taken,
     ) -> Result<Sorted, Alarm> {
-        let server = taken.after.as_ref().or(before).expect("a step that has waited has changed");
+        let server = taken.after.as_deref().or(before).expect("a step that has waited has changed");
         let (term, broken) = (server.current_term(), taken.broken);
         // A violation explains more than the condition that it breaks too.
         let explained = |alarm| unless_broken(broken).err().unwrap_or(alarm);
@@ -94,7 +94,7 @@ impl Sorter<'_> {
         }
         let mut next = ghost_after(ghost, place(server.id), cause, &taken);
         if self.system.config().settings.disk == DiskMode::Queued
-            && let Some((before, after)) = before.zip(taken.after.as_ref())
+            && let Some((before, after)) = before.zip(taken.after.as_deref())
             && breaks_earlier_promise((before, ghost), (after, &next))
         {
             unless_broken(self.system.reported(Property::PromiseIsDurable.bit()))?;
@@ -110,7 +110,7 @@ impl Sorter<'_> {
         }
         let after_read = if let Cause::Letter { after_read, .. } = cause { after_read } else { 0 };
         let label = Label { sent: self.letters(&next, sent, after_read), facts, exit };
-        let after = after.or_else(|| before.filter(|_| next != *ghost).cloned());
+        let after = after.map(|it| *it).or_else(|| before.filter(|_| next != *ghost).cloned());
         Ok(Sorted::Now(after.map(|server| self.normal_form(State { server, ghost: next })), label))
     }
 
