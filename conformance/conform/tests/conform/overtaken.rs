@@ -1,7 +1,8 @@
-//! A second snapshot arrives before the state machine has been restored from the first.
+//! More happens before the state machine has been restored from a snapshot.
 
 use raft_core::{
-    Bytes, Entry, Index, InstallSnapshot, Message, NodeId, Payload, ReadRound, Snapshot, Term,
+    AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot, Message, NodeId,
+    Payload, ReadId, ReadRound, RequestVoteReply, Snapshot, Term,
 };
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope};
 use raft_view::snapshot_data::encode;
@@ -17,7 +18,10 @@ fn snapshot(entries: &[Entry]) -> Action {
         membership: None,
     };
     let read_round = ReadRound::default();
-    let message = Message::InstallSnapshot(InstallSnapshot { term, snapshot, read_round });
+    delivery(Message::InstallSnapshot(InstallSnapshot { term, snapshot, read_round }))
+}
+
+fn delivery(message: Message) -> Action {
     Action::Deliver(Envelope { from: NodeId(1), to: NodeId(2), message })
 }
 
@@ -42,4 +46,23 @@ fn two_snapshots_arrive_before_the_first_is_restored() {
         let trace = ClusterTrace { settings, about: String::new(), actions };
         assert_eq!(conforms(&trace).steps, trace.actions.len() as u64);
     }
+}
+
+/// In service, such a leader soon transfers its leadership. In a trace, only an action begins a transfer.
+#[test]
+fn a_server_leads_before_it_is_restored() {
+    let (server, term) = (NodeId(2), Term(2));
+    let outcome = AppendOutcome::Matched { match_index: Index(2) };
+    let ack = AppendEntriesReply { term, outcome, read_round: ReadRound::default() };
+    let mut actions = vec![
+        snapshot(&[Entry { term: Term(1), payload: Payload::Noop }]),
+        Action::ElectionTimeout { server },
+        delivery(Message::RequestVoteReply(RequestVoteReply { term, granted: true })),
+    ];
+    // Each step takes some time.
+    actions.extend(std::iter::repeat_n(delivery(Message::AppendEntriesReply(ack)), 12));
+    actions.push(Action::Read { server, id: ReadId(1) });
+    let settings = settings(2, DiskMode::Atomic, ApplyMode::Separate);
+    let trace = ClusterTrace { settings, about: String::new(), actions };
+    assert_eq!(conforms(&trace).steps, trace.actions.len() as u64);
 }

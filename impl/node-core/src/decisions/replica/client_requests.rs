@@ -112,6 +112,11 @@ impl Replica {
         successor(now, &self.cx, &self.followers, &self.former_leaders, since)
     }
 
+    /// Keeps this server from transferring its leadership by itself, for a replay in which each transfer is an action.
+    pub fn transfer_only_on_request(&mut self) {
+        self.transfers.forbid_attempts();
+    }
+
     /// Transfers the leadership if another server would serve the clients better.
     pub(super) fn transfer_if_due(&mut self, now: Duration) {
         let Some(to) = self.successor(now).filter(|_| self.transfers.may_attempt(now)) else {

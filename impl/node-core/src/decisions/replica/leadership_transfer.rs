@@ -121,6 +121,10 @@ impl Transfers {
         now >= self.next_attempt
     }
 
+    pub(super) fn forbid_attempts(&mut self) {
+        self.next_attempt = Duration::MAX;
+    }
+
     /// Commands wait during a transfer, so one that fails must not be repeated at once.
     pub(super) fn note_attempt(&mut self, now: Duration, cx: &Context) {
         self.next_attempt = now + cx.timing.election_max * MAX_SKIPPED_ELECTIONS;
