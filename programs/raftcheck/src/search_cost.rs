@@ -28,7 +28,7 @@ const MERGED: Numbers = [
 
 /// The same for the layered search.
 const LAYERED: Numbers = [
-    2.84e-3, 1.0, 2.34, 1.34, 1.0, 1.48, 1.24, 3.2, 1.77, 2.38, 1.5, 19.8, 1.86, 1.5, 2.26, 2.39,
+    3.7e-3, 1.04, 3.82, 1.0, 1.15, 1.13, 1.36, 2.68, 1.0, 3.42, 1.5, 21.3, 1.97, 1.5, 1.51, 1.0,
     1.0, 1.0, 1.0,
 ];
 
@@ -157,33 +157,45 @@ mod tests {
 
     /// The same with the layered search.
     const LAYERED_TIMES: &[(&str, f64)] = &[
-        ("--servers=3 --terms=3 --commands=2", 3.9),
-        ("--servers=3 --terms=4 --commands=1", 5.9),
-        ("--servers=3 --terms=5 --commands=0", 3.8),
-        ("--servers=3 --terms=4 --commands=3", 125.0),
-        ("--servers=4 --terms=4 --commands=0", 2.9),
-        ("--servers=5 --terms=2 --commands=2", 6.5),
-        ("--servers=5 --terms=3 --commands=1", 13.0),
-        ("--servers=5 --terms=4 --commands=0", 8.2),
-        ("--servers=7 --terms=2 --commands=1", 6.7),
-        ("--servers=7 --terms=3 --commands=0", 6.1),
+        ("--servers=3 --terms=3 --commands=2", 3.5),
+        ("--servers=3 --terms=4 --commands=1", 5.1),
+        ("--servers=3 --terms=5 --commands=0", 3.3),
+        ("--servers=3 --terms=4 --commands=3", 108.0),
+        ("--servers=4 --terms=4 --commands=0", 1.2),
+        ("--servers=5 --terms=2 --commands=2", 1.1),
+        ("--servers=5 --terms=3 --commands=1", 2.3),
+        ("--servers=5 --terms=4 --commands=0", 1.9),
+        ("--servers=7 --terms=2 --commands=1", 1.0),
+        ("--servers=7 --terms=3 --commands=0", 0.9),
         ("--servers=3 --terms=3 --commands=1 --crashes=any --snapshots=any", 3.0),
-        ("--servers=5 --terms=3 --commands=1 --crashes=any --snapshots=any", 54.0),
-        ("--servers=5 --terms=2 --commands=1 --reads=1", 3.8),
-        ("--servers=5 --terms=3 --commands=0 --pre-vote", 2.5),
-        ("--servers=4 --terms=2 --commands=1 --members=1,2,3", 10.0),
-        ("--servers=5 --terms=2 --commands=0 --crashes=any --members=1,2,3,4", 5.9),
+        ("--servers=5 --terms=3 --commands=1 --crashes=any --snapshots=any", 4.5),
+        ("--servers=5 --terms=2 --commands=1 --reads=1", 0.9),
+        ("--servers=5 --terms=3 --commands=0 --pre-vote", 0.7),
+        ("--servers=4 --terms=2 --commands=1 --members=1,2,3", 4.0),
+        ("--servers=5 --terms=2 --commands=0 --crashes=any --members=1,2,3,4", 1.4),
         (
             "--servers=5 --terms=2 --commands=0 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            3.5,
+            0.6,
         ),
         (
             "--servers=5 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            54.0,
+            1.2,
         ),
         (
             "--servers=3 --terms=3 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            11.0,
+            6.4,
+        ),
+        (
+            "--servers=5 --terms=4 --commands=0 --pre-vote --check-quorum --batch=512 --window=8192 --crashes=any --snapshots=any",
+            5.8,
+        ),
+        (
+            "--servers=5 --terms=2 --commands=1 --pre-vote --check-quorum --batch=512 --window=8192 --crashes=any --snapshots=any --disk=queued",
+            27.0,
+        ),
+        (
+            "--servers=5 --terms=2 --commands=1 --crashes=any --snapshots=any --members=1,2,3,4",
+            50.0,
         ),
     ];
 
