@@ -125,7 +125,7 @@ fn the_baseline_of_the_repository_has_every_configuration_of_the_smoke_tier() {
     let baseline = Baseline::read(path).expect("it is one");
     let catalog = Catalog::embedded().expect("they are correct");
     let defaults = catalog.choose(&[], Some(Tier::Smoke)).expect("there are some");
-    for config in defaults.into_iter().filter(|it| !it.strategy.is_some_and(Strategy::has_cells)) {
+    for config in defaults.into_iter().filter(|it| it.strategy != Some(Strategy::Layered)) {
         assert!(baseline.get(&config.name, config.network).is_some(), "{}", config.name);
     }
     let text = std::fs::read_to_string(path).expect("it is there");

@@ -8,7 +8,7 @@ use raft_core::{Effect, Input, Message, Node, Paper, Role, step};
 use raft_view::properties::Property;
 use raft_view::verdict::Summary;
 
-use crate::merged::built_in;
+use crate::checks::built_in;
 use crate::variants::Changed;
 
 fn checked(changed: fn(&mut Node, Input, &mut Vec<Effect>)) -> Summary {

@@ -83,7 +83,7 @@ fn the_layered_search_alone_suspects_a_bug_in_the_handler_of_another_role() {
             max_exact_states: 0,
             ..Options::default()
         };
-        let cells = check(&asked, &options, &Control::default()).unwrap().merged.unwrap();
+        let cells = check(&asked, &options, &Control::default()).unwrap().cells.unwrap();
         assert!(cells.suspicion.is_some_and(|it| it.contains("may be violated")), "bug {number}");
     }
 }

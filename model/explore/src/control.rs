@@ -45,10 +45,6 @@ pub enum Phase {
     RemovedMessages,
     /// It builds a counterexample.
     Counterexample,
-    /// It expands the cells of a merged search. The counts are those of cells.
-    Cells,
-    /// The same with a finer key, after an alarm.
-    FinerCells,
     /// It expands the cells of a layered search. The counts are those of cells, and the depth is the term.
     Layers,
     /// It looks for real runs to a violation or to the witnesses. The counts are those of steps.
@@ -87,8 +83,7 @@ impl Progress {
     #[doc(hidden)]
     pub fn enter(&self, phase: Phase) {
         let before = std::mem::replace(&mut *lock(&self.phase), phase);
-        let has_own_counts =
-            |it| matches!(it, Phase::Cells | Phase::FinerCells | Phase::Layers | Phase::RandomRuns);
+        let has_own_counts = |it| matches!(it, Phase::Layers | Phase::RandomRuns);
         if before != phase && (has_own_counts(before) || has_own_counts(phase)) {
             for count in [&self.distinct, &self.depth, &self.queue] {
                 count.store(0, Ordering::Relaxed);

@@ -1,9 +1,6 @@
 //! Interning: every distinct value gets one small number, which never changes.
 
-use std::hash::Hash;
-
 use crate::concurrent_map::ConcurrentMap;
-use crate::hash::content_hash;
 
 /// A map from values to numbers and back. Reading takes no lock.
 pub(crate) struct Interner<T> {
@@ -40,14 +37,6 @@ impl<T> Interner<T> {
             // Another item has this hash. Try the next key.
             key = key.wrapping_add(1);
         }
-    }
-
-    /// Returns the number of a value, and adds a copy if it is new.
-    pub(crate) fn intern_value(&self, value: &T) -> u32
-    where
-        T: Clone + Eq + Hash,
-    {
-        self.intern(content_hash(value), |it| it == value, || value.clone())
     }
 
     /// Frees the memory of maps that have been replaced by larger ones.

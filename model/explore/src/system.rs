@@ -75,7 +75,7 @@ pub trait System: Send + Sync {
 
     /// Returns the history after it has observed all servers, for history variables that no single server can update. It is
     /// called after each step if [`observes`](System::observes) is true. A second call must change nothing, because a
-    /// search leaves out steps that change no server. The merged search and the partial-order reduction do not support it.
+    /// search leaves out steps that change no server. The partial-order reduction does not support it.
     fn observe(&self, _servers: &[&Self::Server], history: &Self::History) -> Self::History {
         history.clone()
     }

@@ -3,7 +3,6 @@
 mod checkpoints;
 #[path = "support/doorbell.rs"]
 mod doorbell;
-mod merged;
 mod processes;
 mod refusals;
 #[path = "support/restaurant.rs"]

@@ -112,12 +112,7 @@ fn measure_all(
 
 /// Returns whether an engine would check a configuration itself, and not leave it to another.
 fn suits(engine: Engine, config: &BoundedConfig) -> bool {
-    let has_cells = obstacle_to_cells(config, &Options::default()).is_none();
-    match engine.strategy {
-        Strategy::Merged => has_cells,
-        Strategy::Layered => has_cells && config.obstacle_to_layers().is_none(),
-        _ => true,
-    }
+    engine.strategy != Strategy::Layered || obstacle_to_cells(config, &Options::default()).is_none()
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {
@@ -176,7 +171,7 @@ fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {
          A state over any network stands for all states with fewer messages, so it needs fewer states and\n\
          more bytes for each. In the plot their number falls at the end: states that became part of \
          others are not\ncounted. Over the bounded network, all engines visit the same states, and a bound of `any` is 1.\n\
-         The merged and the layered search count cells, which are sets of states. Their times include the random runs to the witnesses.\n"
+         The layered search counts cells, which are sets of states. Its times include the random runs to the witnesses.\n"
     );
     let mut last = "";
     for measured in all {

@@ -19,7 +19,7 @@ use raft_cli::text;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
 use raft_trace::Action;
-use raft_verify_clusters::baseline_comparison::{Comparison, skip_merged};
+use raft_verify_clusters::baseline_comparison::{Comparison, skip_layered};
 use raft_verify_clusters::counterexample::{self, Traces};
 use raft_verify_clusters::growth_limit::GrowthLimit;
 use raft_verify_clusters::liveness::Assumptions;
@@ -88,7 +88,7 @@ pub(crate) fn run_watched(
     let mut chosen = chosen_configs::choose(&catalog, args)?;
     let tier = args.tier.map(Tier::from).or(args.names.is_empty().then_some(Tier::Smoke));
     let tier = tier.filter(|_| args.transitions.is_some() && folder.is_none());
-    let skipped = skip_merged(&mut chosen, &args.names, tier);
+    let skipped = skip_layered(&mut chosen, &args.names, tier);
     let warnings = chosen.iter().map(|it| chosen_configs::check_script(it, args));
     let warnings = warnings.collect::<Result<Vec<_>, _>>()?;
     let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
@@ -148,7 +148,7 @@ pub(crate) fn run_watched(
         results.skipped.extend(warning.map(|why| Case::skipped(&name, Skip::NothingToCheck, &why)));
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
     }
-    results.describe_merged();
+    results.describe_cells();
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &chosen, changes)
         .with_cases(std::mem::take(&mut results.skipped))
@@ -223,9 +223,9 @@ impl Results<'_> {
         self.notes.extend(idle.map(|it| settings_as_flags::idle_mutant(it, &config)));
     }
 
-    /// Says what the merged search contributed. A sentence about several configurations is said once, after their names.
-    fn describe_merged(&mut self) {
-        let all = || self.reports.iter().flat_map(|it| &it.merged);
+    /// Says what the layered search contributed. A sentence about several configurations is said once, after their names.
+    fn describe_cells(&mut self) {
+        let all = || self.reports.iter().flat_map(|it| &it.cells);
         let with_names = |sentence: String| {
             if self.reports.len() == 1 {
                 return sentence;

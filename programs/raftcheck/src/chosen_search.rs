@@ -49,9 +49,7 @@ impl ChosenSearch<'_> {
         match named.find(|it| it.suits(network)) {
             named if network == Network::Bounded || named == Some(Strategy::Simulation) => named,
             // The baseline leaves out the built-in configurations that are too large for the exact search.
-            named @ Some(Strategy::Merged | Strategy::Layered)
-                if self.only_compares() && self.is_built_in(config) =>
-            {
+            named @ Some(Strategy::Layered) if self.only_compares() && self.is_built_in(config) => {
                 named
             }
             _ if self.option_for_exact_search().is_some() => Some(Strategy::Exact),
@@ -68,15 +66,9 @@ impl ChosenSearch<'_> {
     pub(crate) fn engine(&self, config: &BoundedConfig) -> Strategy {
         let options = self.options(config);
         match options.strategy_for(config) {
-            Strategy::Merged | Strategy::Layered | Strategy::Automatic
-                if obstacle_to_cells(config, &options).is_some() =>
-            {
-                Strategy::Exact
+            Strategy::Layered | Strategy::Automatic => {
+                obstacle_to_cells(config, &options).map_or(Strategy::Layered, |_| Strategy::Exact)
             }
-            Strategy::Layered | Strategy::Automatic if config.obstacle_to_layers().is_none() => {
-                Strategy::Layered
-            }
-            Strategy::Layered | Strategy::Automatic => Strategy::Merged,
             other => other,
         }
     }
@@ -112,7 +104,6 @@ impl ChosenSearch<'_> {
         }
         let option = match asked {
             Some(Strategy::Exact) => "--strategy exact",
-            Some(Strategy::Merged) => "--strategy merged",
             Some(Strategy::Layered) => "--strategy layered",
             _ => return Ok(()),
         };
@@ -125,13 +116,9 @@ impl ChosenSearch<'_> {
             .iter()
             .filter(|it| is_any(it) && asked != Some(Strategy::Exact))
             .find_map(|it| {
-                let for_exact =
-                    self.option_for_exact_search().or(obstacle_to_cells(it, &self.options(it)));
-                let for_merged =
-                    it.obstacle_to_layers().filter(|_| asked == Some(Strategy::Layered));
-                let (search, what) =
-                    for_exact.map(|it| ("exact", it)).or(for_merged.map(|it| ("merged", it)))?;
-                Some(Failure::NeedsOtherSearch { option, config: it.name.clone(), search, what })
+                let what =
+                    self.option_for_exact_search().or(obstacle_to_cells(it, &self.options(it)))?;
+                Some(Failure::NeedsExactSearch { option, config: it.name.clone(), what })
             });
         refusal.map_or(Ok(()), Err)
     }
@@ -198,7 +185,8 @@ pub(crate) mod tests {
         for (line, engine) in [
             ("election-3", Strategy::Exact),
             ("election-3 --network any", Strategy::Exact),
-            ("election-3 --strategy merged", Strategy::Merged),
+            ("election-3 --strategy layered", Strategy::Layered),
+            ("election-3 --strategy merged", Strategy::Layered),
             ("election-3 --terms 3", Strategy::Automatic),
             ("figure-3 --network any", Strategy::Automatic),
             ("--servers 5", Strategy::Automatic),

@@ -31,9 +31,7 @@ mod tests {
     fn every_default_configuration_has_the_limit_of_its_baseline() {
         let baseline = Baseline::parse(Path::new("baseline"), BASELINE).unwrap();
         let defaults = Catalog::embedded().unwrap().choose(&[], Some(Tier::Smoke)).unwrap();
-        for config in
-            defaults.into_iter().filter(|it| !it.strategy.is_some_and(Strategy::has_cells))
-        {
+        for config in defaults.into_iter().filter(|it| it.strategy != Some(Strategy::Layered)) {
             let counts = &baseline.get(&config.name, config.network).expect(&config.name).counts;
             let (states, transitions) = (counts["states"], counts["transitions"]);
             assert_eq!(growth_limit(&config.name), Some(GrowthLimit { states, transitions }));

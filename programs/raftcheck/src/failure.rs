@@ -74,13 +74,8 @@ pub(crate) enum Failure {
     Serve { address: std::net::SocketAddr, source: std::io::Error },
     #[error("{option} has no effect {mode}")]
     NoEffect { option: &'static str, mode: &'static str },
-    #[error("{option} has no effect on {config}: the {search} search is needed for {what}")]
-    NeedsOtherSearch {
-        option: &'static str,
-        config: String,
-        search: &'static str,
-        what: &'static str,
-    },
+    #[error("{option} has no effect on {config}: the exact search is needed for {what}")]
+    NeedsExactSearch { option: &'static str, config: String, what: &'static str },
     #[error("cannot benchmark {config}: the search ({engine}) failed or found a violation")]
     NotMeasured { config: String, engine: &'static str },
     #[error("{option} requires exactly one configuration, with --network any")]
@@ -231,7 +226,7 @@ impl Failure {
                 "run `raftcheck check` on this configuration to see whether it holds"
             }
             Failure::NotEmpty { .. } => "choose another directory; nothing was written",
-            Failure::NoEffect { .. } | Failure::NeedsOtherSearch { .. } => {
+            Failure::NoEffect { .. } | Failure::NeedsExactSearch { .. } => {
                 "remove the option; nothing was done"
             }
             Failure::Trace { source: TraceError::Truncated { .. }, .. } => {

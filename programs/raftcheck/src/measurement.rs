@@ -16,9 +16,8 @@ pub(crate) struct Engine {
     pub(crate) title: &'static str,
 }
 
-pub(crate) const ENGINES: [Engine; 6] = [
+pub(crate) const ENGINES: [Engine; 5] = [
     Engine { strategy: Strategy::Exact, name: "any", title: "any network" },
-    Engine { strategy: Strategy::Merged, name: "merged", title: "any network, merged" },
     Engine { strategy: Strategy::Layered, name: "layered", title: "any network, layered" },
     Engine { strategy: Strategy::Level, name: "level", title: "bounded, level order" },
     Engine { strategy: Strategy::Dfs, name: "dfs", title: "bounded, stateright DFS" },

@@ -20,13 +20,7 @@ const EXACT: Numbers = [
     11.5, 4.25e-6, 67.3,
 ];
 
-/// The factors of the merged search. Those for a quantity that no measurement has are guesses.
-const MERGED: Numbers = [
-    9.98e-5, 1.21, 2.79, 1.75, 1.25, 1.45, 1.52, 3.08, 1.91, 2.31, 3.0, 8.0, 4.0, 3.0, 2.34, 1.75,
-    1.0, 1.0, 1.0,
-];
-
-/// The same for the layered search.
+/// The factors of the layered search. Those for a quantity that no measurement has are guesses.
 const LAYERED: Numbers = [
     3.7e-3, 1.04, 3.82, 1.0, 1.15, 1.13, 1.36, 2.68, 1.0, 3.42, 1.5, 21.3, 1.97, 1.5, 1.51, 1.0,
     1.0, 1.0, 1.0,
@@ -34,11 +28,7 @@ const LAYERED: Numbers = [
 
 /// Returns the CPU seconds that a check is likely to take, with the engine that would run it. A script is ignored.
 pub(crate) fn cpu_seconds(search: &ChosenSearch<'_>, config: &BoundedConfig) -> f64 {
-    let factors = match search.engine(config) {
-        Strategy::Layered => &LAYERED,
-        Strategy::Merged => &MERGED,
-        _ => &EXACT,
-    };
+    let factors = if search.engine(config) == Strategy::Layered { &LAYERED } else { &EXACT };
     product(factors, &quantities(search, config))
 }
 
@@ -125,36 +115,6 @@ mod tests {
         ("--servers=3 --terms=2 --commands=1 --in-flight=4", 300.0),
     ];
 
-    /// The same with the merged search.
-    const MERGED_TIMES: &[(&str, f64)] = &[
-        ("--servers=3 --terms=2 --commands=1 --crashes=any", 0.2),
-        ("--servers=3 --terms=3 --commands=1", 1.9),
-        ("--servers=3 --terms=3 --commands=2", 9.5),
-        ("--servers=3 --terms=3 --commands=2 --crashes=any --snapshots=any", 49.0),
-        ("--servers=4 --terms=2 --commands=1", 0.9),
-        ("--servers=4 --terms=4 --commands=0", 20.0),
-        ("--servers=5 --terms=2 --commands=0", 0.8),
-        ("--servers=5 --terms=2 --commands=1", 20.0),
-        ("--servers=5 --terms=3 --commands=0", 43.0),
-        ("--servers=5 --terms=4 --commands=0", 1490.0),
-        (
-            "--servers=3 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            2.0,
-        ),
-        (
-            "--servers=3 --terms=2 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any --reads=1",
-            5.9,
-        ),
-        (
-            "--servers=3 --terms=2 --commands=2 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            11.3,
-        ),
-        (
-            "--servers=3 --terms=3 --commands=1 --pre-vote --check-quorum --batch=4 --crashes=any --snapshots=any",
-            28.0,
-        ),
-    ];
-
     /// The same with the layered search.
     const LAYERED_TIMES: &[(&str, f64)] = &[
         ("--servers=3 --terms=3 --commands=2", 3.5),
@@ -237,11 +197,6 @@ mod tests {
     #[test]
     fn the_estimates_of_the_exact_search_are_near_its_measured_times() {
         assert_reproduces(&EXACT, EXACT_TIMES);
-    }
-
-    #[test]
-    fn the_estimates_of_the_merged_search_are_near_its_measured_times() {
-        assert_reproduces(&MERGED, MERGED_TIMES);
     }
 
     #[test]

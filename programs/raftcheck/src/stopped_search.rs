@@ -2,7 +2,7 @@
 
 use itertools::Itertools as _;
 use raft_checker::check::{Report, obstacle_to_cells};
-use raft_checker::config::BoundedConfig;
+use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::control::StopReason;
 use raft_cli::options::shell_word;
 use raft_support::text_width::wrap;
@@ -58,7 +58,7 @@ fn resume(config: &BoundedConfig, search: &ChosenSearch<'_>) -> String {
             "A checkpoint was written. To resume, repeat the command with --resume {} and without --checkpoint.",
             shell_word(&folder.to_string_lossy())
         ),
-        (None, Network::Any) if search.engine(config).has_cells() => {
+        (None, Network::Any) if search.engine(config) == Strategy::Layered => {
             "A search with --checkpoint DIR can be resumed, but checkpoints use the slower exact search.".to_owned()
         }
         (None, Network::Any) => "With --checkpoint DIR, you can resume a stopped search with --resume DIR.".to_owned(),

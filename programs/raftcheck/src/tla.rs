@@ -92,8 +92,7 @@ impl Work<'_> {
         let (names, threads) = (&self.args.names, self.args.threads.number());
         let mut configs = self.catalog.choose(names, None)?;
         let all = self.catalog.all().iter().cloned();
-        let merged: Vec<_> =
-            all.filter(|it| it.strategy.is_some_and(Strategy::has_cells)).collect();
+        let layered: Vec<_> = all.filter(|it| it.strategy == Some(Strategy::Layered)).collect();
         if names.is_empty() {
             // A folder of the user's need not have them, or may have them as default ones.
             let larger = LARGER.iter().filter_map(|name| self.catalog.find(name).ok());
@@ -104,7 +103,7 @@ impl Work<'_> {
         writeln!(self.out, " {:24} local transitions", "configuration");
         for config in &configs {
             let name = &config.name;
-            let too_large = merged.contains(config).then_some("too large for the exact search");
+            let too_large = layered.contains(config).then_some("too large for the exact search");
             if let Some(reason) = not_covered(config).or(too_large).filter(|_| names.is_empty()) {
                 writeln!(self.out, " {name:24} {:>17}  not covered: {reason}", "-");
                 continue;

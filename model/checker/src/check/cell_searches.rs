@@ -1,13 +1,12 @@
-//! Turns the results of the [layered](crate::search::layered) and the [merged](crate::search::merged) search into verdicts.
+//! Turns the results of the [layered search](crate::search::layered) into verdicts.
 //!
-//! Both over-approximate. So they can show that something never happens, but everything that they find is only a
+//! It over-approximates. So it can show that something never happens, but everything that it finds is only a
 //! *suspicion*: a violation, or a witness that the verdict depends on. Random runs have to confirm it.
 
 use itertools::Itertools as _;
+use raft_explore::Findings;
 use raft_explore::bounded_network::Counts;
 use raft_explore::control::Phase;
-use raft_explore::merged::{Merged, Options as MergedOptions};
-use raft_explore::{Findings, System as _};
 use raft_trace::Action;
 use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::Network;
@@ -20,11 +19,8 @@ use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
 use crate::query::Query;
 use crate::search::action_coverage::ActionCoverage;
-use crate::search::bounded_cluster::{
-    BoundedCluster, ViewedServer, as_action, broken_properties, reached_witnesses,
-};
+use crate::search::bounded_cluster::{broken_properties, reached_witnesses};
 use crate::search::layered::{self, Alarm};
-use crate::search::merged::{self, Detail, RaftPartition};
 use crate::search::simulation::{Aim, Simulated};
 
 /// The most random steps that look for an easy violation, and for the witnesses that the verdict does not depend on.
@@ -35,7 +31,7 @@ fn are_exhausted(runs: &Simulated) -> bool {
     runs.steps >= (3 * runs.steps_at_witness).clamp(FEW_STEPS / 5, FEW_STEPS)
 }
 
-/// A random step takes about as long as this many steps of single servers in a search of cells.
+/// A random step takes about as long as this many steps of the layered search.
 const COST_OF_RANDOM_STEP: u64 = 10;
 
 /// The properties that are checked by running a schedule forward from a whole state, which a cell does not have.
@@ -44,6 +40,14 @@ const WITH_SCHEDULES: [Property; 3] =
 
 /// Returns what a check asks for that only the exact search can give, if anything.
 pub fn obstacle_to_cells(config: &BoundedConfig, options: &Options<'_>) -> Option<&'static str> {
+    need_for_whole_states(config, options).or(config.obstacle_to_layers())
+}
+
+/// Returns what a check asks for that neither cells nor random runs can give, if anything.
+pub(super) fn need_for_whole_states(
+    config: &BoundedConfig,
+    options: &Options<'_>,
+) -> Option<&'static str> {
     let mut skipped = options.skipped;
     skipped.extend(config.settings.except);
     let required = config.properties.unwrap_or_default().without(skipped);
@@ -74,21 +78,12 @@ pub(super) fn unchecked_in_cells(Task { config, options, .. }: &Task<'_>) -> Pro
     all.collect::<PropertySet>().without(options.skipped)
 }
 
-/// A search of cells.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cells {
-    Layered { all_guesses: bool },
-    Merged(Detail),
-}
-
-/// The result of a search of cells that was not stopped.
-struct Approximation<'t> {
+/// The result of a layered search that was not stopped.
+struct Approximation {
     /// The properties and invariants that may be violated, as bits, and the reason why nothing is proved.
     alarm: Option<(u64, String)>,
     /// The witnesses that a run may reach.
     possible: u64,
-    /// The local transitions of the cells, if the search keeps them. An action without effect in these has none in a run.
-    transitions: Option<Vec<(&'t Server, Action)>>,
 }
 
 /// The searches of one task, and what they have learned so far.
@@ -96,7 +91,7 @@ pub(super) struct CellSearches<'a> {
     task: &'a Task<'a>,
     /// The witnesses of real runs.
     witnessed: u64,
-    /// The random runs before the first search of cells. They often have all witnesses already.
+    /// The random runs before the first layered search. They often have all witnesses already.
     first_runs: Option<(Explored, Simulated)>,
     /// The number of simulations so far. It is the seed of the next one that looks for a violation.
     simulations: u64,
@@ -108,7 +103,8 @@ pub(super) struct CellSearches<'a> {
 
 impl<'a> CellSearches<'a> {
     pub(super) fn new(task: &'a Task<'a>) -> Self {
-        let report = CellReport { config: task.config.name.clone(), ..CellReport::default() };
+        let config = task.config.name.clone();
+        let report = CellReport { config, is_layered: true, ..CellReport::default() };
         CellSearches {
             task,
             witnessed: 0,
@@ -152,25 +148,15 @@ impl<'a> CellSearches<'a> {
         self.has_searched.then_some(self.report)
     }
 
-    /// Returns whether a search can show nothing new. More precise cells have fewer alarms, and fewer witnesses of queries.
-    pub(super) fn is_useless(&self, cells: Cells) -> bool {
-        cells == Cells::Layered { all_guesses: false }
-            && !self.may_blame_guesses
-            && self.task.config.queries.is_empty()
+    /// Returns whether a search that keeps the guesses in the state can show anything new. Its cells are more precise, so they
+    /// have fewer alarms, and fewer witnesses of queries.
+    pub(super) fn may_gain_from_guesses(&self) -> bool {
+        self.may_blame_guesses || !self.task.config.queries.is_empty()
     }
 
-    /// Runs a search of cells, and then random runs.
-    pub(super) fn search(&mut self, cells: Cells, look: &mut Look<'_>) -> Explored {
+    /// Runs the layered search, and then random runs.
+    pub(super) fn layered(&mut self, all_guesses: bool, look: &mut Look<'_>) -> Explored {
         (self.has_searched, self.report.counts_cells) = (true, true);
-        self.report.is_layered = matches!(cells, Cells::Layered { .. });
-        self.report.is_refined = cells == Cells::Merged(Detail::Volatile);
-        match cells {
-            Cells::Layered { all_guesses } => self.layered(all_guesses, look),
-            Cells::Merged(detail) => self.merged(detail, look),
-        }
-    }
-
-    fn layered(&mut self, all_guesses: bool, look: &mut Look<'_>) -> Explored {
         let (task, Options { threads, symmetry, .. }) = (self.task, &self.task.options);
         task.control.progress.enter(Phase::Layers);
         let goals = Query::goals(&task.config.queries);
@@ -201,64 +187,13 @@ impl<'a> CellSearches<'a> {
             }
         };
         let possible = outcome.possible | PropertySet::all().bits();
-        self.confirm(Approximation { alarm, possible, transitions: None }, of_cells, look)
-    }
-
-    fn merged(&mut self, detail: Detail, look: &mut Look<'_>) -> Explored {
-        let (task, control) = (self.task, self.task.control);
-        let Options { threads, symmetry, .. } = task.options;
-        control.progress.enter(if detail == Detail::Disks {
-            Phase::Cells
-        } else {
-            Phase::FinerCells
-        });
-        let system = task.system(Network::Any, task.protocol()).without_futures().watching_growth();
-        let partition = RaftPartition::new(&system, detail);
-        let cells =
-            merged::search(&system, &partition, MergedOptions { threads, symmetry }, control, None);
-        let (outcome, Findings { broken, witnessed }) = (&cells.outcome, cells.outcome.findings);
-        let counts = Counts {
-            distinct: outcome.cells,
-            orbit: outcome.unfolded,
-            transitions: outcome.transitions,
-            ..Counts::default()
-        };
-        let of_cells = Explored {
-            counts,
-            local_transitions: outcome.local_transitions,
-            ..Explored::nothing(Network::Any)
-        };
-        let is_stopped = !outcome.complete && broken == 0 && !system.is_endless();
-        if is_stopped || !task.symmetry.holds(control) {
-            return of_cells;
-        }
-        let alarm = match system.growing_counter() {
-            Some(counter) => Some((0, format!("{counter} may grow without bound"))),
-            None if outcome.complete => None,
-            None => {
-                let disks = outcome
-                    .alarms
-                    .iter()
-                    .map(|it| partition.describe(it))
-                    .min()
-                    .unwrap_or_default();
-                Some((
-                    broken,
-                    format!("{} may be violated when the disks are {disks}", self.names(broken)),
-                ))
-            }
-        };
-        // The cells do not tell whether all servers apply a command at once.
-        let possible = witnessed | Witness::AppliedEverywhere.bit();
-        let transitions =
-            alarm.is_none().then(|| transitions(&cells, task.options.mutant.is_some()));
-        self.confirm(Approximation { alarm, possible, transitions }, of_cells, look)
+        self.confirm(Approximation { alarm, possible }, of_cells, look)
     }
 
     /// Looks for real runs to an alarm, or to the witnesses and actions that the verdict depends on.
     fn confirm(
         &mut self,
-        cells: Approximation<'_>,
+        cells: Approximation,
         of_cells: Explored,
         look: &mut Look<'_>,
     ) -> Explored {
@@ -268,13 +203,12 @@ impl<'a> CellSearches<'a> {
             u64::from(task.config.bounds.proposals == 0) * Witness::AppliedEverywhere.bit();
         let (possible, is_proved) =
             (cells.possible & !unchecked & !needs_command, cells.alarm.is_none());
-        let idle = cells.transitions.as_deref().map_or(0, |it| self.idle_actions(it));
         let is_enough = |seen: &Simulated| {
             let wanted =
                 if are_exhausted(seen) { possible & needed & !self.witnessed } else { possible };
             is_proved
                 && wanted & !seen.findings.witnessed == 0
-                && self.idle_actions(&seen.effective_steps()) <= idle
+                && !self.has_idle_actions(&seen.effective_steps())
         };
         let max_steps = self.random_steps(cells.alarm.as_ref().map(|it| it.0), &of_cells);
         // One thread and one seed make the witnesses reproducible. Any run will do for a violation.
@@ -289,12 +223,12 @@ impl<'a> CellSearches<'a> {
         self.simulations += 1;
         self.witnessed |= real.findings.witnessed & !unchecked;
         let (missing, steps) = (possible & needed & !self.witnessed, seen.effective_steps());
-        let lacks_runs = missing != 0 || self.idle_actions(&steps) > idle;
+        let lacks_runs = missing != 0 || self.has_idle_actions(&steps);
         self.report.suspicion =
             cells.alarm.map(|it| it.1).or(lacks_runs.then(|| describe_missing(missing)));
         let complete = !real.violated && self.report.suspicion.is_none();
         if complete {
-            look(&mut cells.transitions.unwrap_or(steps).into_iter());
+            look(&mut steps.into_iter());
         }
         let findings = Findings { broken: real.findings.broken, witnessed: self.witnessed };
         Explored {
@@ -307,11 +241,11 @@ impl<'a> CellSearches<'a> {
         }
     }
 
-    /// Returns how many random steps follow a search of cells, which may have raised an alarm about these bits.
+    /// Returns how many random steps follow a layered search, which may have raised an alarm about these bits.
     fn random_steps(&self, alarm: Option<u64>, of_cells: &Explored) -> u64 {
         let all = self.task.options.max_random_steps;
-        if self.report.is_refined || self.task.config.needs_layers() && !self.may_blame_guesses {
-            // No further search of cells can help.
+        if self.task.config.settings.servers >= 5 && !self.may_blame_guesses {
+            // No further search is likely to help.
             all
         } else if alarm.is_some_and(|bits| bits != 0 && broken_properties(bits).is_empty()) {
             // An alarm about a query is often false, so the runs get about as much time as the search has taken.
@@ -330,11 +264,11 @@ impl<'a> CellSearches<'a> {
             .fold(Query::goals(&config.queries).witnesses(), |all, it| all | it.witness().bit())
     }
 
-    /// Returns how many kinds of actions must take effect, but do not in these steps.
-    fn idle_actions(&self, transitions: &[(&Server, Action)]) -> usize {
+    /// Returns whether a kind of action must take effect, but does not in these steps.
+    fn has_idle_actions(&self, transitions: &[(&Server, Action)]) -> bool {
         let (config, protocol) = (&self.task.config, &*self.task.protocol());
         let coverage = ActionCoverage { config, network: Network::Any, protocol, transitions };
-        if self.task.reports_idle_actions() { coverage.idle_actions().len() } else { 0 }
+        self.task.reports_idle_actions() && !coverage.idle_actions().is_empty()
     }
 
     /// Names the properties and the invariants that have these bits.
@@ -356,18 +290,4 @@ fn describe_missing(witnesses: u64) -> String {
         _ => format!("the witness {names}"),
     };
     format!("no property is violated, but no run was found for {what}, which may be unreachable")
-}
-
-/// Returns the local transitions of the cells. Most are deliveries, which matter only to a mutant or to a read.
-fn transitions<'a>(
-    cells: &'a Merged<'_, BoundedCluster, RaftPartition>,
-    with_all_deliveries: bool,
-) -> Vec<(&'a Server, Action)> {
-    let mut all = Vec::new();
-    let gets_messages =
-        |it: &ViewedServer| with_all_deliveries || it.server.pending_reads().next().is_some();
-    cells.for_each_input(gets_messages, |it, input| {
-        all.push((&it.server, as_action(it.server.id, &input)));
-    });
-    all
 }

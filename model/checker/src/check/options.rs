@@ -40,13 +40,13 @@ pub struct Options<'a> {
     pub demands_all_actions: bool,
     /// Checkpoints and other processes. They apply only over any network, and force the exact search.
     pub scale: Scale,
-    /// Receives the local transitions. After a search of cells, it gets only some, and no run need reach them.
+    /// Receives the local transitions. After the layered search, it gets only some, and no run need reach them.
     pub on_transitions: Option<&'a OnTransitions<'a>>,
     /// Receives those of a complete exact search again, with the deliveries that make no difference. Conformance needs them.
     pub on_all_transitions: Option<&'a OnTransitions<'a>>,
-    /// For up to three servers, the number of states after which [`Strategy::Automatic`] switches to a search of cells.
+    /// For up to three servers, the number of states after which [`Strategy::Automatic`] switches to the layered search.
     pub max_exact_states: u64,
-    /// The number of random steps that may confirm a suspicion of the last search of cells. Earlier ones get fewer.
+    /// The number of random steps that may confirm a suspicion of the layered search. It gets fewer if another search can help.
     pub max_random_steps: u64,
     /// The number of states in the fair runs from one state, beyond which a liveness property is undecided.
     pub max_fair_states: usize,

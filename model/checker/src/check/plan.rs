@@ -4,13 +4,12 @@ use raft_explore::any_network::SearchError;
 use raft_explore::bounded_network::stateright;
 
 use super::cell_report::CellReport;
-use super::cell_searches::{CellSearches, Cells, obstacle_to_cells, unchecked_in_cells};
+use super::cell_searches::{CellSearches, need_for_whole_states, unchecked_in_cells};
 use super::exploration::{Explored, Look, by_simulation, over_any_network, over_bounded_network};
 use super::task::Task;
 use crate::config::Strategy;
 use crate::query::Query;
 use crate::query::footprint::Aspect;
-use crate::search::merged::Detail;
 
 /// The exact search gets this many states first. It gives a small check its exact counts and its shortest counterexample.
 const SMALL: u64 = 20_000;
@@ -18,26 +17,23 @@ const SMALL: u64 = 20_000;
 /// By the number of servers above three: how many times as long a state of the exact search takes, roughly.
 const COST_OF_STATE: [u64; 3] = [1, 4, 40];
 
-/// After a suspicion, the exact search gets this many times the states of [`max_exact_states`](super::Options::max_exact_states).
-const CONFIRMATION_FACTOR: u64 = 20;
-
 #[derive(Clone, Copy)]
 enum Stage {
     /// The exact search, up to this many states.
     Exact(u64),
     /// A few random runs, which find an easy violation sooner than any long search.
     RandomRuns,
-    /// A search of cells, and then random runs to its witnesses or its alarm.
-    Cells(Cells),
+    /// The layered search, and then random runs to its witnesses or its alarm.
+    Layered { all_guesses: bool },
 }
 
 /// Returns the stages over any network, in the order in which they run.
 fn stages(task: &Task<'_>) -> Vec<Stage> {
     let (Task { config, options, .. }, strategy) = (task, task.strategy());
-    let may_approximate = options.scale.is_plain() && obstacle_to_cells(config, options).is_none();
-    let layers =
-        may_approximate && config.obstacle_to_layers().is_none() && strategy != Strategy::Merged;
-    let layered = [true, false].map(|all_guesses| Stage::Cells(Cells::Layered { all_guesses }));
+    let may_approximate =
+        options.scale.is_plain() && need_for_whole_states(config, options).is_none();
+    let layers = may_approximate && config.obstacle_to_layers().is_none();
+    let layered = [true, false].map(|all_guesses| Stage::Layered { all_guesses });
     let sees_guesses = Query::footprint(&config.queries).sees(Aspect::Guesses);
     if config.needs_layers() {
         let layered = layered.into_iter().skip(sees_guesses.into()).filter(|_| layers);
@@ -58,12 +54,9 @@ fn stages(task: &Task<'_>) -> Vec<Stage> {
     let all = [
         (begins_exact, Stage::Exact(states.min(small))),
         (is_automatic, Stage::RandomRuns),
-        (begins_exact && knows_more && states > small, Stage::Exact(states)),
+        (layers && begins_exact && knows_more && states > small, Stage::Exact(states)),
         (layers && !sees_guesses, layered[0]),
         (layers, layered[1]),
-        (true, Stage::Cells(Cells::Merged(Detail::Disks))),
-        (states > 0, Stage::Exact(states.saturating_mul(CONFIRMATION_FACTOR))),
-        (true, Stage::Cells(Cells::Merged(Detail::Volatile))),
         (true, Stage::Exact(u64::MAX)),
     ];
     all.into_iter().filter_map(|(applies, stage)| applies.then_some(stage)).collect()
@@ -81,8 +74,8 @@ fn run_stages(
                 searches.after_exact(over_any_network(task, states, look)?, states)
             }
             Stage::RandomRuns => searches.few_random_runs(),
-            Stage::Cells(cells) if searches.is_useless(cells) => continue,
-            Stage::Cells(cells) => searches.search(cells, look),
+            Stage::Layered { all_guesses: false } if !searches.may_gain_from_guesses() => continue,
+            Stage::Layered { all_guesses } => searches.layered(all_guesses, look),
         };
         let is_decided = explored.complete || explored.violated || explored.findings.broken != 0;
         let cannot_decide = explored.is_asymmetric
@@ -111,7 +104,7 @@ pub(super) fn explore(
             Strategy::Level => over_bounded_network(task, None, look),
             Strategy::Bfs => over_bounded_network(task, Some(stateright::Strategy::Bfs), look),
             Strategy::Dfs => over_bounded_network(task, Some(stateright::Strategy::Dfs), look),
-            Strategy::Exact | Strategy::Merged | Strategy::Layered | Strategy::Automatic => {
+            Strategy::Exact | Strategy::Layered | Strategy::Automatic => {
                 return run_stages(task, look);
             }
         };

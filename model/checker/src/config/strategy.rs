@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 pub enum Strategy {
     /// Over any network: visits every state.
     Exact,
-    /// Over any network: covers every state by merging runs that agree on the disks. Far faster for large bounds.
-    Merged,
-    /// Over any network: covers every state, one term after the other. Fastest for many servers or terms.
+    /// Over any network: covers every state, one term after the other. Far faster for large bounds. It visits cells, which
+    /// may contain states and steps that no run has.
+    #[serde(alias = "merged")]
     Layered,
-    /// Over any network: exact while the search is small, and then the fastest search that can decide.
+    /// Over any network: exact while the search is small, and then layered.
     Automatic,
     /// Over a bounded network: breadth first, one level at a time.
     #[serde(skip)]
@@ -30,17 +30,10 @@ pub enum Strategy {
 }
 
 impl Strategy {
-    /// Returns whether the search visits cells, which may contain states and steps that no run has.
-    pub fn has_cells(self) -> bool {
-        matches!(self, Strategy::Merged | Strategy::Layered)
-    }
-
     /// Returns whether the search can explore this network.
     pub fn suits(self, network: Network) -> bool {
         match self {
-            Strategy::Exact | Strategy::Merged | Strategy::Layered | Strategy::Automatic => {
-                network == Network::Any
-            }
+            Strategy::Exact | Strategy::Layered | Strategy::Automatic => network == Network::Any,
             Strategy::Level | Strategy::Bfs | Strategy::Dfs => network == Network::Bounded,
             Strategy::Simulation => true,
         }

@@ -11,7 +11,7 @@
 //! | `formula`, `footprint` | the syntax tree, and what a reduction must preserve for it |
 //! | `evaluation` | **where a query is evaluated**: `State::satisfies` |
 //! | `liveness`, `precision` | the evaluation of `eventually` and `leads to`, and which numbers they can observe |
-//! | `projection` | the parts of a server that a formula reads, for the merged search |
+//! | `projection` | the parts of a server that a formula reads, for the layered search |
 //! | `goals` | the formulas that a search evaluates in every state |
 //! | `run_states` | evaluation along one given run |
 //! | `explanation` | the values that explain a counterexample |

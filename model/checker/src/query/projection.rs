@@ -1,4 +1,4 @@
-//! Projects a server on what some formulas read. The merged search evaluates them once for each combination of
+//! Projects a server on what some formulas read. The layered search evaluates them once for each combination of
 //! projections, instead of each combination of servers.
 //!
 //! Invariant: two servers with the same [`Projection`] give the same result in `evaluation.rs`. The matches below are
@@ -47,7 +47,7 @@ pub(crate) struct Projection {
 
 /// The parts of a projection that name no server.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Local {
+struct Local {
     role: Option<Discriminant<Role>>,
     is_storing: Option<bool>,
     commit: Option<Index>,
@@ -63,12 +63,6 @@ impl Parts {
             parts.formula(formula);
         }
         parts
-    }
-
-    /// Adds the parts that the built-in properties read.
-    pub(crate) fn with_built_in(mut self) -> Parts {
-        self.0.extend([Part::Role, Part::Commit]);
-        self
     }
 
     /// Returns whether servers with the same projection have the same role.
@@ -149,7 +143,7 @@ impl Parts {
         }
     }
 
-    pub(crate) fn local(&self, ViewedServer { server, view }: &ViewedServer) -> Local {
+    fn local(&self, ViewedServer { server, view }: &ViewedServer) -> Local {
         let (reads, process) = (|part| self.0.contains(&part), server.process.as_ref());
         Local {
             role: server.node().filter(|_| reads(Part::Role)).map(|it| discriminant(&it.role)),

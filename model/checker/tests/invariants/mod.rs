@@ -32,8 +32,7 @@ const ENGINES: [Search; 4] = [
 /// Returns every strategy. The match is exhaustive, so that a test of all searches cannot leave one out.
 pub(crate) fn strategies() -> impl Iterator<Item = Strategy> {
     std::iter::successors(Some(Strategy::Exact), |it| match it {
-        Strategy::Exact => Some(Strategy::Merged),
-        Strategy::Merged => Some(Strategy::Layered),
+        Strategy::Exact => Some(Strategy::Layered),
         Strategy::Layered => Some(Strategy::Automatic),
         Strategy::Automatic => Some(Strategy::Level),
         Strategy::Level => Some(Strategy::Bfs),

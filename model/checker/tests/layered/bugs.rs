@@ -17,11 +17,9 @@ use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::{Memory, Protocol};
 
 use super::{ONE_THREAD, search};
+use crate::checks::{checked, mutant, over_any_network};
 use crate::invariants::config;
-use crate::merged::mutants::{
-    NIGHTLY, SMOKE, assert_violated_with_runs, safety_kills, safety_violations,
-};
-use crate::merged::{checked, mutant, over_any_network};
+use crate::kill_matrix::{NIGHTLY, SMOKE, WITH_FUTURES, safety_kills, safety_violations};
 
 #[derive(Clone, Copy, Debug)]
 enum Bug {
@@ -150,6 +148,21 @@ fn each_bug_that_is_aimed_at_the_search_is_violated_with_a_run_that_replays() {
     }
 }
 
+fn assert_violated_with_runs(kills: Vec<(Mutant, BoundedConfig)>) {
+    for (mutant, config) in kills {
+        let mut options = over_any_network(Strategy::Layered);
+        options.skipped = WITH_FUTURES.into_iter().collect();
+        options.mutant = Some(Arc::new(mutant.clone()));
+        let (checked, id) = (checked(&config, &options), &mutant.id);
+        assert!(checked.cells.is_some(), "{id} got the exact search");
+        assert_eq!(checked.summary.verdict, Verdict::Violated, "{id}");
+        let trace = checked.summary.violation.expect(id).trace;
+        let replay = Replay::run_of_mutant(&mutant, &trace.settings, &trace.actions).expect(id);
+        let is_unsafe = |property: Property| !WITH_FUTURES.contains(&property);
+        assert!(replay.steps.iter().any(|it| it.broken.iter().any(is_unsafe)), "{id}");
+    }
+}
+
 /// Returns the term of the alarm if only one property is checked.
 fn alarm_of_only(property: Property, id: &str, config: &BoundedConfig) -> Option<Term> {
     let skipped = PropertySet::all().without([property].into_iter().collect());
@@ -167,7 +180,7 @@ fn the_bug_of_figure_8_breaks_leader_completeness_in_term_4_and_not_before() {
 #[test]
 fn the_bug_of_figure_8_is_violated_in_the_cluster_that_the_paper_draws() {
     let config = Catalog::embedded().unwrap().find("figure-8-5").unwrap();
-    assert_violated_with_runs(vec![(mutant("CO-01"), config)], Strategy::Layered);
+    assert_violated_with_runs(vec![(mutant("CO-01"), config)]);
 }
 
 #[test]
@@ -188,7 +201,7 @@ fn kills(section: &str) -> Vec<(Mutant, BoundedConfig)> {
 #[test]
 fn every_safety_mutant_of_the_default_configurations_raises_an_alarm() {
     let kills = kills(SMOKE);
-    assert!(kills.len() >= 50, "only {} mutants were tried", kills.len());
+    assert!(kills.len() >= 70, "only {} mutants were tried", kills.len());
     let holds = |(mutant, config): &&(_, _)| {
         search(config, Arc::new(Mutant::clone(mutant)), PropertySet::default(), ONE_THREAD)
             .alarm
@@ -216,8 +229,9 @@ fn every_safety_mutant_raises_an_alarm_with_each_of_its_properties_alone() {
 #[test]
 #[ignore = "merge: a whole check of each mutant"]
 fn every_safety_mutant_is_violated_with_a_run_that_replays() {
-    let sections = by_tier([&[SMOKE][..], &[SMOKE][..], &[SMOKE, NIGHTLY]]);
-    let mut all = sections.iter().copied().flat_map(safety_kills).collect_vec();
-    all.retain(|(_, config)| config.obstacle_to_layers().is_none());
-    assert_violated_with_runs(all, Strategy::Layered);
+    let mut larger = safety_kills(NIGHTLY);
+    assert!(larger.len() >= 30, "only {} rows of the kill matrix were understood", larger.len());
+    // A few of the others take long.
+    larger.truncate(by_tier([8, 8, usize::MAX]));
+    assert_violated_with_runs([safety_kills(SMOKE), larger].concat());
 }

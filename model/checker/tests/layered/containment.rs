@@ -23,9 +23,9 @@ use rustc_hash::FxHashMap;
 
 use super::{ONE_THREAD, cluster, search};
 use crate::invariants::config;
-use crate::merged::mutants::{SMOKE, safety_kills};
-use crate::merged::samples::{FEATURES, draw, hash};
+use crate::kill_matrix::{SMOKE, safety_kills};
 use crate::reached::cells::{as_in_cells, fit};
+use crate::samples::{FEATURES, draw, hash};
 
 fn shared(used: Used, history: &History) -> u64 {
     hash((used, History { reads: [].into(), ..history.clone() }))

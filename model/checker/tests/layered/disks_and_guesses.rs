@@ -15,8 +15,8 @@ use raft_view::protocol::SharedProtocol;
 
 use super::aimed_bugs::{DiskBug, GuessBug};
 use super::{ONE_THREAD, of_raft_core, search};
+use crate::checks::{checked, mutant, over_any_network};
 use crate::invariants::{config, with_query};
-use crate::merged::{checked, mutant, over_any_network};
 
 const QUEUED: &str = "disk = 'queued'";
 const SEPARATE: &str = "disk = 'queued'\napply = 'separate'";

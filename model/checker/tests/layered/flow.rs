@@ -10,8 +10,8 @@ use raft_core::Paper;
 use raft_view::properties::PropertySet;
 
 use super::{ONE_THREAD, of_raft_core, search};
+use crate::checks::{checked, tiny};
 use crate::invariants::{config, with_query};
-use crate::merged::{checked, tiny};
 
 #[test]
 fn the_result_does_not_depend_on_the_threads() {
@@ -63,7 +63,7 @@ fn a_false_alarm_with_seven_servers_is_incomplete_and_described() {
         &tiny(Strategy::Automatic),
     );
     assert_eq!(found.summary.verdict, Verdict::Incomplete);
-    assert!(found.merged.unwrap().suspicion.unwrap().contains("n1 is down"));
+    assert!(found.cells.unwrap().suspicion.unwrap().contains("n1 is down"));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn it_decides_scripts_and_queries_about_steps_reads_commands_and_leaders() {
 }
 
 #[test]
-fn what_sorting_can_hide_goes_to_the_merged_search() {
+fn what_sorting_can_hide_goes_to_the_exact_search() {
     let small = "servers = 2\nbounds = { terms = 1, commands = 0 }";
     for asked in [
         with_query(
@@ -101,7 +101,7 @@ fn what_sorting_can_hide_goes_to_the_merged_search() {
         ),
     ] {
         let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Layered) });
-        assert_eq!(found.strategy, Strategy::Merged, "{:?}", asked.obstacle_to_layers());
+        assert_eq!(found.strategy, Strategy::Exact, "{:?}", asked.obstacle_to_layers());
     }
 }
 
@@ -120,7 +120,7 @@ fn two_commits_at_one_index_end_the_search_although_every_property_is_skipped() 
         (config("bounds = { terms = 2, commands = 0 }"), raft_view::properties::PropertySet::all());
     let outcome = super::search(
         &asked,
-        Arc::new(crate::merged::mutant("commit-quorum")),
+        Arc::new(crate::checks::mutant("commit-quorum")),
         all,
         super::ONE_THREAD,
     );

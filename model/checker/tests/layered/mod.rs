@@ -1,10 +1,12 @@
-//! The evidence that the layered search is sound. `merged::queries` also compares its alarms with the exact search.
+//! The evidence that the layered search is sound.
 //!
 //! | file | claim |
 //! | --- | --- |
 //! | `containment` | every reachable state lies in a cell |
 //! | `bugs` | every safety bug raises an alarm, also one that breaks what the search assumes |
 //! | `disks_and_guesses`, `aimed_bugs` | so does one that hides in a pending write or in a leader's guess |
+//! | `queries` | random queries get the exact search's verdict |
+//! | `suspicions` | which search runs, and what becomes of a suspicion |
 //! | `flow` | the threads do not matter, and the search steps aside where it cannot decide |
 
 mod aimed_bugs;
@@ -12,6 +14,8 @@ mod bugs;
 mod containment;
 mod disks_and_guesses;
 mod flow;
+mod queries;
+mod suspicions;
 
 use std::sync::Arc;
 

@@ -13,9 +13,9 @@ use raft_testing::by_tier;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::SharedProtocol;
 
+use crate::checks::mutant;
 use crate::invariants::{config, strategies};
-use crate::merged::mutant;
-use crate::merged::samples::{FEATURES, Feature, draw, file};
+use crate::samples::{FEATURES, Feature, draw, file};
 
 /// Servers, terms and commands. Each cluster is large in another direction.
 const LARGE: [[&str; 3]; 6] = [
@@ -50,8 +50,7 @@ pub(super) struct Case {
 impl Case {
     fn of(file: &str) -> Case {
         let (config, skipped) = (config(file), PropertySet::default());
-        let asks: [fn(_) -> _; 2] = [|it| it == Strategy::Layered, Strategy::has_cells];
-        Case { config, mutant: None, skipped, symmetry: true, asks: asks[by_tier([0, 0, 1])] }
+        Case { config, mutant: None, skipped, symmetry: true, asks: |it| it == Strategy::Layered }
     }
 
     pub(super) fn small(feature: Feature, rng: &mut Rng) -> Case {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::hash::Hash;
-use std::rc::Rc;
 use std::sync::Mutex;
 
 use itertools::Itertools as _;
@@ -10,17 +9,15 @@ use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Strategy};
 use raft_checker::query::Kind;
-use raft_checker::search::bounded_cluster::BoundedCluster;
 use raft_checker::search::layered::ShownCell;
 use raft_core::{Guess, Pace, PersistentState, Role, Write};
-use raft_explore::merged::Cell;
 use raft_view::history::History;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::cases::Case;
 use super::runs::{Moment, Reached, State};
 use super::searches;
-use crate::merged::samples::hash;
+use crate::samples::hash;
 
 /// Numbers the reached servers, so that a server and its renamings have the same number.
 #[derive(Default)]
@@ -85,36 +82,26 @@ pub(super) fn outside<'r>(
     strategy: Strategy,
     reached: &'r Reached,
 ) -> Option<Vec<&'r State>> {
-    strategy.has_cells().then_some(())?;
-    let (is_layered, renamings) = (strategy == Strategy::Layered, case.config.renamings());
+    (strategy == Strategy::Layered).then_some(())?;
+    let renamings = case.config.renamings();
     let (mut classes, cells) = (Classes::default(), Mutex::new(Vec::new()));
     // Each distinct server is hashed under every renaming.
     let states = reached.all().unique_by(|it| hash(&it.now));
     let states = states.map_while(|state| {
-        let now = if is_layered { state.sorted_by_term(case) } else { Rc::clone(&state.now) };
-        let Moment { servers, history } = &*now;
-        let seen = if is_layered { as_in_cells } else { Server::clone };
-        let servers = servers.iter().map(|it| classes.add(seen(it), &renamings)).collect_vec();
+        let Moment { servers, history } = &*state.sorted_by_term(case);
+        let servers =
+            servers.iter().map(|it| classes.add(as_in_cells(it), &renamings)).collect_vec();
         (classes.0.len() < 200_000).then(|| (state, shared(history), servers))
     });
     let states = states.collect_vec();
     // This query keeps the states in which servers are down.
     let queries = vec![case.query(Kind::Reachable, "anybody is up")];
     let config = BoundedConfig { queries, ..case.config.clone() };
-    let findings = if is_layered {
-        let look = |cell: ShownCell<'_>| {
-            let sets = cell.servers.iter().map(|it| classes.of(it.iter().map(as_in_cells)));
-            cells.lock().unwrap().push((shared(cell.history), sets.collect_vec()));
-        };
-        searches::layered(case, &config, Some(&look))
-    } else {
-        let look = |cell: Cell<'_, BoundedCluster>| {
-            let sets = cell.servers.iter().map(|it| classes.of(it.iter().map(|it| &it.server)));
-            cells.lock().unwrap().push((shared(cell.history), sets.collect_vec()));
-        };
-        searches::merged(case, &config, Some(&look))
+    let look = |cell: ShownCell<'_>| {
+        let sets = cell.servers.iter().map(|it| classes.of(it.iter().map(as_in_cells)));
+        cells.lock().unwrap().push((shared(cell.history), sets.collect_vec()));
     };
-    findings.filter(|it| it.broken == 0)?;
+    searches::layered(case, &config, Some(&look)).filter(|it| it.broken == 0)?;
     let cells = cells.into_inner().unwrap().into_iter().into_group_map();
     let outside = states.into_iter().filter(|(_, shared, servers)| {
         !cells.get(shared).into_iter().flatten().any(|sets| fit(servers, sets, 0))

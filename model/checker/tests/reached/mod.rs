@@ -26,7 +26,7 @@ use raft_checker::query::{Kind, Query};
 use raft_testing::{by_tier, repository, seed};
 
 use crate::invariants::strategies;
-use crate::merged::samples::FEATURES;
+use crate::samples::FEATURES;
 use cases::Case;
 use facts::Part;
 use notations::Notation;
@@ -48,7 +48,7 @@ impl Answers {
     /// because a search keeps whatever any of its queries reads.
     fn ask(&mut self, case: &Case, strategy: Strategy, written: &[(String, &State)]) {
         // After a search of real states, a further search builds the run for each query.
-        let count = if strategy.has_cells() { MAX_QUERIES } else { 3 };
+        let count = if strategy == Strategy::Layered { MAX_QUERIES } else { 3 };
         // A search ends at its first false invariant, so it gets only one.
         for (kind, count) in [(Kind::Reachable, count), (Kind::Invariant, 1)] {
             let queries = written.iter().take(count).map(|(text, _)| case.query(kind, text));
@@ -162,7 +162,7 @@ fn no_search_misses_a_state_of_a_mutant() {
             answers.test(&case, &reached, &notations, rng);
         }
     }
-    let counts = [Strategy::Layered, Strategy::Merged].map(|it| answers.of(it));
+    let counts = [Strategy::Layered, Strategy::Exact].map(|it| answers.of(it));
     assert!(counts[0] >= 10 && counts[1] > 0, "too few searches have ended: {counts:?}");
 }
 

@@ -21,7 +21,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::cases::Case;
 use super::facts::{entries, log};
 use super::reordering::reordered;
-use crate::merged::samples::hash;
+use crate::samples::hash;
 
 /// The phases of a run. Each is about one election, or one round of replication.
 const PHASES: usize = 16;

@@ -10,16 +10,14 @@ use raft_checker::control::{Control, StopReason};
 use raft_checker::query::{Kind, Query};
 use raft_checker::search::bounded_cluster::BoundedCluster;
 use raft_checker::search::layered::{self, Alarm, ShownCell};
-use raft_checker::search::merged::{self, Detail, RaftPartition};
 use raft_core::Paper;
 use raft_explore::Findings;
-use raft_explore::merged::Look;
 use raft_support::watchdog::watched;
 use raft_testing::by_tier;
 use raft_view::properties::Property;
 
 use super::cases::Case;
-use crate::merged::samples::hash;
+use crate::samples::hash;
 
 /// Runs a search, and stops it once it has taken too many steps for a test. No count shows how long it evaluates queries, so
 /// there is a limit on the time too. A stopped search gives no answer, so neither limit can cause a false alarm.
@@ -43,16 +41,10 @@ fn limited<T>(strategy: Strategy, search: impl FnOnce(&Control) -> T) -> T {
 /// answers none.
 pub(super) fn missed(case: &Case, strategy: Strategy, queries: &[Query]) -> Option<Vec<usize>> {
     let config = BoundedConfig { queries: queries.to_vec(), ..case.config.clone() };
-    let findings = match strategy {
-        Strategy::Layered => layered(case, &config, None)?,
-        Strategy::Merged => merged(case, &config, None)?,
-        Strategy::Exact
-        | Strategy::Automatic
-        | Strategy::Level
-        | Strategy::Bfs
-        | Strategy::Dfs
-        | Strategy::Simulation => return missed_by_check(case, &config, strategy),
-    };
+    if strategy != Strategy::Layered {
+        return missed_by_check(case, &config, strategy);
+    }
+    let findings = layered(case, &config, None)?;
     let found = match queries.first()?.kind {
         Kind::Invariant => findings.broken,
         _ => findings.witnessed,
@@ -108,20 +100,4 @@ pub(super) fn layered(
         Some((Alarm::Broken(broken), _)) => Some(Findings { broken, witnessed: 0 }),
         Some(_) => None,
     }
-}
-
-/// The same for the merged search, with either of its keys.
-pub(super) fn merged(
-    case: &Case,
-    config: &BoundedConfig,
-    look: Option<&Look<'_, BoundedCluster>>,
-) -> Option<Findings> {
-    let is_fine = hash(config.to_toml()).is_multiple_of(4);
-    let (cluster, detail) =
-        (cluster(case, config), if is_fine { Detail::Volatile } else { Detail::Disks });
-    let partition = RaftPartition::new(&cluster, detail);
-    let options = raft_explore::merged::Options { threads: 1, symmetry: case.symmetry };
-    let search = |it: &Control| merged::search(&cluster, &partition, options, it, look).outcome;
-    let outcome = limited(Strategy::Merged, search);
-    (outcome.complete || outcome.findings.broken != 0).then_some(outcome.findings)
 }

@@ -83,7 +83,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) network: Option<NetworkArg>,
 
-    /// The search [default: dfs for a bounded network; over any network exact, and layered or merged once your own bounds prove
+    /// The search [default: dfs for a bounded network; over any network exact, and layered once your own bounds prove
     /// large]. After a violation, the counterexample is shortened
     #[arg(long, value_parser = strategies(), help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) strategy: Option<Strategy>,
@@ -342,15 +342,11 @@ const STRATEGIES: [(&str, Strategy, &str); 7] = [
     ),
     ("exact", Strategy::Exact, "Over any network: visit every state, however many there are"),
     (
-        "merged",
-        Strategy::Merged,
-        "Over any network: merge runs that agree on the disks. Far faster for large bounds",
-    ),
-    (
         "layered",
         Strategy::Layered,
-        "Over any network: one term after the other, for atomic disks and up to 7 servers. The default for large bounds",
+        "Over any network: one term after the other, for up to 7 servers. The default for large bounds",
     ),
+    ("merged", Strategy::Layered, "Another name for layered"),
 ];
 
 fn strategies() -> impl TypedValueParser<Value = Strategy> {

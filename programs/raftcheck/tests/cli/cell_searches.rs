@@ -1,4 +1,4 @@
-//! The merged and the layered search: their verdicts and reports, and the options that need the exact search.
+//! The layered search: its verdicts and reports, and the options that need the exact search.
 
 use std::path::Path;
 use std::process::Output;
@@ -21,12 +21,12 @@ fn words(text: &str) -> String {
 }
 
 #[test]
-fn the_merged_search_holds_and_says_that_it_counts_cells() {
+fn the_layered_search_holds_and_says_that_it_counts_cells() {
     let (folder, _) = folder_with("own.toml", TINY);
-    let output = check("own.toml --strategy merged --json r.json", folder.path());
+    let output = check("own.toml --strategy layered --json r.json", folder.path());
     assert_exit(&output, 0);
     let said = words(&stdout(&output));
-    assert!(said.contains("own merged any HOLDS") && said.contains(" cells ("), "{said}");
+    assert!(said.contains("own layered any HOLDS") && said.contains(" cells ("), "{said}");
     let merged = &json(&folder.path().join("r.json"))["merged"][0];
     assert_eq!((&merged["config"], &merged["counts_cells"]), (&"own".into(), &true.into()));
 }
@@ -61,7 +61,7 @@ fn a_violation_has_a_trace_that_violates_it_again() {
         "own.toml",
         "invariants = ['never n1 leads and n2 leads']\nbounds.commands = 0",
     );
-    assert_exit(&check("own.toml --strategy merged --json r.json", folder.path()), 1);
+    assert_exit(&check("own.toml --strategy layered --json r.json", folder.path()), 1);
     let report = json(&folder.path().join("r.json"));
     let trace = report["queries"][0]["trace"].as_str().unwrap();
     assert_exit(&raftcheck(&["replay", trace], folder.path()), 1);
@@ -70,7 +70,7 @@ fn a_violation_has_a_trace_that_violates_it_again() {
 #[test]
 fn the_verdict_names_the_properties_that_cells_cannot_check() {
     let (folder, _) = folder_with("own.toml", TINY);
-    let output = check("own.toml --pre-vote --strategy merged --json r.json", folder.path());
+    let output = check("own.toml --pre-vote --strategy layered --json r.json", folder.path());
     assert_exit(&output, 0);
     let said = words(&stdout(&output));
     assert!(said.ends_with("not checked in every state: undisturbed."), "{said}");
@@ -82,7 +82,7 @@ fn the_verdict_names_the_properties_that_cells_cannot_check() {
 #[test]
 fn several_configurations_share_one_explanation() {
     let (folder, _) = folder_with("own.toml", TINY);
-    let said = words(&stdout(&check("election-2 own.toml --strategy merged", folder.path())));
+    let said = words(&stdout(&check("election-2 own.toml --strategy layered", folder.path())));
     assert_eq!(said.matches("The table counts the cells").count(), 1, "{said}");
     assert!(said.contains("election-2, own: The table counts the cells"), "{said}");
 }
@@ -95,18 +95,18 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
     let steps = "disk = 'queued'\ninvariants = ['old n1 term <= n1 term']";
     std::fs::write(folder.path().join("steps.toml"), steps).unwrap();
     for (line, reason) in [
-        ("figure-3 --strategy merged", "with a bounded network"),
+        ("figure-3 --strategy layered", "with a bounded network"),
         ("own.toml --network bounded --strategy exact", "with a bounded network"),
-        ("--driver true --strategy merged", "with --driver"),
-        ("own.toml --strategy merged --checkpoint saved", "needed for checkpoints"),
-        ("own.toml --strategy merged --baseline b.toml", "needed for --baseline"),
-        ("own.toml --strategy merged --transitions t.txt", "needed for --transitions"),
-        ("own.toml --strategy merged --recovery all", "needed for can-recover"),
-        ("own.toml --strategy merged --coverage", "needed for the counts of actions"),
-        ("live.toml --strategy merged", "needed for a liveness query"),
+        ("--driver true --strategy layered", "with --driver"),
+        ("own.toml --strategy layered --checkpoint saved", "needed for checkpoints"),
+        ("own.toml --strategy layered --baseline b.toml", "needed for --baseline"),
+        ("own.toml --strategy layered --transitions t.txt", "needed for --transitions"),
+        ("own.toml --strategy layered --recovery all", "needed for can-recover"),
+        ("own.toml --strategy layered --coverage", "needed for the counts of actions"),
+        ("live.toml --strategy layered", "needed for a liveness query"),
         (
             "steps.toml --strategy layered",
-            "merged search is needed for a query with `old` and a queued",
+            "exact search is needed for a query with `old` and a queued",
         ),
         ("steps.toml --servers 6", "and a queued disk, it must be between 1 and 5"),
         ("own.toml --pending-writes 2", "pending_writes needs disk = \"queued\""),
@@ -123,14 +123,14 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
 #[test]
 fn a_saved_check_keeps_its_strategy() {
     let folder = tempfile::tempdir().unwrap();
-    assert_exit(&check("--servers 2 --strategy merged --save own.toml", folder.path()), 0);
+    assert_exit(&check("--servers 2 --strategy layered --save own.toml", folder.path()), 0);
     let said = words(&stdout(&check("own.toml", folder.path())));
-    assert!(said.contains("own merged any HOLDS"), "{said}");
+    assert!(said.contains("own layered any HOLDS"), "{said}");
 }
 
 #[test]
 fn the_strategy_of_a_file_does_not_change_its_baseline_or_its_transitions() {
-    let written = ["exact", "merged"].map(|strategy| {
+    let written = ["exact", "layered"].map(|strategy| {
         let (folder, _) = folder_with("own.toml", &format!("strategy = '{strategy}'\n{TINY}"));
         assert_exit(&raftcheck(&["bless", "own.toml", "--baseline", "b.toml"], folder.path()), 0);
         assert_exit(&check("own.toml --transitions t.txt", folder.path()), 0);
@@ -140,9 +140,9 @@ fn the_strategy_of_a_file_does_not_change_its_baseline_or_its_transitions() {
 }
 
 #[test]
-fn a_stopped_merged_search_suggests_whole_bounds_and_warns_that_checkpoints_are_exact() {
+fn a_stopped_search_suggests_whole_bounds_and_warns_that_checkpoints_are_exact() {
     let folder = tempfile::tempdir().unwrap();
-    let output = check("--terms 10 --strategy merged --time-limit 0.2", folder.path());
+    let output = check("--terms 10 --strategy layered --time-limit 0.2", folder.path());
     assert_exit(&output, 6);
     let said = words(&stdout(&output));
     assert!(said.contains("--servers=3 --terms=") && !said.contains("--terms=9"), "{said}");
@@ -156,6 +156,15 @@ fn seven_servers_hold_with_the_layered_search() {
     assert_exit(&output, 0);
     assert!(words(&stdout(&output)).contains("custom layered any HOLDS"), "{}", stdout(&output));
     assert_eq!(json(&folder.path().join("r.json"))["merged"][0]["is_layered"], true);
+}
+
+#[test]
+fn a_file_or_a_flag_that_names_the_merged_search_gets_the_layered_one() {
+    let (folder, _) = folder_with("own.toml", &format!("strategy = 'merged'\n{TINY}"));
+    for line in ["own.toml", "--servers 2 --strategy merged"] {
+        let said = words(&stdout(&check(line, folder.path())));
+        assert!(said.contains(" layered any HOLDS"), "{said}");
+    }
 }
 
 #[test]

@@ -123,8 +123,9 @@ fn a_time_limit_ends_the_evaluation_of_one_state() {
 fn a_search_stops_before_it_runs_out_of_address_space() {
     let folder = tempfile::tempdir().unwrap();
     // With the larger cap, the C library can reserve address space for each thread, which leaves less for the search.
-    for (kilobytes, strategy) in [(300_000, "exact"), (400_000, "exact"), (400_000, "merged")] {
-        let check = format!("check --servers 5 --terms 5 --threads 2 --strategy {strategy}");
+    for (kilobytes, strategy) in [(300_000, "exact"), (400_000, "exact"), (400_000, "layered")] {
+        let check =
+            format!("check --servers 5 --terms 5 --disk queued --threads 2 --strategy {strategy}");
         let line = format!("ulimit -v {kilobytes}; exec \"$0\" {check}");
         let mut shell = std::process::Command::new("sh");
         shell.args(["-c", &line, env!("CARGO_BIN_EXE_raftcheck")]).current_dir(folder.path());

@@ -28,7 +28,7 @@ fn a_signal_ends_a_check_with_what_was_counted() {
         ("TERM", "--network=bounded", "dfs"),
         ("INT", "--network=bounded", "simulation"),
         ("TERM", "--network=any", "exact"),
-        ("INT", "--network=any", "merged"),
+        ("INT", "--network=any", "layered"),
     ] {
         let name = format!("{strategy}.json");
         let arguments = [

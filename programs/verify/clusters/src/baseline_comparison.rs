@@ -3,7 +3,7 @@
 //! one state) in a file.
 //!
 //! Only configurations whose verdict is HOLDS are compared, and only they can become part of a new baseline. Those with the
-//! merged search are checked, but not compared: their cells may contain transitions that no run takes.
+//! layered search are checked, but not compared: their cells may contain transitions that no run takes.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
@@ -102,7 +102,7 @@ impl Comparison {
         let listed = std::mem::take(&mut behaviour.listed);
         let entry = Entry::new(&checked.summary, behaviour);
         if let Some(mut entry) =
-            entry.filter(|_| checked.summary.verdict == Verdict::Holds && checked.merged.is_none())
+            entry.filter(|_| checked.summary.verdict == Verdict::Holds && checked.cells.is_none())
         {
             record_liveness(&mut entry, &checked);
             if let Some(mut changes) = Changes::between(before, &entry, &listed) {
@@ -359,15 +359,13 @@ fn row(report: &Report) -> String {
 
 /// Removes the built-in configurations of a tier that are too large for the exact search, unless the user has named them.
 /// Returns a case that lists them. A tier does not request them, because it is documented to have no baseline for them.
-pub fn skip_merged(
+pub fn skip_layered(
     chosen: &mut Vec<BoundedConfig>,
     names: &[String],
     tier: Option<Tier>,
 ) -> Option<Case> {
     let is_skipped = |it: &mut BoundedConfig| {
-        it.strategy.is_some_and(Strategy::has_cells)
-            && Some(it.tier) == tier
-            && !names.contains(&it.name)
+        it.strategy == Some(Strategy::Layered) && Some(it.tier) == tier && !names.contains(&it.name)
     };
     let skipped = chosen.extract_if(.., is_skipped).map(|it| it.name).join(", ");
     let reason = "they are too large for the exact search";

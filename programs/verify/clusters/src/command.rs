@@ -227,9 +227,8 @@ impl Verification<'_> {
         let names = if self.is_quick { QUICK.map(str::to_owned).to_vec() } else { Vec::new() };
         let mut chosen = self.catalog.choose(&names, None)?;
         // The exact searches come first, because they find a run to a violation sooner.
-        chosen.sort_by_key(|it| {
-            (it.name != figure_3::NAME, it.strategy.is_some_and(Strategy::has_cells))
-        });
+        chosen
+            .sort_by_key(|it| (it.name != figure_3::NAME, it.strategy == Some(Strategy::Layered)));
         Ok(chosen)
     }
 
@@ -247,7 +246,7 @@ impl Verification<'_> {
                 total.summaries().find(|it| it.name == figure_3::NAME).map(under_stateright);
             (
                 total.numbers()
-                    + &total.merged_note()
+                    + &total.layered_note()
                     + &figure_3.unwrap_or_default()
                     + &claims(&sources.missing()),
                 total.conclusion(),

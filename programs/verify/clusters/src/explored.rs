@@ -50,7 +50,7 @@ impl Explored {
             observed.get_or_init(|| (behaviour, kept.collect_vec()));
         };
         let strategy = Explored::strategy(config, options);
-        let on_transitions = (!strategy.has_cells()).then_some(&observe as _);
+        let on_transitions = (strategy != Strategy::Layered).then_some(&observe as _);
         let report =
             search(&Options { strategy: Some(strategy), on_transitions, ..options.clone() })?;
         let (behaviour, transitions) = observed.into_inner().unwrap_or_default();

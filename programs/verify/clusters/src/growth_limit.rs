@@ -3,7 +3,7 @@
 //!
 //! A bug in raft-core can make the state space infinite without violating any property. With this limit, that
 //! configuration is reported as INCOMPLETE and the remaining configurations still run. It suits only the exact search:
-//! the progress of a merged search counts cells and random steps.
+//! the progress of a layered search counts cells and random steps.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};

@@ -56,7 +56,7 @@ pub(crate) fn run(catalog: &Catalog, args: &Args, watch: &mut Watch<'_>) -> Resu
         }
         stored = stored.and(store_runs(&mut report, chosen.len() == 1, None, &traces));
         notes.extend(overview::scope(config, &report));
-        notes.extend(report.merged.iter().flat_map(CellReport::sentences));
+        notes.extend(report.cells.iter().flat_map(CellReport::sentences));
         reports.push(report);
     }
     let total = Total::new(&reports, &chosen, &[]).verbose(false);

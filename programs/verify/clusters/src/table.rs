@@ -47,7 +47,6 @@ fn fixed_columns() -> Columns {
 
 fn cells(Report { summary: report, strategy, .. }: &Report) -> [String; 9] {
     let engine = match strategy {
-        Strategy::Merged => "merged",
         Strategy::Layered => "layered",
         Strategy::Simulation => "simulation",
         Strategy::Bfs | Strategy::Dfs => "stateright",

@@ -81,8 +81,8 @@ pub struct Json<'a> {
     queries: Vec<&'a QueryReport>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     recovery: Vec<&'a LivenessReport>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    merged: Vec<&'a CellReport>,
+    #[serde(rename = "merged", skip_serializing_if = "Vec::is_empty")]
+    cells: Vec<&'a CellReport>,
 }
 
 impl<'a> Total<'a> {
@@ -120,8 +120,8 @@ impl<'a> Total<'a> {
         self.reports.iter().flat_map(|it| &it.queries)
     }
 
-    fn merged(&self) -> impl Iterator<Item = &'a CellReport> + use<'a> {
-        self.reports.iter().flat_map(|it| &it.merged)
+    fn cells(&self) -> impl Iterator<Item = &'a CellReport> + use<'a> {
+        self.reports.iter().flat_map(|it| &it.cells)
     }
 
     pub fn verbose(self, is_verbose: bool) -> Total<'a> {
@@ -187,24 +187,21 @@ impl<'a> Total<'a> {
         self.reports.iter().flat_map(|it| it.except.iter()).collect()
     }
 
-    /// Returns the properties that apply, but that a search of cells could not check, and that no other search has tested.
+    /// Returns the properties that apply, but that the layered search could not check, and that no other search has tested.
     fn unchecked(&self) -> PropertySet {
-        let of_merged: PropertySet = self.merged().flat_map(|it| &it.unchecked).copied().collect();
-        of_merged.without(self.tested)
+        let of_cells: PropertySet = self.cells().flat_map(|it| &it.unchecked).copied().collect();
+        of_cells.without(self.tested)
     }
 
-    /// Returns a line about the properties that only the other configurations check, if some used a search of cells.
-    pub(crate) fn merged_note(&self) -> String {
-        let merged = self.merged().filter(|it| !it.unchecked.is_empty()).collect_vec();
-        if merged.is_empty() {
+    /// Returns a line about the properties that only the other configurations check, if some used the layered search.
+    pub(crate) fn layered_note(&self) -> String {
+        let cells = self.cells().filter(|it| !it.unchecked.is_empty()).collect_vec();
+        if cells.is_empty() {
             return String::new();
         }
-        let unchecked = names(merged.iter().flat_map(|it| &it.unchecked).copied().collect());
+        let unchecked = names(cells.iter().flat_map(|it| &it.unchecked).copied().collect());
         wrap(
-            &format!(
-                "{} with the layered or the merged search, which do not check {unchecked}.",
-                merged.len()
-            ),
+            &format!("{} with the layered search, which does not check {unchecked}.", cells.len()),
             "",
         ) + "\n"
     }
@@ -225,7 +222,7 @@ impl<'a> Total<'a> {
             configs: self.summaries().collect(),
             queries: self.queries().collect(),
             recovery: self.reports.iter().flat_map(|it| &it.recovery).collect(),
-            merged: self.merged().collect(),
+            cells: self.cells().collect(),
         }
     }
 
@@ -363,7 +360,8 @@ impl<'a> Total<'a> {
     /// Returns the total numbers of states and of cells, as text.
     fn size(&self) -> String {
         let part = |(has_cells, unit): (bool, &str)| {
-            let reports = self.reports.iter().filter(|it| it.strategy.has_cells() == has_cells);
+            let reports =
+                self.reports.iter().filter(|it| (it.strategy == Strategy::Layered) == has_cells);
             let sum = reports.map(|it| it.summary.distinct_states).reduce(|sum, it| sum + it)?;
             Some(format!("{} {unit}", count(sum)))
         };
@@ -398,9 +396,9 @@ impl<'a> Total<'a> {
         } else {
             "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned()
         };
-        for Report { summary: report, merged, .. } in self.reports {
+        for Report { summary: report, cells, .. } in self.reports {
             if let Some(reason) = &report.incomplete_because {
-                let is_suspected = merged.as_ref().is_some_and(|it| it.suspicion.is_some());
+                let is_suspected = cells.as_ref().is_some_and(|it| it.suspicion.is_some());
                 let open =
                     if is_suspected { ", and the suspicion above is still open" } else { "" };
                 let _ =

@@ -44,7 +44,7 @@ pub struct SearchArgs {
 pub struct Sample {
     /// The time since the search started.
     pub seconds: f64,
-    /// The number of distinct states. In a merged search it would be the count of the current phase.
+    /// The number of distinct states. In a layered search it would be the count of the current phase.
     pub states: u64,
 }
 
@@ -120,17 +120,14 @@ impl<'a> Watch<'a> {
     pub fn run<T>(&mut self, name: &str, search: impl FnOnce(&Control) -> T) -> (T, u64) {
         let (control, started) = (&Control::default(), Instant::now());
         let (mut peak, mut sampling) = (self.memory.in_use(), Sampling::default());
-        let mut has_merged = false;
+        let mut has_layered = false;
         let look = || {
-            has_merged |= matches!(
-                control.progress.phase(),
-                Phase::Cells | Phase::FinerCells | Phase::Layers | Phase::RandomRuns
-            );
+            has_layered |= matches!(control.progress.phase(), Phase::Layers | Phase::RandomRuns);
             let (memory, elapsed) = (self.memory.in_use(), started.elapsed());
             peak = peak.max(memory);
             self.enforce_limits(control, elapsed, memory);
             sampling.look(elapsed, control);
-            self.progress.show(Line { name, control, elapsed, memory, has_merged }, None);
+            self.progress.show(Line { name, control, elapsed, memory, has_layered }, None);
         };
         let result = watched(INTERVAL, look, || search(control));
         self.samples = sampling.samples;
@@ -227,7 +224,7 @@ impl<'a> Watch<'a> {
         if let Some((place, (started, control))) = running.first_key_value() {
             let (name, elapsed) = (name(*place), started.elapsed());
             self.progress
-                .show(Line { name, control, elapsed, memory, has_merged: false }, Some(share));
+                .show(Line { name, control, elapsed, memory, has_layered: false }, Some(share));
         }
         memory
     }
@@ -290,7 +287,7 @@ struct Line<'a> {
     elapsed: Duration,
     memory: u64,
     /// Whether the transitions so far include those of cells and random runs, so that their rate says nothing.
-    has_merged: bool,
+    has_layered: bool,
 }
 
 impl fmt::Display for Line<'_> {
@@ -311,8 +308,6 @@ impl fmt::Display for Line<'_> {
             Phase::Counting => format!("{distinct} states  counting"),
             Phase::RemovedMessages => format!("{distinct} states  checking the removed messages"),
             Phase::Counterexample => format!("{distinct} states  building the counterexample"),
-            Phase::Cells => format!("merged search  {distinct} cells{queue}"),
-            Phase::FinerCells => format!("merged search  {distinct} finer cells{queue}"),
             Phase::Layers => {
                 let (term, steps) = (
                     unless_zero("term", &progress.depth),
@@ -321,7 +316,7 @@ impl fmt::Display for Line<'_> {
                 format!("layered search  {distinct} cells{term}{steps}")
             }
             Phase::RandomRuns => format!("{distinct} random steps"),
-            _ if self.has_merged => format!("exact search  {distinct} states{depth}{queue}"),
+            _ if self.has_layered => format!("exact search  {distinct} states{depth}{queue}"),
             _ => {
                 let rate = table::rate(
                     progress.transitions.load(Ordering::Relaxed),
@@ -355,8 +350,6 @@ mod tests {
             (Phase::Counting, "7 states  counting"),
             (Phase::RemovedMessages, "7 states  checking the removed messages"),
             (Phase::Counterexample, "7 states  building the counterexample"),
-            (Phase::Cells, "merged search  7 cells"),
-            (Phase::FinerCells, "merged search  7 finer cells"),
             (Phase::RandomRuns, "7 random steps"),
         ] {
             let control = &Control::default();
@@ -367,7 +360,7 @@ mod tests {
                 control,
                 elapsed: Duration::from_secs(1),
                 memory: 0,
-                has_merged: false,
+                has_layered: false,
             };
             assert_eq!(line.to_string(), format!("own  {expected}  {}", bytes(0)));
         }

@@ -132,10 +132,9 @@ fn try_run(args: &Args) -> Result<Exit, Failure> {
     }
     let catalog = Catalog::open(args.configs.as_deref())?;
     let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
-    // The cells of the merged search contain transitions that no run takes, so they cannot be replayed.
+    // The cells of the layered search contain transitions that no run takes, so they cannot be replayed.
     let all = catalog.all().iter().filter(|_| args.configs.is_none());
-    let merged =
-        all.filter(|it| it.strategy.is_some_and(Strategy::has_cells)).cloned().collect_vec();
+    let layered = all.filter(|it| it.strategy == Some(Strategy::Layered)).cloned().collect_vec();
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();
@@ -157,13 +156,13 @@ fn try_run(args: &Args) -> Result<Exit, Failure> {
         let started = Instant::now();
         let name = format!("{} ({place} of {})", config.name, configs.len());
         let (conformed, left_out) = watch.run(&name, |control, progress| {
-            if merged.contains(config) {
+            if layered.contains(config) {
                 (conform_runs(config, control), LeftOut::default())
             } else {
                 conform_sample(config, sample, &tried, threads, control, progress)
             }
         });
-        run.only_runs.extend(merged.contains(config).then(|| config.name.clone()));
+        run.only_runs.extend(layered.contains(config).then(|| config.name.clone()));
         run.left_out.push(left_out);
         run.configs.push((conformed, started.elapsed()));
     }

@@ -1,4 +1,4 @@
-//! The key of a cell. Unlike that of the merged search, it has no disk.
+//! The key of a cell. It has no disk.
 //!
 //! Soundness needs the history, the budgets, the winner and the barred servers. The rest only keeps runs apart whose mixture
 //! would raise a false alarm.

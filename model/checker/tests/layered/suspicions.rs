@@ -1,4 +1,4 @@
-//! Which engine runs, and how a suspicion of the merged search becomes a verdict.
+//! Which engine runs, and how a suspicion of the layered search becomes a verdict.
 
 use raft_checker::check::{Options, Report, Verdict, check};
 use raft_checker::config::Strategy;
@@ -6,7 +6,7 @@ use raft_checker::control::{Control, StopReason};
 use raft_checker::query::Kind;
 use raft_view::properties::Property;
 
-use super::{checked, is_by_cells, tiny};
+use crate::checks::{checked, over_any_network, tiny};
 use crate::invariants::{config, with_query};
 
 const SMALL: &str = "servers = 2\nbounds = { terms = 2, commands = 0 }";
@@ -19,9 +19,9 @@ const BOTH_DOWN: &str = "n1 is down and n2 is down";
 fn a_small_search_stays_exact() {
     let asked = config(SMALL);
     let [exact, automatic] = [Strategy::Exact, Strategy::Automatic].map(|engine| {
-        let options = super::over_any_network(engine);
-        let Report { summary: report, merged, .. } = checked(&asked, &options);
-        assert!(merged.is_none() && report.states_hash.is_some());
+        let options = over_any_network(engine);
+        let Report { summary: report, cells, .. } = checked(&asked, &options);
+        assert!(cells.is_none() && report.states_hash.is_some());
         (report.verdict, report.distinct_states, report.transitions, report.states_hash)
     });
     assert_eq!(automatic, exact);
@@ -29,12 +29,11 @@ fn a_small_search_stays_exact() {
 
 #[test]
 fn a_larger_search_switches_and_says_so() {
-    let Report { summary: report, merged, .. } =
-        checked(&config(SMALL), &tiny(Strategy::Automatic));
-    let merged = merged.unwrap();
+    let Report { summary: report, cells, .. } = checked(&config(SMALL), &tiny(Strategy::Automatic));
+    let cells = cells.unwrap();
     assert_eq!((report.verdict, report.states_hash), (Verdict::Holds, None));
-    assert_eq!((merged.switched_after, merged.counts_cells), (Some(10), true));
-    assert!(merged.sentences()[0].contains("After 10 states"), "{:?}", merged.sentences());
+    assert_eq!((cells.switched_after, cells.counts_cells), (Some(10), true));
+    assert!(cells.sentences()[0].contains("After 10 states"), "{:?}", cells.sentences());
 }
 
 #[test]
@@ -47,22 +46,12 @@ fn the_counts_after_a_switch_are_those_of_the_layered_search_alone() {
 }
 
 #[test]
-fn the_finer_key_clears_a_false_alarm() {
-    let asked = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
-    let options = Options { max_exact_states: 0, ..tiny(Strategy::Merged) };
-    let Report { summary: report, merged, .. } = checked(&asked, &options);
-    let merged = merged.unwrap();
-    assert_eq!(report.verdict, Verdict::Holds);
-    assert!(merged.is_refined && merged.counts_cells && merged.suspicion.is_none(), "{merged:?}");
-}
-
-#[test]
 fn an_exact_search_that_finishes_after_a_false_alarm_gives_the_verdict() {
     let asked = with_query(ONE_CRASH, Kind::Invariant, &format!("not ({BOTH_DOWN})"));
     let options = Options { max_exact_states: 1000, ..tiny(Strategy::Layered) };
-    let Report { summary: report, merged, .. } = checked(&asked, &options);
+    let Report { summary: report, cells, .. } = checked(&asked, &options);
     assert!(report.verdict == Verdict::Holds && report.states_hash.is_some());
-    assert!(!merged.unwrap().is_refined);
+    assert!(cells.unwrap().suspicion.unwrap().contains(BOTH_DOWN));
 }
 
 #[test]
@@ -71,15 +60,15 @@ fn random_runs_refute_an_easy_invariant_before_any_cells_are_searched() {
     let asked = with_query(file, Kind::Invariant, "not (n1 commit > 0)");
     let found = checked(&asked, &tiny(Strategy::Automatic));
     assert_eq!((found.summary.verdict, found.strategy), (Verdict::Violated, Strategy::Simulation));
-    assert!(found.merged.is_none() && found.queries[0].run.is_some());
+    assert!(found.cells.is_none() && found.queries[0].run.is_some());
 }
 
 #[test]
 fn a_script_that_ends_within_an_election_raises_no_alarm() {
     let script = "script = ['n1 election timeout', 'n3 election timeout', 'n2 <- n3 vote?']";
     let asked = config(&format!("{script}\nservers = 3\nbounds = {{ terms = 2, commands = 0 }}"));
-    let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Merged) });
-    assert!(is_by_cells(&found) && !found.merged.unwrap().is_refined);
+    let found = checked(&asked, &Options { max_exact_states: 0, ..tiny(Strategy::Layered) });
+    assert_eq!((found.summary.verdict, found.strategy), (Verdict::Holds, Strategy::Layered));
 }
 
 #[test]
@@ -88,7 +77,7 @@ fn a_situation_that_only_a_cell_has_is_no_witness() {
         (Kind::Reachable, BOTH_DOWN.to_owned()),
         (Kind::Invariant, format!("{BOTH_DOWN} implies n1 commit <= n1 last")),
     ] {
-        let found = checked(&with_query(ONE_CRASH, kind, &text), &tiny(Strategy::Merged));
+        let found = checked(&with_query(ONE_CRASH, kind, &text), &tiny(Strategy::Layered));
         assert_eq!(
             [found.summary.verdict, found.queries[0].verdict],
             [Verdict::Vacuous; 2],
@@ -100,10 +89,10 @@ fn a_situation_that_only_a_cell_has_is_no_witness() {
 #[test]
 fn the_exact_search_decides_a_suspicion_that_no_random_run_confirms() {
     let asked = with_query(SMALL, Kind::Reachable, "n1 commit = 2");
-    let mut options = tiny(Strategy::Merged);
+    let mut options = tiny(Strategy::Layered);
     options.max_random_steps = 0;
     let found = checked(&asked, &options);
-    assert!(found.merged.is_some() && !is_by_cells(&found));
+    assert!(found.cells.is_some() && found.strategy == Strategy::Exact);
     assert!(found.summary.verdict == Verdict::Holds && found.queries[0].run.is_some());
 }
 
@@ -113,11 +102,10 @@ fn an_idle_action_is_reported_as_by_the_exact_search() {
         "servers = 2\nbounds = { terms = 1, transfers = 1 }",
         "servers = 2\nspares = 1\nbounds = { terms = 1, commands = 0, members = [{ voters = [1, 2] }] }",
     ] {
-        let [exact, merged] =
-            [Strategy::Exact, Strategy::Merged].map(|it| checked(&config(file), &tiny(it)));
-        assert!(is_by_cells(&merged), "{file}");
-        assert_eq!(merged.summary.verdict, Verdict::Vacuous, "{file}");
-        assert_eq!(merged.idle_actions, exact.idle_actions, "{file}");
+        let [exact, layered] =
+            [Strategy::Exact, Strategy::Layered].map(|it| checked(&config(file), &tiny(it)));
+        assert_eq!(layered.summary.verdict, Verdict::Vacuous, "{file}");
+        assert_eq!(layered.idle_actions, exact.idle_actions, "{file}");
     }
 }
 
@@ -127,12 +115,12 @@ fn the_properties_that_need_schedules_are_named_as_unchecked() {
         "servers = 2\nstability = { pre_vote = true, check_quorum = true }\n\
          bounds = { terms = 2, commands = 0, transfers = 1 }",
     );
-    let Report { summary: report, merged, .. } = checked(&asked, &tiny(Strategy::Merged));
-    let merged = merged.unwrap();
-    assert_eq!((report.verdict, merged.unchecked.len()), (Verdict::Holds, 3));
+    let Report { summary: report, cells, .. } = checked(&asked, &tiny(Strategy::Layered));
+    let cells = cells.unwrap();
+    assert_eq!((report.verdict, cells.unchecked.len()), (Verdict::Holds, 3));
     for property in [Property::Undisturbed, Property::NoCaptiveLeader, Property::TransferEnds] {
-        assert!(merged.unchecked.contains(&property), "{property:?}");
-        assert!(merged.sentences().concat().contains(property.name()), "{property:?}");
+        assert!(cells.unchecked.contains(&property), "{property:?}");
+        assert!(cells.sentences().concat().contains(property.name()), "{property:?}");
         assert!(!report.properties_tested.contains(&property), "{property:?}");
     }
 }
@@ -146,9 +134,9 @@ fn a_check_that_needs_whole_states_keeps_the_exact_engine() {
     ] {
         let asked =
             config(&format!("servers = 2\n{demand}\nbounds = {{ terms = 1, commands = 0 }}"));
-        for engine in [Strategy::Merged, Strategy::Automatic] {
-            let Report { summary: report, merged, .. } = checked(&asked, &tiny(engine));
-            assert!(merged.is_none() && report.states_hash.is_some(), "{demand} {engine:?}");
+        for engine in [Strategy::Layered, Strategy::Automatic] {
+            let Report { summary: report, cells, .. } = checked(&asked, &tiny(engine));
+            assert!(cells.is_none() && report.states_hash.is_some(), "{demand} {engine:?}");
         }
     }
 }
@@ -157,7 +145,7 @@ fn a_check_that_needs_whole_states_keeps_the_exact_engine() {
 fn a_stopped_search_is_incomplete() {
     let (asked, control) = (with_query(SMALL, Kind::Invariant, "n1 term <= 2"), Control::default());
     control.stop(StopReason::TimeLimit);
-    for engine in [Strategy::Merged, Strategy::Automatic] {
+    for engine in [Strategy::Layered, Strategy::Automatic] {
         let found = check(&asked, &tiny(engine), &control).unwrap();
         assert_eq!([found.summary.verdict, found.queries[0].verdict], [Verdict::Incomplete; 2]);
         assert_eq!(found.summary.stop_reason(), Some(StopReason::TimeLimit));

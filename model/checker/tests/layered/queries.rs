@@ -2,13 +2,14 @@
 
 use fastrand::Rng;
 use raft_checker::check::{Report, Verdict};
-use raft_checker::config::{BoundedConfig, Strategy};
+use raft_checker::config::Strategy;
 use raft_checker::query::Kind;
 use raft_checker::runs::replay::Replay;
 use raft_core::Paper;
 use raft_testing::by_tier;
 
-use super::{checked, is_by_cells, tiny};
+use super::of_raft_core;
+use crate::checks::{checked, tiny};
 use crate::invariants::random::predicate_texts;
 use crate::invariants::with_query;
 
@@ -58,52 +59,28 @@ fn assert_same_verdict(found: &Report, exact: &Report, about: &str) {
     }
 }
 
-/// Random runs and the exact search can both find a violation that the cells have missed. Without them, the
-/// suspicion tells whether the cells have found it.
-fn assert_alarm(asked: &BoundedConfig, about: &str) {
-    let mut options = tiny(Strategy::Merged);
-    (options.max_random_steps, options.max_exact_states) = (0, 0);
-    let Report { summary: report, merged, .. } = checked(asked, &options);
-    assert_eq!(report.verdict, Verdict::Violated, "{about}");
-    let suspicion = merged.unwrap().suspicion.unwrap_or_default();
-    assert!(suspicion.contains("may be violated"), "the suspicion is {suspicion:?} for {about}");
-}
-
-#[test]
-fn a_short_violation_that_random_runs_miss_is_found_before_the_finer_key() {
-    let asked = with_query("servers = 2\n", Kind::Invariant, "not (n2 commit = 1)");
-    let mut options = tiny(Strategy::Merged);
-    options.max_random_steps = 0;
-    let Report { summary: report, merged, .. } = checked(&asked, &options);
-    assert_eq!((report.verdict, merged.unwrap().is_refined), (Verdict::Violated, false));
-}
-
 fn compare(file: &str, situations: &[&str]) {
     let (queries, mut by_cells) = (queries(file, situations), 0);
     for (kind, text) in &queries {
         let (config, about) = (with_query(file, *kind, text), format!("{kind:?} `{text}`"));
-        let [exact, merged, automatic] = [Strategy::Exact, Strategy::Merged, Strategy::Automatic]
+        let [exact, layered, automatic] = [Strategy::Exact, Strategy::Layered, Strategy::Automatic]
             .map(|it| checked(&config, &tiny(it)));
-        assert_same_verdict(&merged, &exact, &about);
+        assert_same_verdict(&layered, &exact, &about);
         assert_same_verdict(&automatic, &exact, &about);
-        if exact.summary.verdict == Verdict::Violated {
-            assert_alarm(&config, &about);
+        // Random runs and the exact search can both find a violation that the cells have missed.
+        if exact.summary.verdict == Verdict::Violated && config.obstacle_to_layers().is_none() {
+            assert!(of_raft_core(&config).alarm.is_some(), "no alarm for {about}");
         }
-        if config.obstacle_to_layers().is_none() {
-            let outcome = crate::layered::of_raft_core(&config);
-            let is_refuted = exact.summary.verdict == Verdict::Violated;
-            assert!(outcome.alarm.is_some() || !is_refuted, "no layered alarm for {about}");
-        }
-        by_cells += usize::from(is_by_cells(&merged));
+        by_cells += usize::from(layered.strategy == Strategy::Layered);
     }
-    assert!(3 * by_cells >= 2 * queries.len(), "cells decide {by_cells} of {}", queries.len());
+    assert!(2 * by_cells >= queries.len(), "cells decide {by_cells} of {}", queries.len());
 }
 
 #[test]
 fn a_false_action_property_raises_an_alarm_at_a_step_within_a_cell_or_out_of_it() {
     for text in ["old n2 commit = n2 commit", "old n1 term = n1 term"] {
         let file = "servers = 2\nbounds = { terms = 1, commands = 0 }";
-        assert_alarm(&with_query(file, Kind::Invariant, text), text);
+        assert!(of_raft_core(&with_query(file, Kind::Invariant, text)).alarm.is_some(), "{text}");
     }
 }
 
