@@ -219,7 +219,9 @@ fn the_search_times_of_the_readme_are_the_measured_ones() {
     let (readme, measurements) = (read("README.md"), read("specs/measurements.md"));
     let summary = |row: &str| {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();
-        let [_, servers, terms, commands, _, _, _, seconds, _, _] = cells[..] else { return None };
+        let [_, servers, terms, commands, _, _, _, _, seconds, _, _] = cells[..] else {
+            return None;
+        };
         let seconds: f64 = seconds.parse().ok()?;
         Some(format!("| {servers}, {terms}, {commands} | {seconds:.0} s, one core |"))
     };

@@ -36,6 +36,7 @@ impl Cause<'_> {
 }
 
 /// A step with its term.
+#[expect(clippy::large_enum_variant, reason = "it is only returned")]
 pub(super) enum Sorted {
     /// It belongs to the current term. The state is `None` if it stays as it is.
     Now(Option<State>, Label),
