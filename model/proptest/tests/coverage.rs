@@ -148,7 +148,7 @@ fn half_labelled(percent: u8) -> Property {
 #[test]
 #[ignore = "merge: hundreds of random runs"]
 fn further_runs_are_drawn_until_a_demand_is_sure_to_be_met() {
-    let runs = half_labelled(45).check_runs_in(TINY);
+    let runs = half_labelled(50).check_runs_in(TINY);
     assert!(runs.count("n1 first") + runs.count("n2 first") > 256);
 }
 
