@@ -125,7 +125,7 @@ def record() -> None:
     require_opaque(core)
     for command in [
         "cargo test-crate checked-raft-core purity::",
-        "cargo run --locked -p workspace-hack -p raftcheck --bin raftcheck -- check --require-symmetry",
+        "cargo run --locked -- check --require-symmetry",
     ]:
         if subprocess.run(command.split(), cwd=ROOT, check=False).returncode:
             sys.exit(f"`{command}` has failed, so nothing is recorded.")
