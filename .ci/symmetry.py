@@ -29,6 +29,7 @@ fn main() {
     Node::restart(&Paper, any(), any(), any());
     Config::new(any(), any(), any(), any());
     Variant::is_quorum(any(), any(), any(), |_| true);
+    Variant::inputs(any(), any());
 }
 """
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use raft_comparison_case::{Answer, Case};
+use raft_core::{Variant, VariantDurable, VariantVolatile};
 
 /// The reason why the model gives no answer.
 #[derive(Debug, thiserror::Error)]
@@ -34,6 +35,13 @@ impl Model {
     /// If there is no such program.
     pub fn start(proof: &Path) -> Result<Model, ModelError> {
         let mut command = Command::new(proof.join(".lake/build/bin/compare"));
+        let defaults = [
+            postcard::to_vec(&Variant::default())?,
+            postcard::to_vec(&VariantDurable::default())?,
+            postcard::to_vec(&VariantVolatile::default())?,
+        ];
+        let list = |bytes: Vec<u8>| bytes.iter().map(u8::to_string).collect::<Vec<_>>().join(",");
+        command.env("VARIANT_DEFAULTS", defaults.map(list).join(";"));
         Ok(Model(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?))
     }
 

@@ -7,7 +7,8 @@ use raft_comparison::{Functions, MODEL};
 use raft_testing::repository;
 
 /// The functions that a step uses and the model lacks, with the reason.
-const WITHOUT_TWIN: [(&str, &[&str]); 3] = [
+const WITHOUT_TWIN: [(&str, &[&str]); 4] = [
+    ("it builds this record in place", &["vote"]),
     ("its handlers have these loops themselves", &["for_followers", "send_to_voters"]),
     ("the model has no rules", &["holds", "value"]),
     ("its numbers are plain ones", &["next", "plus", "prev", "since"]),
@@ -23,7 +24,9 @@ fn every_function_that_a_step_or_a_restart_uses_has_a_twin_in_the_model() {
     let functions = functions();
     let compared = functions.compared();
     assert!(compared.len() > 100, "only {} functions were found", compared.len());
-    let alone = compared.into_iter().filter(|it| functions.twin(it).is_none());
+    // The model has a variant only with its default settings, under which that does nothing.
+    let of_raft = compared.into_iter().filter(|it| !it.file.starts_with("model/core/src/variant"));
+    let alone = of_raft.filter(|it| functions.twin(it).is_none());
     let alone: BTreeSet<_> = alone.map(|it| it.name.as_str()).collect();
     let explained: BTreeSet<_> = WITHOUT_TWIN.iter().flat_map(|it| it.1).copied().collect();
     assert_eq!(alone, explained, "{MODEL} needs a function of the same name, in camel case");

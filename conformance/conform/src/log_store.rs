@@ -312,7 +312,7 @@ impl Author {
     }
 
     fn vote(&mut self, term: u64) {
-        let vote = VoteRecord { current_term: Term(term), voted_for: Some(ID) };
+        let vote = VoteRecord::new(Term(term), Some(ID));
         self.write(Write { vote: Some(vote), log: None });
     }
 

@@ -86,7 +86,7 @@ impl Job {
 
 /// Describes a write: `term t2 log 3..4`.
 fn describe(write: &Write) -> String {
-    let vote = write.vote.map(|it| {
+    let vote = write.vote.as_ref().map(|it| {
         format!("{} t{}", if it.voted_for.is_some() { "vote" } else { "term" }, it.current_term)
     });
     let log = write.log.as_ref().map(|log| match log {

@@ -417,7 +417,7 @@ mod tests {
         let membership = Membership { context, ..Membership::of_voters([NodeId(1)].into()) };
         let payload = Payload::Membership(Arc::new(membership));
         let entries = vec![Entry { term: Term(1), payload }];
-        let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+        let vote = Some(VoteRecord::new(Term(1), None));
         let append = LogWrite::Append { first: Index(1), entries };
         log.commit(vec![Write { vote, log: Some(append) }]).unwrap();
         drop(log);

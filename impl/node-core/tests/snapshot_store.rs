@@ -256,7 +256,7 @@ fn restarted(length: u64, max: u64) -> Replica {
     let entries = vec![Entry { term: Term(1), payload: command }; 100];
     let mut state = PersistentState::default();
     state.write(&raft_core::Write {
-        vote: Some(VoteRecord { current_term: Term(1), voted_for: None }),
+        vote: Some(VoteRecord::new(Term(1), None)),
         log: Some(LogWrite::Install(snapshot)),
     });
     let append = LogWrite::Append { first: Index(8), entries };

@@ -84,9 +84,10 @@ fn a_start_loads_the_snapshot_that_the_log_names_unless_the_state_has_more() {
         let (handle, _) = (take_snapshot(1), take_snapshot(3));
         let (last_included_index, last_included_term) = (Index(2), Term(1));
         let base = Snapshot { last_included_index, last_included_term, handle, membership: None };
-        let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+        let vote = Some(VoteRecord::new(Term(1), None));
         let append = LogWrite::Append { first: Index(1), entries: commands(4) };
-        let writes = [append, LogWrite::Compact(base)].map(|log| Write { vote, log: Some(log) });
+        let writes = [append, LogWrite::Compact(base)]
+            .map(|log| Write { vote: vote.clone(), log: Some(log) });
         log.commit(writes.to_vec()).unwrap();
         drop(log);
 
@@ -105,7 +106,7 @@ fn damage_the_base(home: &TempDir) -> PathBuf {
     });
     let (last_included_index, last_included_term, handle) = (Index(2), Term(1), base.handle());
     let snapshot = Snapshot { last_included_index, last_included_term, handle, membership: None };
-    let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+    let vote = Some(VoteRecord::new(Term(1), None));
     log.commit(vec![Write { vote, log: Some(LogWrite::Install(snapshot)) }]).unwrap();
     let [older, base] =
         [older, base].map(|it| home.path().join(SNAPSHOT_DIRECTORY).join(it.to_string()));

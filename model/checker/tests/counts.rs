@@ -118,8 +118,8 @@ impl State {
         }
         servers.sort_by_key(|server| server.id);
         *network = std::mem::take(network)
-            .into_iter()
-            .map(|(envelope, copies)| (renaming.envelope(&envelope), copies))
+            .iter()
+            .map(|(envelope, copies)| (renaming.envelope(envelope), *copies))
             .collect();
         renamed
     }

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::Snapshot;
 use crate::message::Message;
+use crate::slot::Slot;
 use crate::types::{Bytes, Entry, Index, Mark, NodeId, ReadId, Term};
+use crate::variant_additions::{VariantDurable, VariantInput};
 
 /// An event at a server, which one step handles.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -80,6 +82,8 @@ pub enum Input {
         /// The handle to the snapshot's data.
         handle: Bytes,
     },
+    /// An input that a variant of Raft adds.
+    Variant(VariantInput),
 }
 
 /// An action that the caller of a step has to carry out, in the order of the list.
@@ -180,12 +184,22 @@ pub struct Write {
 }
 
 /// The term and the vote cast in it, always written together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct VoteRecord {
     /// The latest term seen.
     pub current_term: Term,
     /// The candidate voted for in that term.
     pub voted_for: Option<NodeId>,
+    /// The durable state of a variant of Raft.
+    #[serde(default, skip_serializing_if = "Slot::has_no_fields")]
+    pub variant: Slot<VariantDurable>,
+}
+
+impl VoteRecord {
+    /// Returns the record of Raft itself.
+    pub fn new(current_term: Term, voted_for: Option<NodeId>) -> VoteRecord {
+        VoteRecord { current_term, voted_for, variant: Slot::default() }
+    }
 }
 
 /// A change of the log on the disk.

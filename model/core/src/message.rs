@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::log::{LogPosition, Snapshot};
 use crate::types::{Entry, Index, ReadRound, Term};
+use crate::variant_additions::VariantMessage;
 
 /// A message from one server to another. Its envelope names the sender and the receiver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,6 +35,13 @@ pub enum Message {
     PreVoteReply(PreVoteReply),
     /// A leader's request to start an election at once.
     TimeoutNow(TimeoutNow),
+    /// A message that a variant of Raft adds.
+    Variant {
+        /// The sender's term.
+        term: Term,
+        /// The content.
+        body: VariantMessage,
+    },
 }
 
 impl Message {
@@ -49,6 +57,7 @@ impl Message {
             Message::PreVote(message) => message.term,
             Message::PreVoteReply(message) => message.term,
             Message::TimeoutNow(message) => message.term,
+            Message::Variant { term, .. } => *term,
         }
     }
 }

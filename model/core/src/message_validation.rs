@@ -15,7 +15,8 @@ pub(crate) fn check(node: &Node, from: NodeId, message: &Message) -> Result<(), 
     let term = message.term();
     // A server that asks for pre-votes has not entered a term yet, nor has one that answers.
     let asks = matches!(message, Message::PreVote(_) | Message::PreVoteReply(_));
-    let lowest = if asks { Term::ZERO } else { Term(1) };
+    let is_added = matches!(message, Message::Variant { .. });
+    let lowest = if asks || is_added { Term::ZERO } else { Term(1) };
     ensure(term >= lowest && term.0 <= NUMBER_LIMIT, Rejection::Malformed)?;
     let current = term >= node.current_term;
     match message {
@@ -65,7 +66,7 @@ pub(crate) fn check(node: &Node, from: NodeId, message: &Message) -> Result<(), 
             ensure(!reply.granted || term <= reply.request_term, Rejection::Malformed)
         }
         Message::TimeoutNow(_) if current => second_leader(node, from, term),
-        Message::TimeoutNow(_) => Ok(()),
+        Message::TimeoutNow(_) | Message::Variant { .. } => Ok(()),
     }
 }
 

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::effect::{LogWrite, VoteRecord, Write};
 use crate::log::Log;
+use crate::slot::Slot;
 use crate::types::{NodeId, Term};
+use crate::variant_additions::VariantDurable;
 
 /// The state that survives a crash: Figure 2, "Persistent state on all servers".
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -15,14 +17,29 @@ pub struct PersistentState {
     pub voted_for: Option<NodeId>,
     /// The log, with the snapshot at its base.
     pub log: Log,
+    /// The durable state of a variant of Raft.
+    #[serde(default, skip_serializing_if = "Slot::has_no_fields")]
+    pub variant: Slot<VariantDurable>,
 }
 
 impl PersistentState {
+    /// Returns the state of Raft itself.
+    pub fn new(current_term: Term, voted_for: Option<NodeId>, log: Log) -> PersistentState {
+        PersistentState { current_term, voted_for, log, variant: Slot::default() }
+    }
+
+    /// Returns all but the log.
+    pub fn vote(&self) -> VoteRecord {
+        let PersistentState { current_term, voted_for, .. } = *self;
+        VoteRecord { current_term, voted_for, variant: self.variant.clone() }
+    }
+
     /// Applies a write to this image of a disk.
     pub fn write(&mut self, write: &Write) {
-        if let Some(VoteRecord { current_term, voted_for }) = write.vote {
+        if let Some(VoteRecord { current_term, voted_for, variant }) = write.vote.clone() {
             self.current_term = current_term;
             self.voted_for = voted_for;
+            self.variant = variant;
         }
         match &write.log {
             Some(LogWrite::Append { first, entries }) => {

@@ -29,10 +29,13 @@ pub fn sources() -> &'static [(&'static str, &'static str)] {
         "read_index.rs",
         "replication.rs",
         "rules.rs",
+        "slot.rs",
         "snapshot.rs",
         "sources.rs",
         "step.rs",
         "types.rs",
         "variant.rs",
+        "variant_additions.rs",
+        "variant_handlers.rs",
     ]
 }

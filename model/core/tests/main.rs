@@ -6,3 +6,4 @@ mod laws;
 mod never_panics;
 mod purity;
 mod rule_handlers;
+mod slot;

@@ -248,6 +248,17 @@ pub enum RunStep<S: System> {
     Repeat(S::Message),
 }
 
+impl<S: System> Clone for RunStep<S> {
+    fn clone(&self) -> Self {
+        match self {
+            RunStep::Act(place, action) => RunStep::Act(*place, *action),
+            RunStep::Receive(message) => RunStep::Receive(message.clone()),
+            RunStep::Lose(message) => RunStep::Lose(message.clone()),
+            RunStep::Repeat(message) => RunStep::Repeat(message.clone()),
+        }
+    }
+}
+
 /// Whether a message can still make a difference.
 #[derive(Clone, Copy, Debug)]
 pub enum Relevance<M> {

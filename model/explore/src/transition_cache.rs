@@ -25,7 +25,7 @@ pub(crate) type HistoryId = u32;
 type Observed = ([ServerId; MAX_SERVERS], HistoryId);
 
 /// An input of a server, in one word: the number of a message or of an action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Label(u32);
 
 impl Label {

@@ -1,19 +1,20 @@
 //! A user's closure, and the servers on which it is checked.
 
 use std::any::Any;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use proptest::test_runner::TestCaseResult;
 use raft_checker::cluster::Cluster;
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::runs::lenient::{Condition, Test, Variable};
+use raft_checker::runs::lenient::{Condition, Marks, Objection, Test, Variable};
 use raft_core::Paper;
 use raft_trace::{Action, Settings};
-use raft_view::protocol::Protocol;
+use raft_view::protocol::{Protocol, SharedProtocol};
 
 use crate::coverage::Demand;
 use crate::history::Value;
-use crate::tally::Tally;
+use crate::tally::{Tally, mark};
 
 type OfStates = dyn Fn(&Cluster) -> TestCaseResult + Send + Sync;
 type OfSteps = dyn Fn(&mut dyn Any, Step<'_>) -> TestCaseResult + Send + Sync;
@@ -51,6 +52,10 @@ impl Claim {
         self.mutant.as_ref().map_or(&Paper, |mutant| mutant)
     }
 
+    pub(crate) fn shared_protocol(&self) -> SharedProtocol {
+        self.mutant.clone().map_or_else(|| Arc::new(Paper) as _, |it| Arc::new(it) as _)
+    }
+
     /// Lends it as a test of single runs, which counts in `tally`.
     pub(crate) fn with_test<T>(&self, tally: &Tally, work: impl FnOnce(Test<'_>) -> T) -> T {
         // The built-in properties catch every mutant, which would hide whether the closure does.
@@ -60,7 +65,7 @@ impl Claim {
         };
         match &self.closure {
             Closure::OfStates(holds) => {
-                work(Condition::OfStates(&|it| tally.judge(it, || holds(it))))
+                work(Condition::OfStates(&|it| tally.judge((None, it), || holds(it))))
             }
             Closure::OfSteps { initial, holds } => {
                 work(Condition::OfSteps(&|variable: &mut Variable,
@@ -68,9 +73,16 @@ impl Claim {
                                           before,
                                           action,
                                           after| {
-                    let history = variable.get_or_insert_with(|| (**initial).copy());
+                    let now =
+                        variable.as_deref().and_then(<dyn Any>::downcast_ref::<Box<dyn Value>>);
+                    let mut history = now.map_or(&**initial, |it| &**it).copy();
                     let step = Step { settings, protocol: self.protocol(), before, action, after };
-                    tally.judge(after, || holds(&mut **history, step))
+                    let judged = tally.judge((Some(action), after), || holds(&mut *history, step));
+                    let marks = judged.map(|it| Marks { history: mark(&*history), ..it });
+                    if !matches!(marks, Err(Objection::Forbids)) {
+                        *variable = Some(Rc::new(history));
+                    }
+                    marks
                 }))
             }
         }

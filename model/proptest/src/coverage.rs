@@ -7,7 +7,7 @@ use raft_support::printable::printable_line;
 use raft_support::quantity::count;
 
 /// The maximum number of different labels in a check.
-pub(crate) const MAX_LABELS: usize = 100;
+const MAX_LABELS: usize = 100;
 
 /// The share of a demand that suffices, as in `QuickCheck`'s `checkCoverage`. Without a tolerance, no number of runs could decide
 /// a demand that is just met.
@@ -43,20 +43,44 @@ pub(crate) struct Count {
 pub(crate) struct Coverage {
     /// The number of finished random runs. It is 0 in a search.
     runs: u64,
-    /// The calls of the closure.
+    /// The calls of the closure, without those for steps that were not taken.
     pub(crate) all: Count,
     /// The calls that `prop_assume!` did not reject.
     pub(crate) accepted: Count,
-    /// Whether it rejected every state after the first election, although there were some.
-    pub(crate) assumes_no_election: bool,
+    /// Whether it has accepted, and whether it has rejected, a state after the first election.
+    pub(crate) after_an_election: [bool; 2],
+    /// The steps that `assume_step!` has removed, by the kind of their action.
+    pub(crate) removed: BTreeMap<&'static str, Count>,
     /// At most one label more than [`MAX_LABELS`].
     pub(crate) labels: BTreeMap<String, Count>,
 }
 
 impl Coverage {
+    pub(crate) fn add_label(&mut self, label: &str, times: u64) {
+        if let Some(known) = self.labels.get_mut(label) {
+            known.total += times;
+        } else if self.labels.len() <= MAX_LABELS {
+            self.labels.insert(label.to_owned(), Count { total: times, ..Count::default() });
+        }
+    }
+
+    /// Adds the counts of further states or steps.
+    pub(crate) fn add(&mut self, more: &Coverage) {
+        self.all.total += more.all.total;
+        self.accepted.total += more.accepted.total;
+        for (own, other) in self.after_an_election.iter_mut().zip(more.after_an_election) {
+            *own |= other;
+        }
+        for (kind, count) in &more.removed {
+            self.removed.entry(kind).or_default().total += count.total;
+        }
+        more.labels.iter().for_each(|(label, count)| self.add_label(label, count.total));
+    }
+
     pub(crate) fn end_run(&mut self) {
         self.runs += 1;
-        for it in self.labels.values_mut().chain([&mut self.all, &mut self.accepted]) {
+        let named = self.labels.values_mut().chain(self.removed.values_mut());
+        for it in named.chain([&mut self.all, &mut self.accepted]) {
             it.runs += u64::from(it.total > it.before_run);
             it.before_run = it.total;
         }
@@ -68,6 +92,15 @@ impl Coverage {
     ///
     /// A report, if nothing was tested or a demand is not met.
     pub(crate) fn assess(&self, unit: &str, demands: &[Demand]) -> Result<String, String> {
+        let [has_accepted, has_rejected] = self.after_an_election;
+        let is_left = self.accepted.total > 0 && (has_accepted || !demands.is_empty());
+        if !self.removed.is_empty() && !is_left {
+            return Err(format!(
+                "VACUOUS: under assume_step!, nothing was tested after an election.\n\
+                 If that is intended, label the steps that matter, and demand them with `cover`.\n{}",
+                self.table(unit)
+            ));
+        }
         if self.accepted.total == 0 {
             return Err(match self.all.total {
                 0 => "VACUOUS: the bounds permit no step, so nothing was tested.".to_owned(),
@@ -75,7 +108,7 @@ impl Coverage {
                     .to_owned(),
             });
         }
-        if self.assumes_no_election && demands.is_empty() {
+        if has_rejected && !has_accepted && demands.is_empty() {
             return Err("VACUOUS: prop_assume! rejected every state or step after the first election.\n\
                         If that is intended, label the states that matter, and demand them with `cover`."
                 .to_owned());
@@ -122,14 +155,16 @@ impl Coverage {
 
     fn table(&self, unit: &str) -> String {
         let skips = self.accepted.total < self.all.total;
-        let rows = std::iter::once(("all", &self.all))
-            .chain(skips.then_some(("accepted by prop_assume!", &self.accepted)))
-            .chain(self.labels.iter().map(|(label, it)| (label.as_str(), it)));
+        let removed = |(kind, it)| (format!("removed by assume_step!: {kind}"), it);
+        let rows = std::iter::once(("all".to_owned(), &self.all))
+            .chain(skips.then(|| ("accepted by prop_assume!".to_owned(), &self.accepted)))
+            .chain(self.labels.iter().map(|(label, it)| (label.clone(), it)))
+            .chain(self.removed.iter().map(removed));
         let mut table = format!("{unit:>15}{}", if self.runs > 0 { "          runs" } else { "" });
         for (name, Count { total, runs, .. }) in rows {
             let share = (100 * runs).checked_div(self.runs);
             let runs = share.map_or_default(|it| format!("{:>9} {it:>3}%", count(*runs)));
-            let _ = write!(table, "\n{:>15}{runs}  {}", count(*total), printable_line(name));
+            let _ = write!(table, "\n{:>15}{runs}  {}", count(*total), printable_line(&name));
         }
         table
     }

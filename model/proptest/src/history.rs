@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, PoisonError, RwLock};
 
 /// The maximum number of different values in a search.
-const MAX_VALUES: usize = 1_000_000;
+const MAX_VALUES: u32 = 1_000_000;
 
 /// The maximum number of new values in a row. A variable that counts steps would lead a depth-first search along one
 /// endless run, and stateright needs memory in the square of that depth.
@@ -53,7 +53,7 @@ pub(crate) struct Numbering(RwLock<Table>);
 struct Table {
     /// Each value, with the number of changes by which it was first reached.
     values: Vec<(Arc<dyn Value>, u32)>,
-    numbers: HashMap<Arc<dyn Value>, u64>,
+    numbers: HashMap<Arc<dyn Value>, u32>,
 }
 
 /// The history variable has more values than a search can keep apart.
@@ -65,31 +65,28 @@ impl Numbering {
         Numbering(RwLock::new(Table { values: vec![(Arc::clone(initial), 0)], numbers }))
     }
 
-    /// Lets `change` modify a copy of a value, and returns the number of the result.
-    pub(crate) fn update(
-        &self,
-        number: u64,
-        change: impl FnOnce(&mut dyn Any),
-    ) -> Result<u64, TooManyValues> {
-        let read = || self.0.read().unwrap_or_else(PoisonError::into_inner);
-        let (old, changes) = read().values[usize::try_from(number).unwrap_or(usize::MAX)].clone();
-        let mut new = (*old).copy();
-        change(&mut *new);
-        if *new == *old {
-            return Ok(number);
-        }
-        if let Some(known) = read().numbers.get(&*new) {
+    pub(crate) fn value(&self, number: u32) -> Arc<dyn Value> {
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner).values[number as usize].0)
+    }
+
+    /// Returns the number of a value into which a step has changed the one numbered `from`.
+    pub(crate) fn number(&self, new: Box<dyn Value>, from: u32) -> Result<u32, TooManyValues> {
+        if let Some(known) =
+            self.0.read().unwrap_or_else(PoisonError::into_inner).numbers.get(&*new)
+        {
             return Ok(*known);
         }
         let Table { values, numbers } =
             &mut *self.0.write().unwrap_or_else(PoisonError::into_inner);
-        if changes >= MAX_CHANGES || values.len() >= MAX_VALUES {
+        let (changes, next) =
+            (values[from as usize].1, values.len().try_into().unwrap_or(u32::MAX));
+        if changes >= MAX_CHANGES || next >= MAX_VALUES {
             return Err(TooManyValues);
         }
         // Another thread may have added it since the lookup above.
         Ok(*numbers.entry(Arc::from(new)).or_insert_with_key(|new| {
             values.push((Arc::clone(new), changes + 1));
-            values.len() as u64 - 1
+            next
         }))
     }
 }

@@ -3,16 +3,18 @@
 //! | engine | call | a pass means |
 //! | --- | --- | --- |
 //! | proptest | [`Property::check_runs`], [`Property::check_runs_in`] | it holds in a sample of long random runs |
-//! | stateright | [`Property::search`] | it holds in every run of a bounded configuration |
+//! | an exhaustive search | [`Property::search`] | it holds in every run of a bounded configuration |
 //! | the production node | [`Runs::replay_on`] | real servers do the same as the model in those runs |
 //!
 //! `docs/regression-tests.md` is the tutorial, and `docs/property-tests.md` shows the whole API.
 
+mod assumption;
 mod clients;
 mod closure;
 mod configuration;
 mod coverage;
 mod exhaustive;
+mod guided;
 mod history;
 mod labels;
 mod monitor;
@@ -30,8 +32,11 @@ mod seed;
 #[doc(hidden)]
 pub mod shrink;
 mod tally;
+mod unexercised;
 mod verdict;
 
+#[doc(hidden)]
+pub use assumption::broken_assumption;
 pub use clients::{Acknowledged, Clients, Served};
 pub use labels::label;
 pub use property::{Property, check_runs};

@@ -14,7 +14,7 @@ use raft_support::watchdog::watched;
 pub(crate) const MAX_STATES: u64 = 100_000_000;
 
 /// The time between two looks at the size of a search.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The time before the first line, and between two lines.
 const INTERVAL: Duration = Duration::from_secs(10);

@@ -17,7 +17,7 @@ use raft_trace::Action;
 use crate::clients::Clients;
 use crate::closure::{Claim, Closure, Step};
 use crate::coverage::Demand;
-use crate::exhaustive::Search;
+use crate::exhaustive;
 use crate::regressions::Regressions;
 use crate::runs::{Pass, Runs};
 use crate::sample::{self, Population};
@@ -121,9 +121,24 @@ impl Property {
     pub fn of_clients(
         holds: impl Fn(&Clients, &Cluster) -> TestCaseResult + Send + Sync + 'static,
     ) -> Property {
-        Property::with_steps(Clients::default(), move |clients, step| {
+        Property::with_history_and_clients((), move |(), clients, _, _, after| {
+            holds(clients, after)
+        })
+    }
+
+    /// Makes a property of steps that has a history variable, like [`with_history`](Property::with_history), and also gets
+    /// what clients have been told up to the end of the step.
+    #[track_caller]
+    pub fn with_history_and_clients<H: Clone + Eq + Hash + Send + Sync + 'static>(
+        initial: H,
+        holds: impl Fn(&mut H, &Clients, &Cluster, &Action, &Cluster) -> TestCaseResult
+        + Send
+        + Sync
+        + 'static,
+    ) -> Property {
+        Property::with_steps((initial, Clients::default()), move |(history, clients), step| {
             clients.record(step.settings, step.protocol, step.before, step.action);
-            holds(clients, step.after)
+            holds(history, clients, step.before, step.action, step.after)
         })
     }
 
@@ -188,7 +203,7 @@ impl Property {
     ///
     /// A run has some hundred steps: elections, commands, reads, snapshots, leadership transfers, membership changes,
     /// crashes, partitions, and lost, duplicated or reordered messages. Slow disks, slow state machines, pre-vote and
-    /// check quorum are each on in half of the runs.
+    /// check quorum are each on in half of the runs. Then guided runs go on from rare states.
     ///
     /// These variables of proptest apply: `PROPTEST_CASES` (256 runs), `PROPTEST_RNG_SEED`, `PROPTEST_RNG_ALGORITHM`,
     /// `PROPTEST_MAX_SHRINK_ITERS`, `PROPTEST_MAX_SHRINK_TIME`, `PROPTEST_DISABLE_FAILURE_PERSISTENCE`, and
@@ -213,25 +228,26 @@ impl Property {
     /// valid, or has `liveness` or `[fairness]`.
     #[track_caller]
     pub fn check_runs_in(&self, config: &str) -> Runs {
-        let population = Population::of_config(config, self.claim.protocol());
+        let population = Population::of_config(config, &self.claim);
         self.finish(population.and_then(|it| self.sample(&it)))
     }
 
-    /// Checks it in every state or step of a bounded configuration, with stateright. A failure shows a shortest run.
+    /// Checks it in every state or step of a bounded configuration, over a network that loses, repeats and reorders any
+    /// number of messages. If the configuration asks for a bounded network, or the closure reads the messages in flight,
+    /// stateright searches that one.
     ///
     /// `config` is the name of a built-in configuration, the path of a file, or the text of one: see
-    /// `docs/configurations.md`. Its queries and `properties` are checked as by `raftcheck check`. The closure always
-    /// runs over the bounded network, also if the file names none. There is no symmetry reduction, so the closure may
-    /// name a server.
+    /// `docs/configurations.md`. Its queries and `properties` are checked as by `raftcheck check`. There is no symmetry
+    /// reduction, so the closure may name a server.
     ///
     /// # Panics
     ///
     /// If a property or query fails or is vacuous, if every state or step was skipped, or if a label that
-    /// [`cover`](Property::cover) demands never occurs. If the configuration is not valid, asks for any network, or
-    /// has more than 100 million states.
+    /// [`cover`](Property::cover) demands never occurs. If the configuration is not valid, names any network although the
+    /// closure reads the messages in flight, or has too many states.
     #[track_caller]
     pub fn search(&self, config: &str) -> Runs {
-        self.finish(Search::new(config, &self.claim, &self.stored_runs()).and_then(|it| it.run()))
+        self.finish(exhaustive::check(config, &self.claim, &self.stored_runs()))
     }
 
     /// A mutant's failure is no regression of raft-core.
@@ -245,7 +261,8 @@ impl Property {
     fn sample(&self, population: &Population) -> Result<Pass, String> {
         let (tally, Claim { demands, .. }) = (&Tally::default(), &self.claim);
         self.claim.with_test(tally, |test| {
-            sample::check(population, (test, tally), demands, &self.stored_runs())
+            let protocol = &self.claim.shared_protocol();
+            sample::check(population, (test, protocol, tally), demands, &self.stored_runs())
         })
     }
 
@@ -253,9 +270,7 @@ impl Property {
     fn finish(&self, result: Result<Pass, String>) -> Runs {
         let mutant = self.claim.mutant.as_ref();
         match (result, mutant) {
-            (Ok(pass), _) => {
-                Runs::announce(pass, mutant.map(|it| it.id.clone()), self.stored_runs())
-            }
+            (Ok(pass), _) => Runs::announce(pass, Some(self.claim.clone()), self.stored_runs()),
             (Err(report), None) => panic!("{report}"),
             (Err(report), Some(it)) => {
                 panic!("{report}\nThe servers ran the mutant {}: {}.", it.id, it.wrong)
@@ -284,9 +299,10 @@ impl Property {
 #[track_caller]
 pub fn check_runs(servers: u64, property: impl Fn(&Cluster) -> TestCaseResult) {
     let (tally, regressions) = (Tally::default(), Regressions::of_source(Location::caller()));
-    let holds = |cluster: &Cluster| tally.judge(cluster, || property(cluster));
+    let holds = |cluster: &Cluster| tally.judge((None, cluster), || property(cluster));
     let test = Test { condition: Condition::OfStates(&holds), ..Test::of(&Paper) };
-    let check = |population| sample::check(&population, (test, &tally), &[], &regressions);
+    let paper = &(Arc::new(Paper) as _);
+    let check = |population| sample::check(&population, (test, paper, &tally), &[], &regressions);
     match Population::of_servers(servers).and_then(check) {
         Ok(pass) => drop(Runs::announce(pass, None, regressions)),
         Err(report) => panic!("{report}"),

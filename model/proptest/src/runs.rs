@@ -9,6 +9,7 @@ use raft_support::quantity::{count, counted};
 use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
 
+use crate::closure::Claim;
 use crate::coverage::Coverage;
 use crate::progress::{Progress, print};
 use crate::random_runs::Schedule;
@@ -16,6 +17,7 @@ use crate::regressions::Regressions;
 use crate::report::describe_end;
 use crate::seed::Seed;
 use crate::shrink::shrink;
+use crate::tally::Tally;
 
 /// The runs in which a property has held: the stored ones, and then those of its check.
 ///
@@ -23,8 +25,8 @@ use crate::shrink::shrink;
 /// of that server.
 pub struct Runs {
     pass: Pass,
-    /// The id of the mutant that the servers ran.
-    mutant: Option<String>,
+    /// It is `None` for a closure that is only borrowed.
+    claim: Option<Claim>,
     regressions: Regressions,
 }
 
@@ -44,19 +46,23 @@ pub(crate) struct Pass {
 pub(crate) enum Generated {
     /// A schedule takes a hundredth of the memory of its run.
     Schedules(Vec<Schedule>, Seed),
-    Traces(Vec<ClusterTrace>),
+    Traces(Box<dyn Fn(Show<'_>) + Send + Sync>),
 }
+
+/// Gets runs as long as it returns true.
+pub(crate) type Show<'a> = &'a mut dyn FnMut(ClusterTrace) -> bool;
 
 impl Runs {
     /// Prints what a check has covered, and returns its runs.
-    pub(crate) fn announce(pass: Pass, mutant: Option<String>, regressions: Regressions) -> Runs {
+    pub(crate) fn announce(pass: Pass, claim: Option<Claim>, regressions: Regressions) -> Runs {
+        let mutant = claim.as_ref().and_then(|it| it.mutant.as_ref());
         let stored = counted(pass.stored.len() as u64, "stored run");
         let stored = (!pass.stored.is_empty()).then(|| format!("It also passed {stored}."));
-        let survivor = mutant.as_ref().map(|id| format!("It has NOT noticed the mutant {id}."));
+        let survivor = mutant.map(|it| format!("It has NOT noticed the mutant {}.", it.id));
         let notes = pass.notes.iter().chain(&stored).chain(&survivor);
         let notes = notes.map(|it| wrap(it, "    ") + "\n").join("");
         print(&format!("{}\n{notes}{}", passed(&pass.what), pass.table));
-        Runs { pass, mutant, regressions }
+        Runs { pass, claim, regressions }
     }
 
     /// Returns the number of states or steps of the check that had a [`label`](crate::label). Stored runs do not count.
@@ -73,7 +79,7 @@ impl Runs {
     /// runs of a [mutant](crate::Property::mutant).
     #[track_caller]
     pub fn replay_on<E: Display>(&self, implementation: impl Fn(&ClusterTrace) -> Result<(), E>) {
-        if let Some(id) = &self.mutant {
+        if let Some(id) = self.claim.as_ref().and_then(|it| Some(&it.mutant.as_ref()?.id)) {
             panic!("Only the model can run the mutant {id}. Replay a check without a mutant.");
         }
         let replay = || self.replay(&|run| implementation(run).map_err(|it| it.to_string()));
@@ -90,37 +96,45 @@ impl Runs {
         &self,
         implementation: &dyn Fn(&ClusterTrace) -> Result<(), String>,
     ) -> Result<(), String> {
-        let (mut progress, mut runs, mut steps) = (Progress::new(), 0, 0);
-        for trace in self.traces() {
+        let (mut progress, mut runs, mut steps, mut differing) = (Progress::new(), 0, 0, None);
+        self.show_traces(&mut |trace| {
             progress.show(format_args!("replayed {runs} runs"));
-            if let Err(difference) = implementation(&trace) {
-                let run = Test::of(&Paper).run_actions(&trace.settings, &trace.actions);
-                let run = shrink(run, &|it| implementation(it).is_err());
-                let difference =
-                    implementation(&run.trace(String::new())).err().unwrap_or(difference);
-                let table = describe_end(&run, "The node differs from the model", &difference);
-                let command =
-                    "To replay it with crashes and failing disks:\n    raftgate conform --trace";
-                let stored = self.regressions.store(&run, command);
-                return Err(format!("The replay fails in this shrunk run:\n\n{table}\n{stored}"));
-            }
             (runs, steps) = (runs + 1, steps + trace.actions.len() as u64);
+            differing = implementation(&trace).err().map(|difference| (trace, difference));
+            differing.is_none()
+        });
+        if let Some((trace, difference)) = differing {
+            let run = Test::of(&Paper).run_actions(&trace.settings, &trace.actions);
+            let run = shrink(run, &|it| implementation(it).is_err());
+            let difference = implementation(&run.trace(String::new())).err().unwrap_or(difference);
+            let table = describe_end(&run, "The node differs from the model", &difference);
+            let command =
+                "To replay it with crashes and failing disks:\n    raftgate conform --trace";
+            let stored = self.regressions.store(&run, command);
+            return Err(format!("The replay fails in this shrunk run:\n\n{table}\n{stored}"));
         }
         let (runs, steps) = (count(runs), count(steps));
         print(&passed(&format!("the replay of {runs} runs with {steps} steps.")));
         Ok(())
     }
 
-    fn traces(&self) -> impl Iterator<Item = ClusterTrace> {
-        let (schedules, traces) = match &self.pass.generated {
-            Generated::Schedules(schedules, _) => (&schedules[..], &[][..]),
-            Generated::Traces(traces) => (&[][..], &traces[..]),
+    fn show_traces(&self, show: Show<'_>) {
+        if !self.pass.stored.iter().cloned().all(&mut *show) {
+            return;
+        }
+        let schedules = match &self.pass.generated {
+            Generated::Traces(traces) => return traces(show),
+            Generated::Schedules(schedules, _) => schedules,
         };
         // The runs have passed, so the search for a recovery at their ends is not repeated.
-        let again = |it: &Schedule| {
-            it.run(Test { checks_built_in: false, ..Test::of(&Paper) }).trace(String::new())
+        let mut again = |test: Test<'_>| {
+            let test = Test { checks_built_in: false, ..test };
+            schedules.iter().all(|it| show(it.run(test).trace(String::new())));
         };
-        self.pass.stored.iter().chain(traces).cloned().chain(schedules.iter().map(again))
+        match self.claim.as_ref().filter(|_| !self.pass.coverage.removed.is_empty()) {
+            Some(with_assumption) => with_assumption.with_test(&Tally::default(), again),
+            None => again(Test::of(&Paper)),
+        }
     }
 }
 

@@ -1,38 +1,42 @@
 //! A check in random runs: first the stored runs, and then proptest's, in rounds until the demands on their coverage are
-//! decided.
+//! decided, and last guided runs.
 
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use itertools::Itertools as _;
 use proptest::strategy::{Just, Strategy as _};
 use proptest::test_runner::Config;
-use raft_checker::config::BoundedConfig;
 use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
 use raft_checker::runs::lenient::{Condition, LenientRun, Test};
 use raft_checker::runs::scope::Scope;
 use raft_explore::MAX_SERVERS;
-use raft_support::quantity::counted;
-use raft_support::text_width::wrap;
-use raft_trace::{Action, ClusterTrace};
-use raft_view::properties::PropertySet;
-use raft_view::protocol::Protocol;
+use raft_support::quantity::{count, counted};
+use raft_trace::ClusterTrace;
+use raft_view::protocol::{Protocol, SharedProtocol};
 
-use crate::configuration::{self, Configuration, describe_network};
+use crate::closure::Claim;
+use crate::configuration::Configuration;
 use crate::coverage::{Demand, MAX_RUNS_FOR_ONCE};
+use crate::guided;
 use crate::random_runs::{self, schedules, schedules_within};
 use crate::regressions::Regressions;
 use crate::runs::{Generated, Pass};
 use crate::seed::Seed;
 use crate::tally::Tally;
+use crate::unexercised::Unexercised;
 use crate::verdict::describe_except;
+
+/// The guided steps for each random run that is asked for. They take somewhat longer than the run.
+const GUIDED_STEPS_PER_RUN: u64 = 300;
+
+const ADVICE: &str = "Raise PROPTEST_CASES or the bounds, or use Property::search.";
 
 /// The runs from which a sample is drawn.
 pub(crate) enum Population {
     /// All runs of this many servers, with random settings.
     Servers(u64),
-    Within(Arc<Scope>, Box<BoundedConfig>),
+    Within(Arc<Scope>, Box<Configuration>),
 }
 
 impl Population {
@@ -44,8 +48,9 @@ impl Population {
         }
     }
 
-    pub(crate) fn of_config(config: &str, protocol: &dyn Protocol) -> Result<Population, String> {
-        let config = Configuration::read(config)?.config;
+    pub(crate) fn of_config(config: &str, claim: &Claim) -> Result<Population, String> {
+        let configuration = Configuration::read(config)?;
+        let config = &configuration.config;
         if config.fairness != Fairness::default()
             || config.queries.iter().any(|it| it.kind == Kind::Liveness)
         {
@@ -53,8 +58,7 @@ impl Population {
                         Remove those keys, or use Property::search or `raftcheck check`."
                 .to_owned());
         }
-        let scope = configuration::scope(&config, protocol)?;
-        Ok(Population::Within(Arc::new(scope), Box::new(config)))
+        Ok(Population::Within(Arc::new(configuration.scope(claim)?), Box::new(configuration)))
     }
 
     fn contains(&self, trace: &ClusterTrace, protocol: &dyn Protocol) -> bool {
@@ -66,90 +70,50 @@ impl Population {
         }
     }
 
-    fn queries(&self, kind: Kind) -> Vec<Query> {
-        let Population::Within(_, config) = self else { return Vec::new() };
-        config.queries.iter().filter(|it| it.kind == kind).cloned().collect()
+    fn invariants(&self) -> Vec<Query> {
+        let Population::Within(_, it) = self else { return Vec::new() };
+        it.config.queries.iter().filter(|it| it.kind == Kind::Invariant).cloned().collect()
+    }
+
+    fn guided_failure<'a>(
+        &self,
+        test: (Test<'a>, &SharedProtocol),
+        seed: Seed,
+        steps: u64,
+    ) -> Option<LenientRun<'a>> {
+        match self {
+            Population::Servers(servers) => {
+                guided::failure_of_servers(*servers, test, seed.0, steps)
+            }
+            Population::Within(scope, it) => {
+                guided::failure_within((&it.config, scope), test, seed.0, steps)
+            }
+        }
     }
 
     /// Returns the number of servers, and a sentence about any bounds.
     fn describe(&self) -> (u64, Vec<String>) {
         match self {
             Population::Servers(servers) => (*servers, Vec::new()),
-            Population::Within(scope, config) => {
-                let bounds = format!("Within bounds, over {}.", describe_network(config));
+            Population::Within(scope, it) => {
+                let bounds = format!("Within bounds, over {}.", it.describe_network());
                 (
                     scope.settings.servers,
-                    [bounds].into_iter().chain(describe_except(config)).collect(),
+                    [bounds].into_iter().chain(describe_except(&it.config)).collect(),
                 )
             }
         }
     }
 }
 
-/// Whether an action is of some kind.
-type IsOfKind = fn(&Action) -> bool;
-
-/// The parts of a configuration that some run should exercise, and that none has so far.
-#[derive(Default)]
-struct Unexercised {
-    reachable: Vec<Query>,
-    properties: PropertySet,
-    /// The kinds of actions that the bounds ask for, with their keys.
-    actions: Vec<(&'static str, IsOfKind)>,
-}
-
-impl Unexercised {
-    fn new(population: &Population, test: Test<'_>) -> Unexercised {
-        let Population::Within(_, config) = population else { return Unexercised::default() };
-        let (bounds, listed) = (&config.bounds, config.properties);
-        let actions: [(u8, &str, IsOfKind); 5] = [
-            (bounds.proposals, "commands", |it| matches!(it, Action::Propose { .. })),
-            (bounds.reads, "reads", |it| matches!(it, Action::Read { .. })),
-            (bounds.snapshots, "snapshots", |it| matches!(it, Action::StartSnapshot { .. })),
-            (bounds.transfers, "transfers", |it| matches!(it, Action::TransferLeadership { .. })),
-            (bounds.changes, "changes", |it| matches!(it, Action::ChangeMembers { .. })),
-        ];
-        // As in a search, a list of properties states all that has to be exercised.
-        let asked = actions.into_iter().filter(|(bound, ..)| *bound > 0 && listed.is_none());
-        Unexercised {
-            reachable: population.queries(Kind::Reachable),
-            properties: listed.filter(|_| test.checks_built_in).unwrap_or_default(),
-            actions: asked.map(|(_, key, is_of_kind)| (key, is_of_kind)).collect(),
-        }
-    }
-
-    fn remove(&mut self, run: &LenientRun<'_>) {
-        let protocol = run.test.protocol;
-        self.reachable
-            .retain(|it| it.first_evidence(&run.trace(String::new()), protocol).is_none());
-        self.properties = self.properties.without(PropertySet::tested_by(run.witnessed));
-        self.actions.retain(|(_, is_of_kind)| !run.actions.iter().any(is_of_kind));
-    }
-
-    /// # Errors
-    ///
-    /// A report, if something is left.
-    fn assess(&self) -> Result<(), String> {
-        let lines = (self.reachable.iter().map(|it| format!("reached `{}`", it.text)))
-            .chain(self.properties.iter().map(|it| format!("exercised the property {}", it.name())))
-            .chain(self.actions.iter().map(|(key, _)| format!("used the bound on {key}")))
-            .map(|what| wrap(&format!("VACUOUS: no run has {what}."), ""))
-            .join("\n");
-        if lines.is_empty() {
-            return Ok(());
-        }
-        Err(format!("{lines}\nRaise PROPTEST_CASES or the bounds, or use Property::search."))
-    }
-}
-
-/// Checks a test, which counts in `tally`, in random runs.
+/// Checks a test, which counts in `tally`, in random runs. `protocol` is that of the test.
 ///
 /// # Errors
 ///
 /// The report of the failure.
 pub(crate) fn check(
     population: &Population,
-    (test, tally): (Test<'_>, &Tally),
+    (test, protocol, tally): (Test<'_>, &SharedProtocol, &Tally),
     demands: &[Demand],
     regressions: &Regressions,
 ) -> Result<Pass, String> {
@@ -157,7 +121,7 @@ pub(crate) fn check(
     if config.cases == 0 {
         return Err("PROPTEST_CASES is 0, so nothing would be tested".to_owned());
     }
-    let test = Test { invariants: &population.queries(Kind::Invariant), ..test };
+    let test = Test { invariants: &population.invariants(), ..test };
     let admits = |trace: &ClusterTrace| population.contains(trace, test.protocol);
     let stored = regressions.replay(test, &admits)?;
     // The demands are about the random runs alone.
@@ -166,7 +130,10 @@ pub(crate) fn check(
         Population::Servers(servers) => schedules(Just((*servers, 0))).boxed(),
         Population::Within(scope, _) => schedules_within(Arc::clone(scope)).boxed(),
     };
-    let unexercised = RefCell::new(Unexercised::new(population, test));
+    let unexercised = RefCell::new(match population {
+        Population::Servers(_) => Unexercised::default(),
+        Population::Within(_, it) => Unexercised::new(&it.config, test.checks_built_in),
+    });
     let count_run = |run: &LenientRun<'_>| {
         tally.end_run();
         unexercised.borrow_mut().remove(run);
@@ -179,19 +146,25 @@ pub(crate) fn check(
             let more = random_runs::run_observed(config, &schedules, test, &count_run);
             passed.extend(more.map_err(|run| regressions.report(*run, &admits))?);
             let is_given_up = passed.len() as u64 >= MAX_RUNS_FOR_ONCE;
-            if tally.decides(demands) && (is_given_up || unexercised.borrow().assess().is_ok()) {
+            if tally.decides(demands)
+                && (is_given_up || unexercised.borrow().assess(ADVICE).is_ok())
+            {
                 break;
             }
         }
-        let coverage = tally.take();
+        let (coverage, steps) = (tally.take(), GUIDED_STEPS_PER_RUN * u64::from(config.cases));
+        if let Some(run) = population.guided_failure((test, protocol), seed, steps) {
+            return Err(regressions.report(run, &admits));
+        }
+        let guided = format!("Guided runs took {} further steps.", count(tally.take().all.total));
         let unit =
             if matches!(test.condition, Condition::OfStates(_)) { "states" } else { "steps" };
         let table = coverage.assess(unit, demands)?;
-        unexercised.borrow().assess()?;
+        unexercised.borrow().assess(ADVICE)?;
         let runs = counted(passed.len() as u64, "random run");
         let (servers, bounds) = population.describe();
         let what = format!("{runs} of {}.", counted(servers, "server"));
-        let notes = bounds.into_iter().chain([seed.to_string()]).collect();
+        let notes = bounds.into_iter().chain([guided, seed.to_string()]).collect();
         let generated = Generated::Schedules(passed, seed);
         Ok(Pass { what, notes, table, coverage, stored, generated })
     })

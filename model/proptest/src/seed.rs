@@ -7,7 +7,7 @@ use std::panic::{self, AssertUnwindSafe};
 use proptest::test_runner::{Config, RngSeed};
 
 #[derive(Clone, Copy)]
-pub(crate) struct Seed(u64);
+pub(crate) struct Seed(pub(crate) u64);
 
 impl Seed {
     /// Returns the seed of proptest's configuration. If it has none, draws one and stores it there.

@@ -1,48 +1,70 @@
 //! Calls a user's closure, and counts the calls, the rejections and the labels.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use proptest::test_runner::{TestCaseError, TestCaseResult};
 use raft_checker::cluster::Cluster;
-use raft_checker::runs::lenient::Judgement;
+use raft_checker::runs::lenient::{Judgement, Marks, Objection};
+use raft_trace::Action;
+use raft_view::notation::action_kind;
 
-use crate::coverage::{Coverage, Demand, MAX_LABELS};
+use crate::assumption::is_broken_assumption;
+use crate::coverage::{Coverage, Demand};
 use crate::{labels, panics};
 
+const NO_STEP: &str = "assume_step! needs a property of steps, such as Property::of_steps";
+
+/// The counts of all threads of a check.
 #[derive(Default)]
-pub(crate) struct Tally {
-    // These two are not yet in `coverage`, so that the threads of a search take its lock only for a label.
-    accepted: AtomicU64,
-    rejected: AtomicU64,
-    /// Whether `prop_assume!` has accepted, and whether it has rejected, a state after the first election.
-    after_an_election: [AtomicBool; 2],
-    coverage: Mutex<Coverage>,
+pub(crate) struct Tally(Mutex<Coverage>);
+
+/// Calls a closure that looks at `state`, or at the step by `action` to it. Returns its labels, if it accepts that.
+pub(crate) fn judge(
+    counts: &mut Coverage,
+    (action, state): (Option<&Action>, &Cluster),
+    closure: impl FnOnce() -> TestCaseResult,
+) -> Result<Vec<String>, Objection> {
+    let (result, mut labels) = labels::collect(|| panics::catch(closure));
+    let result = result.map_err(Objection::Fails)?;
+    match &result {
+        Ok(()) => counts.accepted.total += 1,
+        Err(error) if is_broken_assumption(error) => {
+            let action = action.ok_or_else(|| Objection::Fails(NO_STEP.to_owned()))?;
+            counts.removed.entry(action_kind(action)).or_default().total += 1;
+            return Err(Objection::Forbids);
+        }
+        Err(TestCaseError::Reject(_)) => labels.clear(),
+        Err(TestCaseError::Fail(reason)) => return Err(Objection::Fails(reason.to_string())),
+    }
+    counts.all.total += 1;
+    counts.after_an_election[usize::from(result.is_err())] |= !state.history.terms_won.is_empty();
+    for label in &labels {
+        counts.add_label(label, 1);
+    }
+    Ok(labels)
+}
+
+/// Returns a hash that is the same in every process, so that a seed repeats its runs.
+pub(crate) fn mark(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 impl Tally {
-    /// Calls a closure that looks at `state`, or at the step to it.
+    /// Like [`judge`], and adds to these counts.
     pub(crate) fn judge(
         &self,
-        state: &Cluster,
+        step: (Option<&Action>, &Cluster),
         closure: impl FnOnce() -> TestCaseResult,
     ) -> Judgement {
-        let (result, labels) = labels::collect(|| panics::catch(closure));
-        let result = result?;
-        if !state.history.terms_won.is_empty() {
-            self.after_an_election[usize::from(result.is_err())].store(true, Relaxed);
-        }
-        match result {
-            Ok(()) => {
-                self.accepted.fetch_add(1, Relaxed);
-                for label in labels {
-                    self.count(label);
-                }
-            }
-            Err(TestCaseError::Reject(_)) => drop(self.rejected.fetch_add(1, Relaxed)),
-            Err(TestCaseError::Fail(reason)) => return Err(reason.to_string()),
-        }
-        Ok(())
+        let mut own = Coverage::default();
+        let labels = judge(&mut own, step, closure);
+        self.add(&own);
+        labels.map(|it| Marks { labels: if it.is_empty() { 0 } else { mark(it) }, history: 0 })
+    }
+
+    pub(crate) fn add(&self, counts: &Coverage) {
+        self.coverage().add(counts);
     }
 
     pub(crate) fn end_run(&self) {
@@ -51,11 +73,7 @@ impl Tally {
 
     /// Returns the counts so far, and begins again at zero.
     pub(crate) fn take(&self) -> Coverage {
-        let [accepted, rejected] =
-            self.after_an_election.each_ref().map(|it| it.swap(false, Relaxed));
-        let mut coverage = std::mem::take(&mut *self.coverage());
-        coverage.assumes_no_election = rejected && !accepted;
-        coverage
+        std::mem::take(&mut self.coverage())
     }
 
     /// Returns whether the runs so far decide each demand.
@@ -63,18 +81,7 @@ impl Tally {
         self.coverage().decides(demands)
     }
 
-    fn count(&self, label: String) {
-        let labels = &mut self.coverage().labels;
-        if labels.len() <= MAX_LABELS {
-            labels.entry(label).or_default().total += 1;
-        }
-    }
-
     fn coverage(&self) -> MutexGuard<'_, Coverage> {
-        let mut coverage = self.coverage.lock().unwrap_or_else(PoisonError::into_inner);
-        let accepted = self.accepted.swap(0, Relaxed);
-        coverage.accepted.total += accepted;
-        coverage.all.total += accepted + self.rejected.swap(0, Relaxed);
-        coverage
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_checker::check::{self, LivenessReport, Options, QueryReport, Report, Verdict};
-use raft_checker::config::{BoundedConfig, Strategy};
+use raft_checker::config::{BoundedConfig, Network, Strategy};
 use raft_checker::fair_runs::Answer;
 use raft_checker::query::Kind;
 use raft_checker::runs::lenient::Test;
@@ -27,8 +27,12 @@ use crate::report::{describe_end, describe_query};
 ///
 /// The report, unless the verdict is HOLDS.
 pub(crate) fn check(config: &BoundedConfig, claim: &Claim) -> Result<Vec<String>, String> {
+    let strategy = match config.network {
+        Network::Any => config.strategy.unwrap_or(Strategy::Automatic),
+        Network::Bounded => Strategy::Level,
+    };
     let mut options =
-        Options { strategy: Some(Strategy::Level), threads: threads(), ..Options::default() };
+        Options { strategy: Some(strategy), threads: threads(), ..Options::default() };
     if let Some(mutant) = &claim.mutant {
         (options.mutant, options.skipped) =
             (Some(Arc::new(mutant.clone()) as _), PropertySet::all());
@@ -60,8 +64,19 @@ pub(crate) fn describe_except(config: &BoundedConfig) -> Option<String> {
     (!names.is_empty()).then(|| format!("Not checked, because of `except`: {names}."))
 }
 
+/// Says what a search with an assumption has checked beside the closure.
+pub(crate) fn describe_assumption(config: &BoundedConfig) -> Vec<String> {
+    let holds = "The built-in properties of states and steps, and the configuration's queries, hold under the assumption.";
+    let futures = config.runs_schedules().then_some(
+        "Not checked, because they cannot follow it: the properties that run the cluster forward from a state.",
+    );
+    [holds].into_iter().chain(futures).map(str::to_owned).chain(describe_except(config)).collect()
+}
+
 fn describe_pass(config: &BoundedConfig, checked: &Report) -> Vec<String> {
     let mut notes = Vec::from_iter(describe_except(config));
+    let in_part = checked.cells.iter().flat_map(|it| &it.unchecked).map(|it| it.name()).join(", ");
+    notes.extend((!in_part.is_empty()).then(|| format!("Not checked in every state: {in_part}.")));
     if !checked.queries.is_empty() {
         let network = describe_network(config);
         notes.push(format!("The configuration's queries hold over {network}."));

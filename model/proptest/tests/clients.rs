@@ -1,6 +1,6 @@
 //! What a closure sees of the clients.
 
-use raft_proptest::{Property, label, prop_assert};
+use raft_proptest::{Action, Property, label, prop_assert};
 
 fn reads_are_fresh() -> Property {
     let property = Property::of_clients(|clients, _| {
@@ -19,6 +19,19 @@ fn reads_are_fresh() -> Property {
 #[ignore = "merge: hundreds of random runs"]
 fn served_reads_reflect_the_commands_that_were_acknowledged_before_them() {
     reads_are_fresh().check_runs(3);
+}
+
+#[test]
+fn a_property_has_both_its_history_and_the_clients() {
+    let property = Property::with_history_and_clients(false, |crashed, clients, _, action, _| {
+        *crashed |= matches!(action, Action::Crash { .. });
+        if !clients.acknowledged.is_empty() {
+            label(if *crashed { "with a crash" } else { "without" });
+        }
+        Ok(())
+    });
+    let property = property.cover(0, "with a crash").cover(0, "without").regressions(None);
+    property.search("servers = 2\nbounds = { terms = 1, commands = 1, crashes = 1 }");
 }
 
 #[test]

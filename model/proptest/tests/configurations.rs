@@ -78,15 +78,20 @@ fn without_a_named_network_queries_are_checked_over_any_network() {
 }
 
 #[test]
-fn a_search_refuses_any_network() {
+fn a_closure_that_reads_the_network_is_refused_if_any_network_is_named() {
     let directory = tempfile::tempdir().unwrap();
     let (text, file) = (with("network = 'any'"), directory.path().join("a=b.toml"));
     std::fs::write(&file, &text).unwrap();
+    let property = Property::of_states(|cluster| {
+        prop_assert!(cluster.network.len() < 100);
+        Ok(())
+    });
+    let property = property.regressions(None);
     for config in [&text, file.to_str().unwrap(), "election-2"] {
-        let message = failure(|| anything().search(config));
-        assert!(message.contains("Set network = \"bounded\""), "{message}");
+        let message = failure(|| property.search(config));
+        assert!(message.contains("reads the messages in flight"), "{message}");
     }
-    anything().search(&with("network = 'bounded'"));
+    property.search(&with("network = 'bounded'"));
 }
 
 #[test]

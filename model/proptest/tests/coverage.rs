@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use raft_checker::runs::replay::{Replay, ReplayError};
 use raft_proptest::raft_core::Node;
 use raft_proptest::{Action, Property, label, prop_assume};
 
@@ -30,11 +31,20 @@ fn a_label_is_counted_once_for_each_state_that_has_it() {
         Ok(())
     });
     let property = property.regressions(None);
-    for check in [|it: &Property| it.search(TINY), |it: &Property| it.check_runs_in(TINY)] {
-        let found = check(&property).count("leader");
-        assert!(found > 0);
-        assert_eq!(found, expected.swap(0, Relaxed));
-    }
+    let found = property.search(TINY).count("leader");
+    assert!(found > 0);
+    assert_eq!(found, expected.swap(0, Relaxed));
+
+    // Guided runs call the closure too, but do not count.
+    let (runs, replayed) = (property.check_runs_in(TINY), AtomicU64::new(0));
+    runs.replay_on(|run| {
+        let Replay { steps, .. } = Replay::run(&run.settings, &run.actions)?;
+        let with_leader = steps.iter().filter(|it| it.after.nodes().any(Node::is_leader));
+        replayed.fetch_add(with_leader.count() as u64, Relaxed);
+        Ok::<_, ReplayError>(())
+    });
+    assert!(runs.count("leader") > 0);
+    assert_eq!(runs.count("leader"), replayed.into_inner());
 }
 
 #[test]

@@ -1,10 +1,13 @@
 //! Properties as closures: in random runs of hundreds of actions, and in every order of a few.
 
+mod any_network;
+mod assumptions;
 mod clients;
 mod configurations;
 mod coverage;
 mod environment;
 mod failures;
+mod guided;
 mod history;
 mod mutants;
 mod random;

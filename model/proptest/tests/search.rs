@@ -1,4 +1,4 @@
-//! A closure in stateright's search.
+//! A closure in a search, mostly in stateright's.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
@@ -97,9 +97,8 @@ fn a_search_in_which_a_requested_action_never_happens_fails() {
 #[test]
 #[ignore = "merge: a violation that takes 17 steps"]
 fn a_stale_leader_that_lacks_a_committed_entry_is_found() {
-    let file = raft_testing::repository("specs/invariants/false/stale-leader-lacks-entry.toml");
     let property = Property::of_states(leaders_have_committed_entries).regressions(None);
-    let message = failure(|| property.search(file.to_str().unwrap()));
+    let message = failure(|| property.search("bounds = { terms = 3, commands = 0, crashes = 0 }"));
     assert!(message.contains("X Your property fails after step"), "{message}");
 }
 

@@ -3,7 +3,7 @@
 
 use proptest::strategy::Just;
 use proptest::test_runner::{Config, RngSeed};
-use raft_checker::runs::lenient::{Condition, Test};
+use raft_checker::runs::lenient::{Condition, Marks, Objection, Test};
 use raft_core::Paper;
 use raft_proptest::random_runs::{self, schedules};
 use raft_proptest::shrink::shrink;
@@ -14,7 +14,9 @@ use crate::{leaders_have_committed_entries, one_leader};
 /// Returns the number of steps of the shrunk run in which a false property of three servers fails.
 fn steps(seed: u64, holds: fn(&Cluster) -> TestCaseResult) -> Option<usize> {
     let config = Config { cases: 256, rng_seed: RngSeed::Fixed(seed), ..Config::default() };
-    let holds = |cluster: &Cluster| holds(cluster).map_err(|it| it.to_string());
+    let holds = |cluster: &Cluster| {
+        holds(cluster).map(|()| Marks::default()).map_err(|it| Objection::Fails(it.to_string()))
+    };
     let test = Test { condition: Condition::OfStates(&holds), ..Test::of(&Paper) };
     let run = random_runs::run(config, &schedules(Just((3, 0))), test).err()?;
     Some(shrink(*run, &|_| true).actions.len())

@@ -49,6 +49,7 @@ impl Case {
             Input::ChangeMembers { voters, learners, .. } => {
                 action(Action::ChangeMembers { server, voters, learners })
             }
+            Input::Variant(input) => action(Action::Variant { server, input }),
             Input::Read { id } => action(Action::Read { server, id }),
             Input::Propose { commands } => {
                 format!("{server} <- client: {}", commands.iter().join(" "))
@@ -176,7 +177,7 @@ fn effect(effect: &Effect) -> Option<String> {
 }
 
 fn write(write: &Write) -> String {
-    let vote = write.vote.map(|it| match it.voted_for {
+    let vote = write.vote.as_ref().map(|it| match it.voted_for {
         Some(candidate) => format!("term {}, vote for {candidate}", it.current_term),
         None => format!("term {}, no vote", it.current_term),
     });

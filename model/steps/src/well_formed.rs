@@ -4,7 +4,9 @@
 //! states cannot be reached.
 
 use itertools::Itertools as _;
-use raft_core::{Entry, Index, Leadership, Membership, Node, Role, Snapshot, Term};
+use raft_core::{
+    Effect, Entry, Index, Leadership, Membership, Message, Node, Role, Snapshot, Term, Variant,
+};
 use raft_view::obligations::Stored;
 use raft_view::obligations::whole_log::{configurations, last};
 
@@ -48,6 +50,25 @@ pub(crate) fn server(node: &Node, log: &[Entry]) -> Formed {
     members(node, log)?;
     writes(node, end.index)?;
     role(node, log)
+}
+
+/// Checks that a variant with its default settings adds nothing. The steps have none of its states, messages and inputs, so
+/// they would not cover it.
+pub(crate) fn variant_is_off(node: &Node, effects: &[Effect]) -> Formed {
+    let (variant, id) = (&node.config.variant, node.id());
+    let sends = |it: &Effect| matches!(it, Effect::Send { message: Message::Variant { .. }, .. });
+    let is_off = || {
+        node.variant_durable.is_unused()
+            && node.variant_volatile.is_unused()
+            && !effects.iter().any(sends)
+            && variant.inputs(&[id]).is_empty()
+            && variant.keeps_commands(id)
+            && variant.applies(id)
+    };
+    need(
+        *variant != Variant::default() || is_off(),
+        "the variant has an effect although its settings have their defaults",
+    )
 }
 
 /// Checks that a snapshot names the last entry and the latest configuration of its data.

@@ -107,6 +107,7 @@ fn kind(input: &Input) -> &'static str {
         Input::EndTransfer => "end of transfer",
         Input::ChangeMembers { .. } => "change of members",
         Input::Durable { .. } => "durable",
+        Input::Variant(_) => "input of a variant",
         Input::Applied { .. } => "applied",
         Input::SnapshotTaken { .. } => "snapshot taken",
         Input::Receive { message, .. } => match message {
@@ -123,6 +124,7 @@ fn kind(input: &Input) -> &'static str {
             Message::InstallSnapshot(_) => "InstallSnapshot",
             Message::InstallSnapshotReply(_) => "snapshot reply",
             Message::TimeoutNow(_) => "TimeoutNow",
+            Message::Variant { .. } => "message of a variant",
         },
     }
 }

@@ -153,14 +153,14 @@ pub(crate) fn shown_server(it: &Value) -> Option<Server> {
 
 /// Reads a server. It has written and applied all that it can.
 pub(crate) fn server(it: &Value, config: Config) -> Option<Server> {
-    let disk = PersistentState {
-        current_term: Term(it.number("currentTerm")?),
-        voted_for: id(it.text("votedFor")?),
-        log: Log::new(snapshot(it.get("snapshot")?)?, it.each("log", entry)?),
-    };
+    let disk = PersistentState::new(
+        Term(it.number("currentTerm")?),
+        id(it.text("votedFor")?),
+        Log::new(snapshot(it.get("snapshot")?)?, it.each("log", entry)?),
+    );
     let state_machine: Vec<Entry> = it.each("stateMachine", entry)?;
     let applied = Index(state_machine.len() as u64);
-    let down = Server { id: config.id, disk, state_machine, process: None, released_vote: None };
+    let down = Server { state_machine, ..Server::down(config.id, disk) };
     let role = match it.text("role")? {
         "down" => return Some(down),
         "follower" => {
@@ -171,10 +171,12 @@ pub(crate) fn server(it: &Value, config: Config) -> Option<Server> {
         "leader" => Role::Leader(leadership(it)?),
         _ => return None,
     };
-    let PersistentState { current_term, voted_for, log } = down.disk.clone();
+    let PersistentState { current_term, voted_for, log, .. } = down.disk.clone();
     let node = Node {
         membership: config.membership_at(&log, log.last_index()),
         config,
+        variant_durable: raft_core::Slot::default(),
+        variant_volatile: raft_core::Slot::default(),
         current_term,
         voted_for,
         log,

@@ -106,6 +106,8 @@ fn body(message: &Message) -> Value {
             type: "PreVoteReply", requestTerm: it.request_term.0, voteGranted: it.granted,
         },
         Message::TimeoutNow(_) => record! { type: "TimeoutNow" },
+        // The specification has no such step, and refuses the trace.
+        Message::Variant { .. } => record! { type: "Variant" },
     }
 }
 
@@ -115,6 +117,7 @@ impl From<&Action> for Value {
             Action::Deliver(message) => record! { type: "Receive", message: message },
             Action::ElectionTimeout { .. } => record! { type: "ElectionTimeout" },
             Action::Heartbeat { .. } => record! { type: "Heartbeat" },
+            Action::Variant { .. } => record! { type: "Variant" },
             Action::Propose { command, .. } => {
                 record! { type: "Propose", command: &*command.to_string() }
             }

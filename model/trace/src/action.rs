@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Bytes, Config, Index, LeaderStability, Limits, Message, NodeId, ReadId, Variant};
+use raft_core::{
+    Bytes, Config, Index, LeaderStability, Limits, Message, NodeId, ReadId, Variant, VariantInput,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::property_set::PropertySet;
@@ -60,12 +62,18 @@ impl Settings {
         Config { variant: self.variant.clone(), ..config }
     }
 
-    /// Returns the settings of the variant, such as `commit_quorum = 2`, or an empty string if raft-core declares none.
+    /// Returns the settings of the variant that differ from their defaults, such as `commit_quorum = 2`.
     pub fn describe_variant(&self) -> String {
-        let Ok(serde_json::Value::Object(all)) = serde_json::to_value(&self.variant) else {
-            return String::new();
-        };
-        all.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+        let [own, default] = [&self.variant, &Variant::default()]
+            .map(|it| serde_json::to_value(it).unwrap_or_default());
+        let changed =
+            own.as_object().into_iter().flatten().filter(|(key, it)| default[key] != **it);
+        changed.map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns the inputs that the variant adds.
+    pub fn variant_inputs(&self) -> Vec<VariantInput> {
+        self.variant.inputs(&(1..=self.servers).map(NodeId).collect::<Vec<_>>())
     }
 
     /// Returns the servers with which the cluster is founded.
@@ -208,6 +216,13 @@ pub enum Action {
         /// The server.
         server: NodeId,
     },
+    /// A server gets an input that a variant of Raft adds.
+    Variant {
+        /// The server.
+        server: NodeId,
+        /// The input.
+        input: VariantInput,
+    },
 }
 
 impl Action {
@@ -230,7 +245,8 @@ impl Action {
             | Action::Crash { server, .. }
             | Action::Restart { server }
             | Action::StartSnapshot { server }
-            | Action::FinishSnapshot { server } => Some(*server),
+            | Action::FinishSnapshot { server }
+            | Action::Variant { server, .. } => Some(*server),
             Action::Deliver(envelope) => Some(envelope.to),
             Action::Drop(_) | Action::Duplicate(_) => None,
         }

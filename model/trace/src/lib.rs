@@ -19,6 +19,7 @@ mod file;
 mod node_log;
 mod property;
 mod property_set;
+pub mod words;
 
 pub use action::{Action, ApplyMode, DiskMode, Envelope, Settings};
 pub use file::{ClusterTrace, LassoMarks, SCHEMA, Subject, TraceError, VERSION, is_blank};

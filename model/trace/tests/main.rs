@@ -1,4 +1,5 @@
-//! The tests of trace files and node logs, as one program.
+//! The tests of trace files, node logs and words, as one program.
 
 mod node_log;
 mod trace_files;
+mod words;

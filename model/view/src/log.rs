@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use raft_core::{Entry, Index, Log, LogPosition, Membership, TermAt};
+use raft_core::{Entry, Index, Log, LogPosition, Membership, Payload, TermAt};
 
 /// The entries of a log, and the end of the snapshot before them. It borrows the entries where it can.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,12 +13,14 @@ pub struct LogView<'s> {
     pub base: LogPosition,
     /// The entries after the base.
     pub entries: Cow<'s, [Entry]>,
+    /// Whether it is the log of a server that [keeps no commands](raft_core::Variant::keeps_commands).
+    pub lacks_commands: bool,
 }
 
 impl<'s> LogView<'s> {
     /// Returns the log that has these entries after a snapshot.
     pub fn new(base: LogPosition, entries: impl Into<Cow<'s, [Entry]>>) -> LogView<'s> {
-        LogView { base, entries: entries.into() }
+        LogView { base, entries: entries.into(), lacks_commands: false }
     }
 
     /// Returns the log that has these entries from index 1 on.
@@ -66,10 +68,24 @@ impl<'s> LogView<'s> {
         }
     }
 
-    /// Returns whether the log has exactly this entry at an index. Of a replaced entry, at most the term is compared.
+    /// Returns whether the log has as much of this entry at an index as it keeps. Of a replaced entry, at most the term is
+    /// compared.
     pub fn has(&self, index: Index, entry: &Entry) -> bool {
         let position = LogPosition { term: entry.term, index };
-        self.entry(index).map_or_else(|| self.holds(position), |found| found == entry)
+        self.entry(index).map_or_else(|| self.holds(position), |found| self.agree(found, entry))
+    }
+
+    /// Returns whether the log has this entry at an index, with its command if it has one.
+    pub fn has_whole(&self, index: Index, entry: &Entry) -> bool {
+        if self.lacks_commands && matches!(entry.payload, Payload::Command(_)) {
+            return self.entry(index) == Some(entry);
+        }
+        self.has(index, entry)
+    }
+
+    /// Returns whether two entries are the same in all that this log keeps.
+    pub(crate) fn agree(&self, a: &Entry, b: &Entry) -> bool {
+        a == b || self.lacks_commands && (a.term, a.membership()) == (b.term, b.membership())
     }
 
     /// Returns the latest configuration among the entries up to an index.

@@ -8,6 +8,7 @@ use raft_core::{
     AppendEntries, AppendOutcome, Effect, Entry, InstallOutcome, LogPosition, Membership, Message,
     NodeId, Payload,
 };
+use raft_trace::words::describe_value;
 use raft_trace::{Action, Envelope};
 
 use crate::term_colours;
@@ -91,6 +92,7 @@ pub fn action_kind(action: &Action) -> &'static str {
         Action::FinishSnapshot { .. } => "finish snapshot",
         Action::Crash { .. } => "crash",
         Action::Restart { .. } => "restart",
+        Action::Variant { .. } => "input of the variant",
         Action::Deliver(_) | Action::Drop(_) | Action::Duplicate(_) => "deliver",
     }
 }
@@ -139,6 +141,9 @@ fn describe_server_with(server: &View<'_>, entry: &dyn Fn(&Entry, bool) -> Strin
     if server.stores_snapshot {
         text.push_str(" storing");
     }
+    if !server.variant.is_empty() {
+        let _ = write!(text, " ({})", server.variant);
+    }
     text
 }
 
@@ -185,6 +190,7 @@ pub fn describe_message(message: &Message) -> String {
             format!("{answer} to t{}, now t{}", reply.request_term, reply.term)
         }
         Message::TimeoutNow(request) => format!("timeout now t{}", request.term),
+        Message::Variant { term, body } => format!("{} t{term}", describe_value(body)),
     }
 }
 
@@ -222,6 +228,7 @@ pub fn describe_action(action: &Action) -> String {
         Action::Restart { server } => format!("{server} restart"),
         Action::StartSnapshot { server } => format!("{server} takes a snapshot"),
         Action::FinishSnapshot { server } => format!("{server} has stored the snapshot"),
+        Action::Variant { server, input } => format!("{server} {}", describe_value(input)),
     }
 }
 

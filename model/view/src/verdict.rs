@@ -96,7 +96,7 @@ impl fmt::Display for Incomplete {
             Self::Stopped(reason) => return reason.fmt(out),
             Self::Asymmetric => "raft-core depends on the ids of the servers",
             Self::EndlessCounter(counter) => {
-                let advice = "bound the action that increases it, or use --network bounded";
+                let advice = "bound the action that increases it, or use the network `bounded`";
                 return write!(out, "{counter} grows without bound; {advice}");
             }
             Self::ViolationWithoutRun(property, stop) => {
@@ -107,7 +107,7 @@ impl fmt::Display for Incomplete {
             Self::Unfinished => "not every state was visited",
             Self::Simulation => "a simulation only samples the state space",
             Self::FairRunsTooLarge => {
-                "the fair runs have too many states; restrict them with --deliveries rounds, or lower the bounds"
+                "the fair runs have too many states; set `deliveries` to `rounds`, or lower the bounds"
             }
             Self::FairRunsUnbounded => {
                 "terms, logs or messages grow without bound in the fair runs, in a way that the search cannot fold"

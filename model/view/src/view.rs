@@ -33,6 +33,8 @@ pub struct View<'s> {
     pub waiting_writes: usize,
     /// Whether it is storing a snapshot.
     pub stores_snapshot: bool,
+    /// The state that a variant of Raft adds, in words.
+    pub variant: String,
 }
 
 /// The role of a server.
@@ -102,6 +104,7 @@ impl<'s> View<'s> {
             followers: Vec::new(),
             waiting_writes: 0,
             stores_snapshot: false,
+            variant: String::new(),
         }
     }
 
@@ -142,12 +145,14 @@ impl<'s> View<'s> {
 
     /// Returns the same view with a copy of the log, so that it can be kept.
     pub fn into_owned(self) -> View<'static> {
-        View { log: LogView::new(self.log.base, self.log.entries.into_owned()), ..self }
+        let entries = self.log.entries.into_owned().into();
+        View { log: LogView { entries, ..self.log }, ..self }
     }
 
     /// Returns the view without its followers, and of the log only the end. It can be kept without copying the log.
     pub fn outline(&self) -> View<'static> {
-        View { log: LogView::new(self.log.last(), Vec::new()), followers: Vec::new(), ..*self }
+        let log = LogView::new(self.log.last(), Vec::new());
+        View { log, followers: Vec::new(), variant: String::new(), ..*self }
     }
 
     /// Returns whether the server has stopped. Then the view is that of its disk.
@@ -189,8 +194,8 @@ impl<'s> View<'s> {
 
 impl Viewed for View<'_> {
     fn view(&self) -> View<'_> {
-        let log = LogView::new(self.log.base, &*self.log.entries);
-        View { log, followers: self.followers.clone(), ..*self }
+        let log = LogView { entries: (*self.log.entries).into(), ..self.log };
+        View { log, followers: self.followers.clone(), variant: self.variant.clone(), ..*self }
     }
 }
 

@@ -7,3 +7,4 @@ mod log;
 mod loops;
 mod monitor;
 mod snapshot_data;
+mod witness;

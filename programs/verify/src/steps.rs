@@ -12,13 +12,13 @@ use std::time::{Duration, Instant};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::count;
+use raft_core::Variant;
 use raft_steps::{
     Failure, Fault, Outcome, ProgressObligation, Scale, Size, Watch, enumerate_shard, sample,
     sample_shard, slices,
 };
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
-use raft_trace::Settings;
 use raft_view::checklist;
 use raft_view::exit_code::Exit;
 use raft_view::obligations::Obligation;
@@ -202,10 +202,10 @@ impl Steps {
              2^62{}",
             self.claim(&format!("{} steps", count(self.sum(|it| it.steps)))),
             count(self.sum(|it| it.moved)),
-            match Settings::of_servers(1).describe_variant() {
-                none if none.is_empty() => none,
-                defaults =>
-                    format!(". The steps do not vary the settings of the variant: {defaults}"),
+            if Variant::default().has_no_settings() {
+                ""
+            } else {
+                ". The steps have only the default settings of the variant"
             },
         )
     }

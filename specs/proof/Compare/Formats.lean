@@ -6,6 +6,10 @@ import Core.Node
 namespace Compare
 open Core
 
+def defaultSettings : ByteArray := variantDefaults.getD 0 .empty
+def defaultDurable : ByteArray := variantDefaults.getD 1 .empty
+def defaultState : ByteArray := defaultDurable ++ variantDefaults.getD 2 .empty
+
 postcard Core.Membership | mk voters oldVoters learners context[bytes]
 postcard Payload | noop | command command[bytes] | membership membership
 postcard Entry | mk term payload
@@ -34,6 +38,7 @@ postcard Input
   | transferLeadership to | endTransfer | changeMembers voters learners context[bytes] | receive sender message
   | durable mark | applied index | snapshotTaken index handle[bytes]
 postcard VoteRecord | mk currentTerm votedFor
+instance : Postcard VoteRecord := followedBy defaultDurable inferInstance
 postcard LogWrite | append first entries | compact snapshot | install snapshot
 postcard Write | mk vote log
 postcard ReadRefusal | notLeader leader | nothingCommittedInTerm | tooManyReads
@@ -52,6 +57,7 @@ postcard Effect
 postcard Limits | mk batch window reads
 postcard LeaderStability | mk preVote checkQuorum
 postcard Config | mk id voters limits stability
+instance : Postcard Config := followedBy defaultSettings inferInstance
 postcard Unsynced | mk first mark
 postcard DiskProgress | mk issued durable unsynced unsyncedVote
 postcard Pace | probe | replicate
@@ -73,6 +79,8 @@ leave it alone. To read and write it each time would take most of the model's ti
 variable [Postcard Log]
 
 postcard PersistentState | mk currentTerm votedFor log
+instance : Postcard PersistentState := followedBy defaultDurable inferInstance
 postcard Node | mk config currentTerm votedFor log membership disk commitIndex lastApplied applyRequested role
+instance : Postcard Node := followedBy defaultState inferInstance
 
 end Compare

@@ -73,6 +73,17 @@ macro "postcard " type:term:max alternatives:many1(group(" | " ident field*)) : 
     @[noinline] def writer (out : ByteArray) : $type → ByteArray $[| $patterns => $results]*
     instance : Postcard $type := ⟨reader, writer⟩)
 
+/-- The encodings of what a variant of Raft declares, with its defaults: its settings, its durable state and its volatile
+state. The model has none of them. `model.rs` passes them as lists of bytes, such as `0,0;0;`. -/
+initialize variantDefaults : List ByteArray ← do
+  let lists := ((← IO.getEnv "VARIANT_DEFAULTS").getD "").splitOn ";"
+  return lists.map fun it => ⟨((it.splitOn ",").filterMap (·.toNat?.map (·.toUInt8))).toArray⟩
+
+/-- The format of a structure that has these further bytes at its end in the Rust. -/
+@[instance_reducible] def followedBy {α : Type} (more : ByteArray) (format : Postcard α) : Postcard α where
+  read input position := let (value, next) := format.read input position; (value, next + more.size)
+  write out value := format.write out value ++ more
+
 variable {α β : Type} [Postcard α] [Postcard β]
 
 postcard Bool | false | true

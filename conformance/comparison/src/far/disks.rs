@@ -14,7 +14,7 @@ use super::states::{entries, snapshot};
 
 pub(super) fn stored(node: &Node) -> PersistentState {
     let (current_term, voted_for) = (node.current_term, node.voted_for);
-    PersistentState { current_term, voted_for, log: node.log.clone() }
+    PersistentState::new(current_term, voted_for, node.log.clone())
 }
 
 /// Returns a restart. Half of them have one thing changed, which is mostly wrong then.
@@ -48,7 +48,7 @@ pub(super) fn restart(dice: &mut Dice, node: &Node) -> Case {
 /// Returns any write, also one that no step would issue.
 pub(super) fn write(dice: &mut Dice, node: &Node) -> Case {
     let voted_for = dice.percent(50).then(|| dice.server());
-    let vote = dice.percent(50).then(|| VoteRecord { current_term: Term(dice.any()), voted_for });
+    let vote = dice.percent(50).then(|| VoteRecord::new(Term(dice.any()), voted_for));
     let (place, term, count) = (Index(index(dice, node)), node.current_term, dice.size(u64::MAX));
     let log = match dice.uniform(0, 6) {
         0 => None,

@@ -50,6 +50,8 @@ pub(super) fn node(dice: &mut Dice) -> Node {
     let mut node = Node {
         membership: config.membership_at(&log, log.last_index()),
         voted_for: Some(config.id),
+        variant_durable: raft_core::Slot::default(),
+        variant_volatile: raft_core::Slot::default(),
         disk: disk(dice, &log, writes),
         role: Role::Follower { leader: None, in_contact: false },
         last_applied: Index::ZERO,

@@ -119,7 +119,10 @@ impl Numbers {
         match &mut envelope.message {
             Message::RequestVote(request) => self.lower_position(&mut request.last_log, index),
             Message::PreVote(request) => self.lower_position(&mut request.last_log, index),
-            Message::RequestVoteReply(_) | Message::PreVoteReply(_) | Message::TimeoutNow(_) => {}
+            Message::RequestVoteReply(_)
+            | Message::PreVoteReply(_)
+            | Message::TimeoutNow(_)
+            | Message::Variant { .. } => {}
             Message::AppendEntries(AppendEntries { prev_log, entries, leader_commit, .. }) => {
                 let offset = index.0.checked_sub(prev_log.index.0 + 1);
                 let offset = offset.and_then(|offset| usize::try_from(offset).ok());
@@ -211,6 +214,7 @@ fn action_without_term(mut action: Action, term: Term) -> Action {
             lower(&mut reply.request_term);
         }
         Message::TimeoutNow(request) => lower(&mut request.term),
+        Message::Variant { term, .. } => lower(term),
         Message::AppendEntries(request) => {
             lower(&mut request.term);
             lower(&mut request.prev_log.term);

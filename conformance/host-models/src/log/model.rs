@@ -278,7 +278,7 @@ impl Model for Storage {
 
 impl Explorable for Storage {
     fn explain(&self, _: &str, state: &State) -> (Vec<Action>, Vec<String>) {
-        let show = |PersistentState { current_term, voted_for, log }: &PersistentState| {
+        let show = |PersistentState { current_term, voted_for, log, .. }: &PersistentState| {
             let vote = if voted_for.is_some() { "a vote" } else { "no vote" };
             format!(
                 "term {current_term}, {vote}, snapshot at {}, last index {}",

@@ -154,7 +154,7 @@ impl Server {
                 first: last.index.next(),
                 entries: vec![Entry { term, payload }],
             });
-            Write { vote: Some(VoteRecord { current_term: term, voted_for: Some(OWN) }), log }
+            Write { vote: Some(VoteRecord::new(term, Some(OWN))), log }
         };
         let store = &mut self.running.as_mut()?.log;
         match call {
@@ -233,7 +233,7 @@ impl Server {
             membership: None,
         };
         let is_new_term = at.term > self.promise.acknowledged.current_term;
-        let vote = is_new_term.then_some(VoteRecord { current_term: at.term, voted_for: None });
+        let vote = is_new_term.then_some(VoteRecord::new(at.term, None));
         self.commit(vec![Write { vote, log: Some(write(snapshot)) }])?;
         self.promise(|it| it.window.clear());
         snapshots.keep_only(name).ok()

@@ -160,6 +160,7 @@ impl EventBuilder {
             Input::LeaderSilent => (Topic::Timr, "leader silent".to_owned()),
             Input::CheckQuorum => (Topic::Timr, "check quorum".to_owned()),
             Input::TransferLeadership { to } => (Topic::Elec, format!("hands over to {to}")),
+            Input::Variant(input) => (Topic::Timr, raft_trace::words::describe_value(input)),
             Input::EndTransfer => (Topic::Timr, "ends the transfer".to_owned()),
             Input::ChangeMembers { voters, learners, .. } => {
                 let (voters, learners) = (voters.len(), learners.len());

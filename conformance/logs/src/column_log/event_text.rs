@@ -23,7 +23,8 @@ impl MessageText {
             | Message::RequestVoteReply(_)
             | Message::PreVote(_)
             | Message::PreVoteReply(_)
-            | Message::TimeoutNow(_) => (Topic::Elec, None),
+            | Message::TimeoutNow(_)
+            | Message::Variant { .. } => (Topic::Elec, None),
             Message::AppendEntries(request) => {
                 let first = request.prev_log.index.next();
                 match request.entries.len() {
@@ -95,7 +96,7 @@ pub(super) fn commands(commands: &[Bytes]) -> String {
 
 /// Describes a write to the disk: `t3 v2, 5..7`.
 pub(super) fn write(write: &Write) -> String {
-    let vote = write.vote.map(|vote| match vote.voted_for {
+    let vote = write.vote.as_ref().map(|vote| match vote.voted_for {
         Some(candidate) => format!("t{} v{}", vote.current_term, candidate.0),
         None => format!("t{}", vote.current_term),
     });

@@ -264,7 +264,7 @@ mod tests {
     fn three_writes() -> Environment {
         let mut world = Environment::default();
         for term in 1..=3 {
-            let vote = Some(VoteRecord { current_term: Term(term), voted_for: None });
+            let vote = Some(VoteRecord::new(Term(term), None));
             let write = Write { vote, log: None };
             world.ask(&Effect::Persist { mark: Mark(term), write });
         }

@@ -195,6 +195,7 @@ fn describe(id: NodeId, record: &NodeRecord) -> String {
         Input::Heartbeat => "heartbeat".to_owned(),
         Input::LeaderSilent => "leader silent".to_owned(),
         Input::CheckQuorum => "check quorum".to_owned(),
+        Input::Variant(input) => raft_trace::words::describe_value(input),
         Input::TransferLeadership { to } => format!("hands over to {to}"),
         Input::EndTransfer => "ends the transfer".to_owned(),
         Input::ChangeMembers { voters, learners, .. } => {

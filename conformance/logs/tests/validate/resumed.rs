@@ -37,11 +37,11 @@ fn otherwise_the_first_start_is_blank() {
 /// them.
 fn starts(id: u64, terms: &[u64], command: &str, applied: u64) -> Vec<String> {
     let entry = |term: &u64| Entry { term: Term(*term), payload: Payload::Command(command.into()) };
-    let state = PersistentState {
-        current_term: Term(9),
-        voted_for: Some(NodeId(1)),
-        log: Log::new(Snapshot::none(), terms.iter().map(entry).collect()),
-    };
+    let state = PersistentState::new(
+        Term(9),
+        Some(NodeId(1)),
+        Log::new(Snapshot::none(), terms.iter().map(entry).collect()),
+    );
     let start = NodeRecord::Start { config: config(id), state, applied: Index(applied) };
     vec![line_of(&start)]
 }

@@ -103,8 +103,7 @@ pub(crate) fn some_write(
         }
         _ => None,
     };
-    let vote =
-        VoteRecord { current_term: term, voted_for: Some(NodeId(random.random_range(1..4))) };
+    let vote = VoteRecord::new(term, Some(NodeId(random.random_range(1..4))));
     let write = Write { vote: Some(vote), log };
     state.write(&write);
     write
@@ -113,7 +112,7 @@ pub(crate) fn some_write(
 pub(crate) fn append(state: &mut PersistentState, size: usize) -> Write {
     let entry = Entry { term: Term(1), payload: Payload::Command(Bytes::from(vec![b'y'; size])) };
     let first = state.log.last_index().next();
-    let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+    let vote = Some(VoteRecord::new(Term(1), None));
     let write = Write { vote, log: Some(LogWrite::Append { first, entries: vec![entry] }) };
     state.write(&write);
     write

@@ -66,14 +66,14 @@ fn history(seed: u64) -> ([Vec<Vec<u8>>; 2], PersistentState) {
         first.push(transaction(number, &write));
         second.extend((number > BEGUN).then(|| transaction(number, &write)));
         if number == BEGUN {
-            let PersistentState { current_term, voted_for, log } = state.clone();
-            let vote = Some(VoteRecord { current_term, voted_for });
+            let PersistentState { current_term, voted_for, log, .. } = state.clone();
+            let vote = Some(VoteRecord::new(current_term, voted_for));
             let rest = LogWrite::Append {
                 first: log.base().index.next(),
                 entries: log.entries().to_vec(),
             };
             for part in [LogWrite::Install(log.snapshot().clone()), rest] {
-                second.push(transaction(number, &Write { vote, log: Some(part) }));
+                second.push(transaction(number, &Write { vote: vote.clone(), log: Some(part) }));
             }
         }
     }

@@ -211,6 +211,7 @@ impl Checks {
             Input::CheckQuorum => Action::CheckQuorum { server },
             Input::TransferLeadership { to } => Action::TransferLeadership { server, to },
             Input::EndTransfer => Action::EndTransfer { server },
+            Input::Variant(input) => Action::Variant { server, input },
             Input::ChangeMembers { voters, learners, .. } => {
                 Action::ChangeMembers { server, voters, learners }
             }

@@ -383,7 +383,7 @@ fn kept(mut state: PersistentState, pending: &[Write], found: &PersistentState) 
 
 /// Describes the state of a disk in one line.
 fn summary(state: &PersistentState) -> String {
-    let PersistentState { current_term, voted_for, log } = state;
+    let PersistentState { current_term, voted_for, log, .. } = state;
     let vote = voted_for.map_or_else(|| "no vote".to_owned(), |vote| format!("a vote for {vote}"));
     let (base, last) = (log.base(), log.last());
     format!(

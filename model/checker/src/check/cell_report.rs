@@ -41,7 +41,7 @@ impl CellReport {
         };
         let unchecked = self.unchecked.iter().map(|it| it.name()).join(", ");
         let unchecked = (!unchecked.is_empty()).then(|| {
-            format!("Not checked in every state: {unchecked}. They need whole states, which --strategy exact has.")
+            format!("Not checked in every state: {unchecked}. They need whole states, which the strategy `exact` has.")
         });
         let suspicion = self.suspicion.as_ref().map(|it| {
             format!("A suspicion of the layered search, which no random run confirms: {it}.")

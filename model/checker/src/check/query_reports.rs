@@ -35,7 +35,7 @@ pub struct QueryReport {
     pub verdict: Verdict,
     /// The reason, if the verdict is vacuous.
     pub reason: Option<String>,
-    /// Notes on settings that limit what the verdict shows, each with the flag that changes the setting.
+    /// Notes on settings that limit what the verdict shows, each with the key that changes the setting.
     pub notes: Vec<String>,
     /// The values that decide the query in the last state of the run.
     pub values: Vec<String>,
@@ -62,7 +62,7 @@ pub(super) fn reports(
     let report = |query: &Query| {
         let (run, values) = deciding_run(task, query, explored).unzip();
         let (goal, is_exhaustive) = (&query.goal, explored.complete && !explored.violated);
-        let exclusion = horizon.excludes(goal, true).map(|it| format!("{it} (see {})", it.flag));
+        let exclusion = horizon.excludes(goal, true).map(|it| format!("{it} (see `{}`)", it.key));
         let is_excluded = exclusion.is_some();
         let bit = query.liveness.as_ref().map_or(goals.bit(goal), |it| goals.liveness_bit(it));
         let is_refuted = run.is_some() || explored.findings.broken & bit != 0;
@@ -91,7 +91,7 @@ pub(super) fn reports(
             (_, Verdict::Vacuous) if is_excluded => Vec::new(),
             _ => fixed_by_settings(&Query::footprint([query]), config, &start)
                 .iter()
-                .map(|it| format!("With these settings, {}. Try {}.", it.what, it.flag))
+                .map(|it| format!("With these settings, {}. Try {}.", it.what, it.key))
                 .chain(query.blind_spots.iter().cloned())
                 .collect(),
         };

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Index, NodeId, Term};
+use raft_core::{Index, NodeId, Term, VariantInput};
 use raft_trace::Settings;
 
 use super::server::Server;
@@ -27,6 +27,7 @@ pub(crate) enum LocalAction {
     FinishSnapshot,
     Crash { writes_kept: usize, applied_kept: Index },
     Restart,
+    Variant(VariantInput),
 }
 
 /// Returns the enabled local actions of a server in a fixed order, except for membership changes, which depend on the
@@ -42,6 +43,7 @@ pub(super) fn enabled(server: &Server, settings: &Settings, max_term: Term) -> V
     actions.extend(targets.map(|to| LocalAction::TransferLeadership { to }));
     actions.extend((has_next_term || node.is_leader()).then_some(LocalAction::ElectionTimeout));
     actions.push(LocalAction::LeaderSilent);
+    actions.extend(settings.variant_inputs().into_iter().map(LocalAction::Variant));
     let waiting = process.writes.len();
     actions.extend((1..=waiting).map(|writes| LocalAction::Sync { writes }));
     actions.extend(process.can_apply().then_some(LocalAction::Apply));

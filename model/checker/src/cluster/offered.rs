@@ -59,6 +59,7 @@ pub(crate) fn is_for_role(node: &Node, action: &Action) -> bool {
         }
         Action::ElectionTimeout { .. } => leads.is_none(),
         Action::LeaderSilent { .. } => matches!(node.role, Role::Follower { in_contact: true, .. }),
+        Action::Variant { .. } => false,
         _ => true,
     }
 }

@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use itertools::Itertools as _;
 use raft_core::{Index, LogPosition, NodeId, Pace, PersistentState, Role};
 use raft_support::quantity::{counted, counted_as};
+use raft_trace::words::describe_changed_fields;
 use raft_view::notation::{describe_envelope, describe_server};
 use raft_view::{View, Viewed};
 
@@ -15,9 +16,14 @@ use super::server::{Process, Server};
 impl Viewed for Server {
     fn view(&self) -> View<'_> {
         let Some(process) = &self.process else {
-            return View::of_disk(self.id, &self.disk);
+            let mut view = View::of_disk(self.id, &self.disk);
+            view.variant = describe_changed_fields(&*self.disk.variant);
+            return view;
         };
         let mut view = View::of_node(&process.node);
+        let durable = describe_changed_fields(&*process.node.variant_durable);
+        let volatile = describe_changed_fields(&*process.node.variant_volatile);
+        view.variant = [durable, volatile].iter().filter(|it| !it.is_empty()).join(" ");
         (view.waiting_writes, view.stores_snapshot) =
             (process.writes.len(), process.storing.is_some());
         view

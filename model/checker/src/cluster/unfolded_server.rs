@@ -1,9 +1,13 @@
 //! The projection of a server that the cluster-wide properties read, with snapshots expanded into log entries.
 //! [`crate::cluster::server`] explains how it relates to the other types that stand for a server.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
-use raft_core::{Entry, Index, Log, Membership, Node, NodeId, Role, Term};
+use raft_core::{
+    Entry, Index, Log, LogPosition, Membership, Node, NodeId, Payload, PersistentState, Role,
+    Snapshot, Term,
+};
 use raft_view::snapshot_data::decode;
 use raft_view::{LogView, View};
 
@@ -20,9 +24,9 @@ pub struct UnfoldedServer {
     pub id: NodeId,
     /// The log from index 1, including the entries covered by the snapshot. It is the node's log while the server is
     /// up, and the log on disk otherwise.
-    pub log: Vec<Entry>,
+    pub log: UnfoldedLog,
     /// The log on its disk, in the same form.
-    pub durable: Vec<Entry>,
+    pub durable: UnfoldedLog,
     /// The term on its disk.
     pub disk_term: Term,
     /// The vote on its disk.
@@ -43,24 +47,75 @@ pub struct UnfoldedServer {
     pub commands_applied: usize,
 }
 
+/// The entries of a log from index 1.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct UnfoldedLog {
+    entries: Vec<Entry>,
+    /// For a server that keeps no commands, the end of its snapshot. That has no data, so blank entries stand in for it.
+    bare_base: Option<LogPosition>,
+}
+
+impl UnfoldedLog {
+    fn of(server: &Server, log: &Log) -> UnfoldedLog {
+        if !*server.lacks_commands {
+            return unfolded(log).into();
+        }
+        let base = log.base();
+        let blank = (0..base.index.0).map(|_| Entry { term: base.term, payload: Payload::Noop });
+        let entries = blank.chain(log.entries().iter().cloned()).collect();
+        UnfoldedLog { entries, bare_base: Some(base) }
+    }
+
+    /// Returns what is known of the log.
+    pub fn view(&self) -> LogView<'_> {
+        let Some(base) = self.bare_base else { return LogView::whole(&self.entries) };
+        let blank = usize::try_from(base.index.0).unwrap_or(usize::MAX);
+        let mut view = LogView::new(base, &self.entries[blank..]);
+        view.lacks_commands = true;
+        view
+    }
+
+    /// Returns the part that another log of the same server shares with it.
+    pub(crate) fn shared_with(&self, other: &UnfoldedLog) -> Log {
+        let (own, other) = (self.view(), other.view());
+        let shared = own.indexed().take_while(|(index, entry)| other.has(*index, entry));
+        let LogPosition { term: last_included_term, index: last_included_index } = own.base;
+        let base = Snapshot { last_included_index, last_included_term, ..Snapshot::none() };
+        Log::new(base, shared.map(|(_, entry)| entry.clone()).collect())
+    }
+}
+
+impl From<Vec<Entry>> for UnfoldedLog {
+    fn from(entries: Vec<Entry>) -> UnfoldedLog {
+        UnfoldedLog { entries, bare_base: None }
+    }
+}
+
+impl Deref for UnfoldedLog {
+    type Target = [Entry];
+
+    fn deref(&self) -> &[Entry] {
+        &self.entries
+    }
+}
+
 impl UnfoldedServer {
     /// Returns a [`View`] with only the fields that the cluster-wide properties read. Any server other than a leader
     /// appears as a follower.
     pub fn view(&self) -> View<'_> {
         let role =
             if self.leads.is_some() { raft_view::Role::Leader } else { raft_view::Role::Follower };
-        View::new(self.id, role, self.leads.unwrap_or(self.term), LogView::whole(&self.log))
+        View::new(self.id, role, self.leads.unwrap_or(self.term), self.log.view())
     }
 
     /// Returns a [`View`] of the term and the unfolded log on disk.
     pub fn disk(&self) -> View<'_> {
-        View::new(self.id, raft_view::Role::Stopped, self.disk_term, LogView::whole(&self.durable))
+        View::new(self.id, raft_view::Role::Stopped, self.disk_term, self.durable.view())
     }
 
     /// Returns the projection of a server that is down, with an empty disk.
     pub(crate) fn blank(id: NodeId) -> UnfoldedServer {
-        let (disk, state_machine) = Default::default();
-        UnfoldedServer::of(&Server { id, disk, state_machine, process: None, released_vote: None })
+        UnfoldedServer::of(&Server::down(id, PersistentState::default()))
     }
 
     /// Renames the servers that it names, except those of its configuration.
@@ -77,7 +132,7 @@ impl UnfoldedServer {
     /// Computes the projection of a server.
     pub fn of(server: &Server) -> UnfoldedServer {
         let node = server.node();
-        let durable = unfolded(&server.disk.log);
+        let durable = UnfoldedLog::of(server, &server.disk.log);
         let is_command = |entry: &&Entry| matches!(entry.payload, raft_core::Payload::Command(_));
         let (votes, matches) = match node.map(|node| &node.role) {
             Some(Role::Candidate { votes, .. }) => (votes.iter().copied().collect(), Vec::new()),
@@ -97,7 +152,7 @@ impl UnfoldedServer {
             votes,
             matches,
             commit: node.map_or(Index::ZERO, |node| node.commit_index),
-            log: node.map_or_else(|| durable.clone(), |node| unfolded(&node.log)),
+            log: node.map_or_else(|| durable.clone(), |node| UnfoldedLog::of(server, &node.log)),
             durable,
             leads: node.filter(|node| node.is_leader()).map(|node| node.current_term),
             elected_in: node.filter(|node| node.is_leader()).map(elected_in),

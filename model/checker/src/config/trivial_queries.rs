@@ -12,9 +12,7 @@ use crate::query::footprint::{Aspect, Footprint};
 /// A part of the state that the configuration keeps constant, and the setting that lets it vary.
 pub(crate) struct Fixed {
     pub(crate) what: &'static str,
-    /// The setting as a flag of `raftcheck check`.
-    pub(crate) flag: &'static str,
-    /// The setting as a TOML key, for scenarios, which have no flags.
+    /// The setting that changes it, as in a file.
     pub(crate) key: &'static str,
 }
 
@@ -28,50 +26,42 @@ pub(crate) fn fixed_by_settings(
     let (Settings { disk, apply, stability, .. }, bounds) = (&config.settings, &config.bounds);
     let logs = || start.servers.iter().map(Server::log);
     let mut all = Vec::new();
-    let mut add = |aspects: &[Aspect], is_fixed: bool, [what, flag, key]: [&'static str; 3]| {
+    let mut add = |aspects: &[Aspect], is_fixed: bool, [what, key]: [&'static str; 2]| {
         let is_read = aspects.iter().any(|it| query.sees(*it));
-        all.extend((is_read && is_fixed).then_some(Fixed { what, flag, key }));
+        all.extend((is_read && is_fixed).then_some(Fixed { what, key }));
     };
     add(
         &[Aspect::Applying, Aspect::Storing],
         *apply == ApplyMode::AtOnce,
-        [
-            "applying entries and storing snapshots take no time",
-            "--apply separate",
-            "apply = \"separate\"",
-        ],
+        ["applying entries and storing snapshots take no time", "apply = \"separate\""],
     );
     add(
         &[Aspect::Disks],
         *disk == DiskMode::Atomic,
-        ["every write is durable at once", "--disk queued", "disk = \"queued\""],
+        ["every write is durable at once", "disk = \"queued\""],
     );
     add(
         &[Aspect::Crashes],
         bounds.crashes == 0 && start.nodes().count() == start.servers.len(),
-        ["no server is ever down", "--crashes 1", "crashes = 1"],
+        ["no server is ever down", "crashes = 1"],
     );
     add(
         &[Aspect::Snapshots, Aspect::Storing],
         bounds.snapshots == 0 && logs().all(|it| it.base().index == Index::ZERO),
-        ["there is no snapshot", "--snapshots 1", "snapshots = 1"],
+        ["there is no snapshot", "snapshots = 1"],
     );
-    add(&[Aspect::Reads], bounds.reads == 0, ["no client reads", "--reads 1", "reads = 1"]);
+    add(&[Aspect::Reads], bounds.reads == 0, ["no client reads", "reads = 1"]);
     add(
         &[Aspect::Commands],
         bounds.proposals == 0
             && logs().flat_map(Log::entries).all(|it| it.payload == Payload::Noop),
-        ["there is no command", "--commands 1", "commands = 1"],
+        ["there is no command", "commands = 1"],
     );
     add(
         &[Aspect::PreVotes],
         !stability.pre_vote,
-        ["no server is a pre-candidate", "--pre-vote", "pre_vote = true"],
+        ["no server is a pre-candidate", "pre_vote = true"],
     );
-    add(
-        &[Aspect::Memberships],
-        bounds.changes == 0,
-        ["the membership never changes", "--members", "`members`"],
-    );
+    add(&[Aspect::Memberships], bounds.changes == 0, ["the membership never changes", "`members`"]);
     all
 }

@@ -101,7 +101,7 @@ impl Fairness {
         let minority =
             if self.all_up { "No server stays down." } else { "A minority may stay down." };
         let request = if self.probability_1 {
-            " Probability 1 is accepted, as --probability-1 requests."
+            " Probability 1 is accepted, as `probability-1` requests."
         } else {
             ""
         };

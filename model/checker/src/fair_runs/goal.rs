@@ -150,8 +150,8 @@ pub(super) fn at_start(server: &Server, is_live: bool) -> Server {
     if is_live {
         return Server { released_vote: None, ..server.clone() };
     }
-    let (disk, state_machine) = Default::default();
-    Server { id: server.id, disk, state_machine, process: None, released_vote: None }
+    let lacks_commands = server.lacks_commands.clone();
+    Server { lacks_commands, ..Server::down(server.id, raft_core::PersistentState::default()) }
 }
 
 /// Returns the enabled actions that advance a server's pending work: syncing writes, applying entries and finishing a

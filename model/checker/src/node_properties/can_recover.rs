@@ -5,7 +5,7 @@
 //! down. The majority's servers are called *live*. They have recovered when:
 //!
 //! - one of them leads, and has no transfer or membership change in progress;
-//! - all live members, learners too, have the same log, and have committed and applied all of it;
+//! - all live members, learners too, have the same log, and have committed it, and applied it if they have a state machine;
 //! - every read that they had accepted is served or refused;
 //! - a new read was served, and then a new command was applied. Both are sent only when nothing else is outstanding, so
 //!   a leader must need no client command in order to commit or to serve reads (section 8).
@@ -249,6 +249,7 @@ impl Recovery {
         }
         let has_applied = |it: &&Server| {
             it.applied() == node.commit_index && it.state_machine == leader.state_machine
+                || !node.config.variant.applies(it.id)
         };
         if let Some(behind) = std::iter::once(leader).chain(members()).find(|it| !has_applied(it)) {
             return Some(Waiting::Apply(behind.id));

@@ -18,7 +18,7 @@ pub fn broken(view: &UnfoldedServer, history: &History) -> bool {
     };
     let place = usize::try_from(place).unwrap_or(usize::MAX);
     let decided = history.decided.get(place).filter(|decided| decided.committed_in.is_some());
-    decided.map(|decided| &decided.entry) != view.log.get(place) || decided.is_none()
+    decided.is_none_or(|decided| !view.log.view().has(view.commit, &decided.entry))
 }
 
 /// Returns whether a server other than a leader has a commit index above 0.

@@ -22,6 +22,9 @@ pub(crate) fn failed_clause(server: &Server) -> Option<&'static str> {
     let node = &process.node;
     let mut image = server.disk.clone();
     process.writes.iter().for_each(|(_, write)| image.write(write));
+    if image.variant != node.variant_durable {
+        return Some("the variant's durable state is neither on the disk nor being written");
+    }
     let written = image.current_term == node.current_term
         && image.voted_for == node.voted_for
         && image.log == node.log;

@@ -3,8 +3,8 @@
 //! leaves.
 //!
 //! Exactly: when a message leaves, the term on disk is at least the message's term. A leader's requests and PreVote are
-//! exempt, because they need not wait for the disk (thesis, sections 10.2.1 and 9.6). If the two terms are equal, then
-//! also:
+//! exempt, because they need not wait for the disk (thesis, sections 10.2.1 and 9.6), and so are the messages of a variant,
+//! whose promises are unknown. If the two terms are equal, then also:
 //!
 //! - a granted vote is on the disk;
 //! - the entries that a reply to AppendEntries or InstallSnapshot acknowledges are on the disk;
@@ -30,6 +30,7 @@ pub fn broken_by(envelope: &Envelope, disk: &PersistentState, process: &Process)
             | Message::InstallSnapshot(_)
             | Message::PreVote(_)
             | Message::TimeoutNow(_)
+            | Message::Variant { .. }
     ) {
         return false;
     }
@@ -58,7 +59,8 @@ pub fn broken_by(envelope: &Envelope, disk: &PersistentState, process: &Process)
         | Message::InstallSnapshot(_)
         | Message::PreVote(_)
         | Message::PreVoteReply(_)
-        | Message::TimeoutNow(_) => false,
+        | Message::TimeoutNow(_)
+        | Message::Variant { .. } => false,
     }
 }
 

@@ -171,11 +171,11 @@ impl Parts {
         });
         Projection {
             state: [
-                (server.current_term(), vote.filter(|_| reads(Part::Vote)), view.log.clone()),
+                (server.current_term(), vote.filter(|_| reads(Part::Vote)), view.log.to_vec()),
                 (
                     view.disk_term,
                     view.disk_vote.filter(|_| reads(Part::Vote)),
-                    view.durable.clone(),
+                    view.durable.to_vec(),
                 ),
             ],
             last: [server.log(), &server.disk.log].map(Log::last_index),

@@ -49,8 +49,8 @@ pub(crate) fn failed_premise(
 /// An event that a goal requires, but that the bounds rule out.
 pub(crate) struct Exclusion {
     event: String,
-    /// The flag of `raftcheck check` that can allow it.
-    pub(crate) flag: &'static str,
+    /// The key of a configuration that can allow it.
+    pub(crate) key: &'static str,
 }
 
 impl fmt::Display for Exclusion {
@@ -128,7 +128,7 @@ impl<'a> Horizon<'a> {
             }),
             (Formula::Member(_, MemberKind::Learner, _), true) => no(
                 "learner",
-                "--members",
+                "members",
                 self.bounds.members.iter().all(|it| it.learners.is_empty()),
             ),
             (Formula::Entries(place, true, Operand::Literal(entry)), true) => {
@@ -137,7 +137,7 @@ impl<'a> Horizon<'a> {
             (Formula::OfKind(place, kind), true) => self.place(place).or(self.kind(*kind)),
             (Formula::Filled(place) | Formula::Entries(place, ..), true) => self.place(place),
             (Formula::ReadServed | Formula::StaleReadServed, true) => {
-                no("read", "--reads", self.bounds.reads == 0)
+                no("read", "reads", self.bounds.reads == 0)
             }
             _ => None,
         }
@@ -147,11 +147,11 @@ impl<'a> Horizon<'a> {
         match status {
             Status::Down => no(
                 "crash",
-                "--crashes",
+                "crashes",
                 self.bounds.crashes == 0
                     && self.start.servers.iter().all(|it| it.process.is_some()),
             ),
-            Status::PreCandidate => no("pre-vote", "--pre-vote", !self.settings.stability.pre_vote),
+            Status::PreCandidate => no("pre-vote", "pre_vote", !self.settings.stability.pre_vote),
             Status::Joint => self.kind(EntryKind::Joint),
             _ => None,
         }
@@ -162,10 +162,10 @@ impl<'a> Horizon<'a> {
         match kind {
             EntryKind::Noop => None,
             EntryKind::Command => {
-                no("command", "--commands", self.bounds.proposals == 0 && !has_command)
+                no("command", "commands", self.bounds.proposals == 0 && !has_command)
             }
             EntryKind::Membership | EntryKind::Joint => {
-                no("membership change", "--members", self.bounds.changes == 0)
+                no("membership change", "members", self.bounds.changes == 0)
             }
         }
     }
@@ -180,47 +180,47 @@ impl<'a> Horizon<'a> {
     ) -> Option<Exclusion> {
         let has_snapshots = self.bounds.snapshots > 0
             || self.start.servers.iter().any(|it| it.log().base().index.0 > 0);
-        let (max, what, flag) = match number {
+        let (max, what, key) = match number {
             Number::Of(_, Field::Term) | Number::TermAt(..) => {
-                (self.term, format!("term above {}", self.term), "--terms")
+                (self.term, format!("term above {}", self.term), "terms")
             }
             Number::Of(_, Field::Snapshot) if !has_snapshots => {
-                (0, "snapshot".to_owned(), "--snapshots")
+                (0, "snapshot".to_owned(), "snapshots")
             }
             Number::Of(_, Field::Writes) => return None,
             Number::Of(_, field) => (
                 self.index.saturating_add(matches!(field, Field::Next(_)).into()),
                 format!("index above {}", self.index),
-                "--commands",
+                "commands",
             ),
             _ => return None,
         };
         let is_wanted_beyond = is_wanted(limit) || is_wanted(u64::MAX);
-        no(&what, flag, is_wanted_beyond && ![0, limit.min(max), max].into_iter().any(is_wanted))
+        no(&what, key, is_wanted_beyond && ![0, limit.min(max), max].into_iter().any(is_wanted))
     }
 
     fn place(&self, Place(_, index): &Place) -> Option<Exclusion> {
         no(
             &format!("index above {}", self.index),
-            "--commands",
+            "commands",
             matches!(index, Number::Literal(it) if *it > self.index),
         )
     }
 
     fn entry(&self, entry: &Entry) -> Option<Exclusion> {
-        let (can_be_made, flag) = match &entry.payload {
-            _ if !(1..=self.term).contains(&entry.term.0) => (false, "--terms"),
+        let (can_be_made, key) = match &entry.payload {
+            _ if !(1..=self.term).contains(&entry.term.0) => (false, "terms"),
             Payload::Noop => return None,
             Payload::Command(command) => {
-                ((0..self.bounds.proposals).any(|it| *command == value(it)), "--commands")
+                ((0..self.bounds.proposals).any(|it| *command == value(it)), "commands")
             }
-            Payload::Membership(_) => (self.bounds.changes > 0, "--members"),
+            Payload::Membership(_) => (self.bounds.changes > 0, "members"),
         };
         let event = format!("entry {}", describe_entry(entry));
-        no(&event, flag, !can_be_made && !self.entries.contains(entry))
+        no(&event, key, !can_be_made && !self.entries.contains(entry))
     }
 }
 
-fn no(event: &str, flag: &'static str, is_excluded: bool) -> Option<Exclusion> {
-    is_excluded.then(|| Exclusion { event: event.to_owned(), flag })
+fn no(event: &str, key: &'static str, is_excluded: bool) -> Option<Exclusion> {
+    is_excluded.then(|| Exclusion { event: event.to_owned(), key })
 }

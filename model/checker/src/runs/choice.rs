@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
-use raft_core::{Bytes, Index, Membership, Node, NodeId, ReadId, Role, Term};
+use raft_core::{Bytes, Index, Membership, Node, NodeId, ReadId, Role, Term, VariantInput};
 use raft_trace::{Action, ApplyMode, Envelope, Settings};
 use raft_view::protocol::Protocol;
 
@@ -138,6 +138,20 @@ impl Weights {
         }))
     }
 
+    /// Returns weights under which a rare kind of action is as likely as any other, apart from deliveries.
+    pub(crate) fn even() -> Weights {
+        Weights(WEIGHTS.map(|(_, kind)| match kind {
+            Kind::DeliverAny => 4,
+            Kind::Drop => 0,
+            _ => 1,
+        }))
+    }
+
+    /// Returns whether a timer, a request or a fault can be chosen.
+    pub(crate) fn has_causes(&self) -> bool {
+        WEIGHTS.iter().zip(self.0).any(|((_, kind), weight)| weight > 0 && !kind.is_progress())
+    }
+
     /// Sets the weights of all disabled kinds to zero.
     pub(crate) fn within(self, Kinds(kinds): Kinds) -> Weights {
         Weights(std::array::from_fn(|row| if kinds >> row & 1 == 1 { self.0[row] } else { 0 }))
@@ -237,6 +251,20 @@ impl Choice {
                 self.input(timer_or_request, self.running(scene, &is_meant)?, scene)?
             }
         })
+    }
+
+    /// Returns one of these inputs for a server that acts on it.
+    pub(crate) fn variant_input(
+        self,
+        scene: &Scene<'_>,
+        inputs: &[VariantInput],
+    ) -> Option<Action> {
+        let input = inputs[self.at_most(inputs.len().checked_sub(1)?)];
+        let action = |it: &Server| Action::Variant { server: it.id, input };
+        let reacts = |it: &Server, _: &Process| {
+            it.reacts_out_of_role(scene.protocol, &action(it), Term(u64::MAX))
+        };
+        self.running(scene, &reacts).map(action)
     }
 
     fn running<'s>(

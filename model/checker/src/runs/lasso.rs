@@ -112,7 +112,7 @@ impl<'a> Stem<'a> {
         let is_of_recovery = self.query.is_none();
         if marks.can_leave && marks.is_violation && !is_of_recovery {
             sentences.push(
-                "To accept a property that holds with probability 1, add --probability-1."
+                "To accept a property that holds with probability 1, set `probability-1`."
                     .to_owned(),
             );
         }

@@ -7,7 +7,9 @@
 use std::any::Any;
 use std::cmp::Reverse;
 use std::mem::discriminant;
+use std::rc::Rc;
 
+use raft_core::Message;
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::properties::{Property, PropertySet, WitnessSet};
 use raft_view::protocol::Protocol;
@@ -35,11 +37,27 @@ pub struct Test<'a> {
     pub skipped_recoveries: PropertySet,
 }
 
-/// The result of a [`Condition`]. An error describes the violation.
-pub type Judgement = Result<(), String>;
+/// The result of a [`Condition`].
+pub type Judgement = Result<Marks, Objection>;
+
+/// Hashes of what a [`Condition`] tells apart. Guided runs look for new values of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Marks {
+    pub labels: u64,
+    pub history: u64,
+}
+
+/// What a [`Condition`] has against a state or a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Objection {
+    /// The property is violated, for this reason.
+    Fails(String),
+    /// The step breaks an assumption, and is not taken. The history variable stays as it was.
+    Forbids,
+}
 
 /// The history variable of a [`Condition`]. It is `None` at the start of each run.
-pub type Variable = Option<Box<dyn Any>>;
+pub type Variable = Option<Rc<dyn Any>>;
 
 /// A user-defined property of states or of steps.
 #[derive(Clone, Copy)]
@@ -48,6 +66,30 @@ pub enum Condition<'a> {
     /// A property of steps. Its arguments are its history variable, the settings, the cluster before an action, the
     /// action, and the cluster after it.
     OfSteps(&'a dyn Fn(&mut Variable, &Settings, &Cluster, &Action, &Cluster) -> Judgement),
+}
+
+impl Condition<'_> {
+    /// Judges a step, or the state after it.
+    pub(crate) fn judge(
+        self,
+        variable: &mut Variable,
+        settings: &Settings,
+        (before, action, after): (&Cluster, &Action, &Cluster),
+    ) -> Judgement {
+        match self {
+            Condition::OfStates(holds) => holds(after),
+            Condition::OfSteps(holds) => holds(variable, settings, before, action, after),
+        }
+    }
+}
+
+impl Objection {
+    fn into_violation(self) -> Option<Violation> {
+        match self {
+            Objection::Fails(reason) => Some(Violation::Condition(reason)),
+            Objection::Forbids => None,
+        }
+    }
 }
 
 /// The violation that ended a run.
@@ -76,7 +118,7 @@ pub struct LenientRun<'a> {
 impl<'a> Test<'a> {
     /// Creates a test of the built-in properties only.
     pub fn of(protocol: &'a dyn Protocol) -> Test<'a> {
-        let condition = Condition::OfStates(&|_| Ok(()));
+        let condition = Condition::OfStates(&|_| Ok(Marks::default()));
         Test {
             protocol,
             condition,
@@ -115,13 +157,24 @@ impl<'a> Test<'a> {
         run.end()
     }
 
+    /// Returns the history variable after these actions.
+    pub(crate) fn variable_after(self, settings: &Settings, actions: &[Action]) -> Variable {
+        let mut run = self.begin(settings);
+        for action in actions {
+            run.act(action);
+        }
+        run.variable
+    }
+
     fn begin(self, settings: &Settings) -> LenientRun<'a> {
         let cluster = Cluster::boot(settings, self.protocol);
         LenientRun {
             test: self,
             settings: settings.clone(),
             violation: match self.condition {
-                Condition::OfStates(holds) => holds(&cluster).err().map(Violation::Condition),
+                Condition::OfStates(holds) => {
+                    holds(&cluster).err().and_then(Objection::into_violation)
+                }
                 Condition::OfSteps(_) => None,
             },
             cluster,
@@ -167,7 +220,7 @@ impl LenientRun<'_> {
         self.end()
     }
 
-    /// Executes one action, unless it is not enabled or the run has ended.
+    /// Executes one action, unless it is not enabled, the condition forbids it, or the run has ended.
     fn act(&mut self, action: &Action) {
         if self.violation.is_some() {
             return;
@@ -175,17 +228,16 @@ impl LenientRun<'_> {
         let Test { protocol, condition, checks_built_in, .. } = self.test;
         let before = matches!(condition, Condition::OfSteps(_)).then(|| self.cluster.clone());
         let Ok(seen) = self.cluster.act(&self.settings, protocol, action) else { return };
+        let step = (before.as_ref().unwrap_or(&self.cluster), action, &self.cluster);
+        let objection = condition.judge(&mut self.variable, &self.settings, step).err();
+        if let (Some(Objection::Forbids), Some(before)) = (&objection, before) {
+            self.cluster = before;
+            return;
+        }
         self.actions.push(action.clone());
         self.witnessed.extend(seen.witnessed);
-        let mut judge = || match condition {
-            Condition::OfStates(holds) => holds(&self.cluster).err(),
-            Condition::OfSteps(holds) => {
-                holds(&mut self.variable, &self.settings, before.as_ref()?, action, &self.cluster)
-                    .err()
-            }
-        };
         let broken = seen.broken.iter().next().filter(|_| checks_built_in).map(Violation::Property);
-        self.violation = broken.or_else(|| judge().map(Violation::Condition));
+        self.violation = broken.or_else(|| objection?.into_violation());
     }
 
     /// Cuts the run at the first state that violates an invariant. [`cluster`](LenientRun::cluster) stays the last one.
@@ -230,7 +282,10 @@ pub(crate) fn nearest<'a>(
     action: &Action,
     in_flight: impl Iterator<Item = &'a Envelope>,
 ) -> Action {
-    let kind = |it: &Envelope| (it.from, it.to, discriminant(&it.message));
+    let kind = |it: &Envelope| {
+        let added = if let Message::Variant { body, .. } = &it.message { Some(body) } else { None };
+        (it.from, it.to, discriminant(&it.message), added.map(discriminant))
+    };
     let mut nearest = action.clone();
     if let Action::Deliver(envelope) | Action::Drop(envelope) | Action::Duplicate(envelope) =
         &mut nearest

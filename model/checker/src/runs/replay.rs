@@ -214,8 +214,10 @@ impl ReplayedStep {
                 Message::PreVote(_) => Handler::PreVote,
                 Message::PreVoteReply(_) => Handler::PreVoteReply,
                 Message::TimeoutNow(_) => Handler::TimeoutNow,
+                Message::Variant { .. } => return None,
             }),
             Action::LeaderSilent { .. }
+            | Action::Variant { .. }
             | Action::EndTransfer { .. }
             | Action::Crash { .. }
             | Action::Drop(_)

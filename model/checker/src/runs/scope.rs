@@ -3,6 +3,7 @@
 use std::mem::discriminant;
 
 use itertools::Itertools as _;
+use raft_core::Message;
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::protocol::Protocol;
 
@@ -42,7 +43,7 @@ impl Scope {
                 && cluster.act(&self.settings, protocol, action).is_ok()
                 && (scripted.is_some()
                     || cluster.in_flight().count() <= self.bounds.in_flight
-                        && self.allows_writes(&before, &cluster))
+                        && self.allows_result(&before, action, &cluster))
         })
     }
 
@@ -61,12 +62,15 @@ impl Scope {
             action = changes.swap_remove(random.checked_rem(changes.len())?);
         }
         self.permits((cluster, used), protocol, &action).then_some(())?;
-        if self.bounds.in_flight == usize::MAX && self.bounds.pending_writes.is_none() {
+        let is_added =
+            matches!(action, Action::Deliver(Envelope { message: Message::Variant { .. }, .. }));
+        if self.bounds.in_flight == usize::MAX && self.bounds.pending_writes.is_none() && !is_added
+        {
             return Some(vec![action]);
         }
         let mut after = cluster.clone();
         after.act(&self.settings, protocol, &action).ok()?;
-        self.allows_writes(cluster, &after).then_some(())?;
+        self.allows_result(cluster, &action, &after).then_some(())?;
         let excess = after.in_flight().count().saturating_sub(self.bounds.in_flight);
         let mut others: Vec<&Envelope> = cluster.in_flight().collect();
         if let Action::Deliver(own) | Action::Duplicate(own) = &action {
@@ -78,8 +82,11 @@ impl Scope {
         Some(losses.chain([action]).collect_vec())
     }
 
-    fn allows_writes(&self, before: &Cluster, after: &Cluster) -> bool {
-        before.servers.iter().zip(&after.servers).all(|(was, is)| self.bounds.allow_writes(was, is))
+    fn allows_result(&self, before: &Cluster, action: &Action, after: &Cluster) -> bool {
+        let mut servers = before.servers.iter().zip(&after.servers);
+        servers.all(|(was, is)| {
+            self.bounds.allow_writes(was, is) && self.bounds.allow_term(action, is)
+        })
     }
 
     /// Returns whether the bounds permit an action, apart from the limits on messages in flight and on pending writes.

@@ -22,7 +22,7 @@ pub(super) fn impossible_start(scenario: &Scenario) -> Option<String> {
         keeps_own_entries: scenario.config.settings.disk == DiskMode::Atomic,
         servers: &servers,
     };
-    let terms = servers.iter().flat_map(|it| &it.log).map(|it| it.term).sorted().dedup();
+    let terms = servers.iter().flat_map(|it| it.log.iter()).map(|it| it.term).sorted().dedup();
     let of_elections = terms.filter_map(|term| start.impossible_election(term));
     of_elections.chain(servers.iter().filter_map(|it| start.impossible_vote(it))).next()
 }

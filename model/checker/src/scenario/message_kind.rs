@@ -14,9 +14,12 @@ macro_rules! kinds {
             /// All message types.
             pub const ALL: [MessageKind; [$(stringify!($kind)),+].len()] = [$(MessageKind::$kind),+];
 
-            /// Returns the type of a message.
-            pub fn of(message: &Message) -> MessageKind {
-                match message { $(Message::$kind(_) => MessageKind::$kind,)+ }
+            /// Returns the type of a message, unless a variant has added it.
+            pub fn of(message: &Message) -> Option<MessageKind> {
+                match message {
+                    $(Message::$kind(_) => Some(MessageKind::$kind),)+
+                    Message::Variant { .. } => None,
+                }
             }
 
             /// Returns the name that scenario files use for this type.

@@ -204,7 +204,7 @@ pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, S
     let decided = decided.map(|entry| Decided { entry: entry.clone(), committed_in: None });
     let mut cluster = Cluster {
         servers: (1..).map(NodeId).zip(starts.iter().zip(&logs)).map(server).collect(),
-        network: std::collections::BTreeMap::new(),
+        network: crate::cluster::InFlight::default(),
         history: History { decided: decided.collect(), ..History::default() },
     };
     for (place, start) in starts.iter().enumerate().filter(|(_, start)| start.is_up) {
@@ -234,13 +234,13 @@ fn server((id, (start, log)): (NodeId, (&ServerStart, &Vec<Entry>))) -> Server {
             membership: state_machine.iter().rev().find_map(Entry::membership).cloned(),
         },
     };
-    let disk = PersistentState {
-        current_term: start.current_term,
-        voted_for: start.voted_for,
-        log: Log::new(snapshot, start.entries.clone()),
-    };
+    let disk = PersistentState::new(
+        start.current_term,
+        start.voted_for,
+        Log::new(snapshot, start.entries.clone()),
+    );
     let released_vote = start.voted_for.map(|candidate| (start.current_term, candidate));
-    Server { id, disk, state_machine, process: None, released_vote }
+    Server { state_machine, released_vote, ..Server::down(id, disk) }
 }
 
 /// Returns each server's full log from index 1. The entries covered by a snapshot are copied from the log of a server

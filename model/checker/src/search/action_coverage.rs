@@ -30,7 +30,7 @@ pub struct ActionCount {
     pub took_effect: u64,
 }
 
-/// All kinds that [`kind`] returns.
+/// The kinds that [`kind`] returns for Raft itself.
 const KINDS: [&str; 24] = [
     "election timeout",
     "heartbeat",
@@ -58,6 +58,9 @@ const KINDS: [&str; 24] = [
     "receive TimeoutNow",
 ];
 
+/// The further kinds, which are counted only if they occur.
+const OF_VARIANT: [&str; 2] = ["input of the variant", "receive of the variant"];
+
 fn kind(action: &Action) -> &'static str {
     let Action::Deliver(envelope) = action else { return action_kind(action) };
     match envelope.message {
@@ -70,6 +73,7 @@ fn kind(action: &Action) -> &'static str {
         Message::InstallSnapshot(_) => "receive InstallSnapshot",
         Message::InstallSnapshotReply(_) => "receive InstallSnapshotReply",
         Message::TimeoutNow(_) => "receive TimeoutNow",
+        Message::Variant { .. } => OF_VARIANT[1],
     }
 }
 
@@ -94,7 +98,8 @@ impl ActionCoverage<'_> {
             let effective = all.iter().filter_map(|(server, action)| self.effect(server, action));
             ActionCount { action, tried: all.len() as u64, took_effect: effective.count() as u64 }
         };
-        KINDS.map(count).to_vec()
+        let added = OF_VARIANT.into_iter().filter(|it| by_kind.contains_key(it));
+        KINDS.into_iter().chain(added).map(count).collect()
     }
 
     /// Returns a warning, with the reason, for each action that the bounds permit but that never takes effect.
@@ -108,7 +113,7 @@ impl ActionCoverage<'_> {
         };
         let is_idle = |bound: u8, name| bound > 0 && !happens(&|it| kind(it) == name);
         let no_transfer = if self.leaders().all(|it| it.current_term().0 >= bounds.max_term) {
-            "its target needs a later term (see --terms)"
+            "its target needs a later term (see `terms`)"
         } else {
             "no leader has another voter that it can transfer to"
         };
@@ -171,14 +176,14 @@ impl ActionCoverage<'_> {
         let members = describe_members(&BTreeSet::new(), &wanted.voters, &wanted.learners);
         let reason = match self.leaders().filter_map(|it| self.obstacle(it, wanted)).min() {
             Some(Obstacle::InFlight) => {
-                "it sends too many messages at once (see --in-flight)".to_owned()
+                "it sends too many messages at once (see `in_flight`)".to_owned()
             }
             Some(Obstacle::Changes) => {
-                "it is possible only after other changes (see --changes)".to_owned()
+                "it is possible only after other changes (see `changes`)".to_owned()
             }
             Some(Obstacle::Lagging(ids)) => format!("{} never catches up", ids.iter().join(" or ")),
             Some(Obstacle::NoLearner(_, ids)) => format!(
-                "{} must be a learner first (add a membership with `+{}`, and see --changes)",
+                "{} must be a learner first (add a membership with `+{}`, and see `changes`)",
                 ids.iter().join(" and "),
                 ids.iter().map(|id| id.0).join(",")
             ),

@@ -24,7 +24,7 @@ pub(crate) fn relevance(
     match &message.message {
         // The reply to a pre-vote echoes the term of the request, so no other request is equivalent to it. `TimeoutNow`
         // messages are few. They are kept so that the search sees servers refuse the stale ones.
-        Message::PreVote(_) | Message::TimeoutNow(_) => Relevance::Live,
+        Message::PreVote(_) | Message::TimeoutNow(_) | Message::Variant { .. } => Relevance::Live,
         Message::RequestVote(_) | Message::AppendEntries(_) | Message::InstallSnapshot(_) => {
             relevance_of_request(config, message, receiver)
         }

@@ -17,7 +17,7 @@ use crate::search::bounded_cluster::{BoundedCluster, restart_after};
 
 impl BoundedCluster {
     /// Like [`any_network_actions`], but adds restarts only if this system fuses them with crashes.
-    pub(crate) fn plain_actions(&self, steps: Vec<RunStep<BoundedCluster>>) -> Vec<Action> {
+    pub fn plain_actions(&self, steps: Vec<RunStep<BoundedCluster>>) -> Vec<Action> {
         plain_actions(self.config(), self.protocol(), steps, self.fuses_restarts())
     }
 }

@@ -4,6 +4,7 @@
 mod bounded;
 mod counts;
 mod growth;
+mod merging;
 mod plain;
 mod pruning;
 mod runs;

@@ -7,8 +7,6 @@ mod mutants;
 mod orders;
 mod settles;
 
-use std::collections::BTreeMap;
-
 use raft_checker::cluster::Cluster;
 use raft_core::{Bytes, LeaderStability, Limits, NodeId, Paper};
 use raft_trace::{Action, ApplyMode, DiskMode, Settings};
@@ -104,7 +102,7 @@ impl Run {
             let envelope = envelope.clone();
             self.act(&Action::Deliver(envelope));
         }
-        self.cluster.network = BTreeMap::new();
+        self.cluster.network.clear();
         self
     }
 

@@ -23,9 +23,9 @@ const VIA_LEARNER: &str = "{ voters = [1], learners = [2] }, { voters = [1, 2] }
 fn an_action_that_never_takes_effect_makes_a_check_vacuous_with_the_reason() {
     for (file, reason) in [
         (&*joining(1, "{ voters = [1, 2] }"), "n2 must be a learner first"),
-        (&joining(1, VIA_LEARNER), "(see --changes)"),
+        (&joining(1, VIA_LEARNER), "(see `changes`)"),
         (&joining(1, "{ voters = [1] }"), "the members already"),
-        ("servers = 2\nbounds = { terms = 1, transfers = 1 }", "(see --terms)"),
+        ("servers = 2\nbounds = { terms = 1, transfers = 1 }", "(see `terms`)"),
         ("servers = 1\nbounds.transfers = 'any'", "another voter"),
     ] {
         for engine in ENGINES {

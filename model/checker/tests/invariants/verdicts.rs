@@ -74,11 +74,11 @@ fn what_is_never_put_to_the_test_is_vacuous() {
             "forall server s: s leads implies s campaigns implies s last = 0",
             "`s campaigns` is never true",
         ),
-        ("never stale read served", "no read (see --reads)"),
-        ("everybody is up", "no crash (see --crashes)"),
-        ("not committed 2 = b1", "no entry b1 (see --commands)"),
-        ("not anybody leads in 2", "no term above 1 (see --terms)"),
-        ("everybody commit < 3", "no index above 2 (see --commands)"),
+        ("never stale read served", "no read (see `reads`)"),
+        ("everybody is up", "no crash (see `crashes`)"),
+        ("not committed 2 = b1", "no entry b1 (see `commands`)"),
+        ("not anybody leads in 2", "no term above 1 (see `terms`)"),
+        ("everybody commit < 3", "no index above 2 (see `commands`)"),
     ] {
         let found = result("servers = 2\nbounds.terms = 1", Invariant, text);
         assert!(
@@ -183,14 +183,14 @@ fn a_quorum_leaves_out_removed_servers_and_a_majority_says_that_it_does_not() {
 
 #[test]
 fn a_setting_that_fixes_what_a_query_reads_is_named() {
-    for (text, flag, setting) in [
-        ("n1 applied <= n1 last", "--apply separate", "apply = 'separate'"),
-        ("n1 disk term <= n1 term", "--disk queued", "disk = 'queued'"),
-        ("n1 snapshot <= n1 last", "--snapshots", "bounds.snapshots = 1"),
-        ("n1 is down or n1 commit <= n1 last", "--crashes", "bounds.crashes = 1"),
+    for (text, advice, setting) in [
+        ("n1 applied <= n1 last", "apply = \"separate\"", "apply = 'separate'"),
+        ("n1 disk term <= n1 term", "disk = \"queued\"", "disk = 'queued'"),
+        ("n1 snapshot <= n1 last", "snapshots = 1", "bounds.snapshots = 1"),
+        ("n1 is down or n1 commit <= n1 last", "crashes = 1", "bounds.crashes = 1"),
     ] {
         let notes = |setting| result(&format!("servers = 1\n{setting}"), Invariant, text).notes;
-        assert!(notes("")[0].contains(flag) && notes(setting).is_empty(), "{text}");
+        assert!(notes("")[0].contains(advice) && notes(setting).is_empty(), "{text}");
     }
 }
 

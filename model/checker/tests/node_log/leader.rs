@@ -105,11 +105,8 @@ impl Cluster {
             Follower { log, acknowledged: 0 }
         };
         let followers = (2..).map(NodeId).zip(start.followers.iter().map(follower)).collect();
-        let disk = PersistentState {
-            current_term: Term(TERM - 1),
-            voted_for: None,
-            log: Log::new(Snapshot::none(), log.clone()),
-        };
+        let disk =
+            PersistentState::new(Term(TERM - 1), None, Log::new(Snapshot::none(), log.clone()));
         log.push(Entry { term: Term(TERM), payload: Payload::Noop });
         let mut cluster = Cluster {
             node: NodeInMemory::start(config(start), disk, Vec::new()),

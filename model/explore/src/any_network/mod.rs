@@ -30,6 +30,7 @@ mod expansion;
 mod id_translation;
 mod inbox;
 mod merge_results;
+pub mod monitored;
 mod partial_order_reduction;
 mod peers;
 mod recent_states;
@@ -41,6 +42,7 @@ mod symmetry_reduction;
 pub use antichains::Kept;
 pub use checkpoint::{CheckpointError, Checkpoints, Start};
 pub use expansion::Order;
+pub use monitored::steps::{Look, Monitor};
 pub use peers::{AllToAll, MAX_PROCESSES, PeerError};
 pub use search::{
     Exploration, Options, Outcome, Scale, explore, explore_at_scale, search, search_at_scale,

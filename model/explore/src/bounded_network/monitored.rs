@@ -19,20 +19,20 @@ use crate::concurrent_map::ConcurrentMap;
 use crate::control::Control;
 use crate::hash::mix;
 use crate::lock::lock;
+use crate::monitor::{Judged, Monitored};
 use crate::system::{Findings, RunStep, System};
 use crate::transition_cache::Label;
 
-/// A property of states or of runs. A monitor has one number as its memory, which becomes part of the searched state.
+/// A property of states or of runs, which may depend on the messages in flight.
 pub trait Monitor<S: System>: Send + Sync {
     /// Returns whether a state satisfies the property. It is called once for each state.
     fn admits(&self, _state: Seen<'_, S>) -> bool {
         true
     }
 
-    /// Returns the memory after a step, or `None` if the step violates the property. It is also called for steps that
-    /// change nothing.
-    fn step(&self, memory: u64, _step: SeenStep<'_, S>) -> Option<u64> {
-        Some(memory)
+    /// Judges a step. It is also called for steps that change nothing.
+    fn step(&self, memory: u32, _step: SeenStep<'_, S>) -> Judged {
+        Judged::Taken(memory)
     }
 }
 
@@ -88,18 +88,8 @@ pub enum Order {
         /// The number of threads.
         threads: usize,
     },
-    /// Breadth first on one thread: with several, stateright does not keep to the levels.
+    /// Breadth first on one thread: with several, stateright does not keep to the levels. A violation has a shortest run.
     Level,
-}
-
-/// The outcome of a search.
-pub struct Monitored<S: System> {
-    /// A run that violates the monitor's property or a property of the system. In [`Order::Level`], it is a shortest one.
-    pub violation: Option<Vec<RunStep<S>>>,
-    /// Whether every state was visited.
-    pub complete: bool,
-    /// Runs that together contain every local transition of the search that changes a state.
-    pub covering_runs: Vec<Vec<RunStep<S>>>,
 }
 
 /// A run as a linked list: its last action, and the run before that action. Runs share their prefixes.
@@ -112,7 +102,7 @@ struct Trail {
 struct Node {
     state: State,
     /// The monitor's memory, or `None` if the monitor rejected the step to this node.
-    memory: Option<u64>,
+    memory: Option<u32>,
     /// The run that led here. It is not part of the node's identity.
     trail: Option<Arc<Trail>>,
 }
@@ -133,7 +123,7 @@ impl PartialEq for Node {
 struct Product<S: System> {
     model: Arc<Model<S>>,
     monitor: Arc<dyn Monitor<S>>,
-    memory: u64,
+    memory: u32,
     is_stopped: AtomicBool,
     violation: OnceLock<Option<Arc<Trail>>>,
     /// The local transitions that are the last step of one of the `trails`.
@@ -172,20 +162,20 @@ impl<S: System> Product<S> {
         holds
     }
 
-    fn run(&self, last: Option<&Arc<Trail>>) -> Vec<RunStep<S>> {
-        let mut steps: Vec<_> = backwards(last).map(|it| self.model.step(it.action)).collect();
-        steps.reverse();
-        steps
-    }
-
     /// Returns the runs in `trails`, except runs that are a prefix of another.
-    fn covering_runs(&self) -> Vec<Vec<RunStep<S>>> {
+    fn covering_runs(&self) -> Vec<Arc<Trail>> {
         let trails = lock(&self.trails);
         let beginnings: HashSet<_> =
             trails.iter().flat_map(|it| backwards(it.before.as_ref())).map(Arc::as_ptr).collect();
         let longest = trails.iter().filter(|it| !beginnings.contains(&Arc::as_ptr(it)));
-        longest.map(|it| self.run(Some(it))).collect()
+        longest.cloned().collect()
     }
+}
+
+fn run<S: System>(model: &Model<S>, last: Option<&Arc<Trail>>) -> Vec<RunStep<S>> {
+    let mut steps: Vec<_> = backwards(last).map(|it| model.step(it.action)).collect();
+    steps.reverse();
+    steps
 }
 
 fn backwards(last: Option<&Arc<Trail>>) -> impl Iterator<Item = &Arc<Trail>> {
@@ -208,16 +198,18 @@ impl<S: System + 'static> stateright::Model for Product<S> {
 
     fn next_state(&self, node: &Node, action: Action) -> Option<Node> {
         let local = self.local_transition(&node.state, action);
-        let (state, is_idle) = match self.model.next(&node.state, action) {
-            Next::State(state, findings) => {
-                self.model.note(findings);
-                (state, false)
-            }
-            Next::Idle if local.is_some() => (node.state.clone(), true),
+        let (state, findings, is_idle) = match self.model.next(&node.state, action) {
+            Next::State(state, findings) => (state, findings, false),
+            Next::Idle if local.is_some() => (node.state.clone(), Findings::default(), true),
             Next::Idle | Next::Blocked => return None,
         };
         let step = SeenStep { before: self.seen(&node.state), after: self.seen(&state), action };
-        let memory = self.monitor.step(node.memory?, step);
+        let memory = match self.monitor.step(node.memory?, step) {
+            Judged::Taken(memory) => (findings.broken == 0).then_some(memory),
+            Judged::Forbidden => return None,
+            Judged::Violation => None,
+        };
+        self.model.note(findings);
         let trail = Arc::new(Trail { action, before: node.trail.clone() });
         if let Some(number) = local.filter(|_| !is_idle) {
             self.covered.get_or_insert(mix(u64::from(number)), || {
@@ -236,7 +228,7 @@ impl<S: System + 'static> stateright::Model for Product<S> {
 /// Visits every reachable pair of a model state and a monitor memory. The monitor is passed with its initial memory.
 pub fn search<S: System + 'static>(
     model: Arc<Model<S>>,
-    (monitor, memory): (Arc<dyn Monitor<S>>, u64),
+    (monitor, memory): (Arc<dyn Monitor<S>>, u32),
     order: Order,
     control: &Control,
 ) -> Monitored<S> {
@@ -272,9 +264,11 @@ fn supervise<S: System + 'static>(
         handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
     let product = checker.model();
+    let (model, runs) = (Arc::clone(&product.model), product.covering_runs());
     Monitored {
-        violation: product.violation.get().map(|last| product.run(last.as_ref())),
+        violation: product.violation.get().map(|last| run(&model, last.as_ref())),
         complete: !product.is_stopped.load(Relaxed),
-        covering_runs: product.covering_runs(),
+        findings: model.findings(),
+        covering_runs: Box::new(move |show| _ = runs.iter().all(|it| show(run(&model, Some(it))))),
     }
 }

@@ -14,6 +14,8 @@
 //! half of the former four. That is safe, because every majority of the four has one of the two. So a
 //! [`Shortfall`] is none if it [is safe by](Shortfall::is_safe_by) the voters that a leader has counted.
 //!
+//! A server that keeps no commands counts with the entry's term, but some server has to have the command.
+//!
 //! Witness: an entry is committed and one server does not have it.
 
 use std::collections::BTreeSet;
@@ -52,7 +54,9 @@ pub fn shortfalls(disks: &[View<'_>], history: &History) -> impl Iterator<Item =
     committed(history).filter_map(move |(index, decided)| {
         let has_entry =
             |id| disks.iter().any(|it| it.id == id && it.log.has(index, &decided.entry));
-        (!history.variant.is_quorum(Decision::Commit, &members, has_entry)).then(|| Shortfall {
+        let is_safe = history.variant.is_quorum(Decision::Commit, &members, has_entry)
+            && disks.iter().any(|it| it.log.has_whole(index, &decided.entry));
+        (!is_safe).then(|| Shortfall {
             index,
             decided: decided.clone(),
             holders: holders(disks, index, decided).collect(),
@@ -93,7 +97,7 @@ impl fmt::Display for Shortfall {
 
 /// Returns whether a committed entry is missing on some disk.
 pub fn witnessed(disks: &[View<'_>], history: &History) -> bool {
-    committed(history).any(|(index, decided)| holders(disks, index, decided).count() < disks.len())
+    committed(history).any(|(index, it)| disks.iter().any(|disk| !disk.log.has(index, &it.entry)))
 }
 
 fn committed(history: &History) -> impl Iterator<Item = (Index, &Decided)> {
@@ -101,5 +105,5 @@ fn committed(history: &History) -> impl Iterator<Item = (Index, &Decided)> {
 }
 
 fn holders(disks: &[View<'_>], index: Index, decided: &Decided) -> impl Iterator<Item = NodeId> {
-    disks.iter().filter(move |disk| disk.log.has(index, &decided.entry)).map(|disk| disk.id)
+    disks.iter().filter(move |disk| disk.log.has_whole(index, &decided.entry)).map(|disk| disk.id)
 }

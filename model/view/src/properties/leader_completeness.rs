@@ -5,7 +5,8 @@
 //! Exactly: an entry committed in term T, the lowest term in which a leader committed it, is in the
 //! log (or snapshot) of every server that leads a term above T. Without the term of commitment the
 //! property would be false for correct Raft. A candidate of a lower term may win late, without an
-//! entry that a leader of a higher term has committed meanwhile. Such a leader can do no harm.
+//! entry that a leader of a higher term has committed meanwhile. Such a leader can do no harm. A leader needs the
+//! command too, even if its variant says that it keeps none.
 //!
 //! Witness: a server leads a term above that of a commitment.
 
@@ -19,9 +20,9 @@ pub fn broken(view: &View<'_>, history: &History) -> bool {
     let Some(leads) = view.leads() else {
         return false;
     };
-    history
-        .indexed()
-        .any(|(index, decided)| is_before(decided, leads) && !view.log.has(index, &decided.entry))
+    history.indexed().any(|(index, decided)| {
+        is_before(decided, leads) && !view.log.has_whole(index, &decided.entry)
+    })
 }
 
 /// Returns whether there is a leader that has to hold some committed entry.

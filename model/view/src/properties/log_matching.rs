@@ -2,7 +2,7 @@
 //! index and term, then the logs are identical in all entries up through the given index.
 //!
 //! Exactly: for two servers and the highest index at which their logs (snapshots unfolded) have
-//! entries of the same term, all entries up to there are equal, commands included.
+//! entries of the same term, all entries up to there are equal, commands included if both servers keep them.
 //!
 //! Witness: a follower removed conflicting entries.
 
@@ -13,9 +13,10 @@ use crate::view::View;
 /// Returns whether two logs have entries of the same term at an index, and differ at or before it.
 pub fn broken(a: &View<'_>, b: &View<'_>) -> bool {
     let base = a.log.base.index.max(b.log.base.index);
+    let poorer = if a.log.lacks_commands { &a.log } else { &b.log };
     let (a, b) = (a.log.after(base), b.log.after(base));
     let agreeing = a.iter().zip(b).rposition(|(a, b)| a.term == b.term);
-    agreeing.is_some_and(|last| a[..=last] != b[..=last])
+    agreeing.is_some_and(|last| a[..=last].iter().zip(b).any(|(a, b)| !poorer.agree(a, b)))
 }
 
 /// Returns whether a server that does not lead lost entries from its log, other than to a snapshot.

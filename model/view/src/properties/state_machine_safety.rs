@@ -9,7 +9,7 @@
 //! or repetition, from the index at which it was started or restored. The server model checks this
 //! when it applies.
 //!
-//! Witness: every server has applied a client's command.
+//! Witness: every server with a state machine has applied a client's command.
 
 /// Returns whether every server has applied a client's command, given how many each has applied.
 pub fn witnessed(commands_applied: impl IntoIterator<Item = usize>) -> bool {

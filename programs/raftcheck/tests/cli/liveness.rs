@@ -107,7 +107,7 @@ fn a_loop_that_random_timers_leave_is_shown_and_is_no_violation_on_request() {
         folder.check(&format!("{WITH_LEARNER} --probability-1 --junit report.xml"), SOME_LEADER);
     let headline = "HOLDS with probability 1, but not in every fair run.";
     let ending = "; only with probability 1: `eventually anybody leads`.";
-    assert_says(&output, 0, &[headline, "as --probability-1 requests", "raftcheck replay", ending]);
+    assert_says(&output, 0, &[headline, "as `probability-1` requests", "raftcheck replay", ending]);
     assert_one_lasso(&output);
     assert!(!words(&output).contains("raftcheck keep"), "{}", stdout(&output));
     assert_eq!(folder.answer()["answer"], "probability-1");

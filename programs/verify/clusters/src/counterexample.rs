@@ -132,7 +132,9 @@ impl Traces {
     /// Returns a message that explains why traces cannot be saved, or `None` if they can.
     pub fn excuse(&self) -> Option<String> {
         let error = self.folder.as_ref().err()?;
-        Some(format!("No trace was saved: {error}. Choose a writable directory with --traces."))
+        Some(format!(
+            "No trace was saved: {error}. Run it in a writable directory, or use `raftcheck check --traces`."
+        ))
     }
 
     /// Saves a serialized trace in a file named after `name` and the violated property, and records the path in the
@@ -160,21 +162,33 @@ fn steps(report: &Summary) -> usize {
     report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
 }
 
-/// Says whether Figure 3 and the clients are safe, if a check has gone on after an auxiliary invariant and found no harm.
+/// Says what a check has found when it went on after a violation that spares Figure 3.
 fn without_harm(report: &Report) -> Option<String> {
-    let violated = report.summary.property.iter().chain(&report.summary.also_broken);
-    let names = violated.map(|it| format!("\"{}\"", it.name())).join(", ");
-    let result = match report.without_auxiliary? {
-        Verdict::Violated => return None,
+    let went_on = report.without_auxiliary.and_then(|verdict| match verdict {
+        Verdict::Violated => None,
         Verdict::Holds | Verdict::Vacuous => {
-            "Figure 3 holds within these bounds, and no client is harmed"
+            Some("Figure 3 holds within these bounds, and no client is harmed")
         }
-        Verdict::Incomplete => "it found no harm to Figure 3 or to a client, but did not finish",
+        Verdict::Incomplete => {
+            Some("it found no harm to Figure 3 or to a client, but did not finish")
+        }
+    });
+    let went_on = went_on.map(|it| {
+        format!("This is an auxiliary invariant, so the check went on without those: {it}.")
+    });
+    let Some((except, verdict)) = report.needed_except else {
+        return went_on.map(|it| paragraph(&it));
     };
-    Some(paragraph(&format!(
-        "This is an auxiliary invariant, so the check went on without those: {result}. If your variant means to break it, \
-         add `except = [{names}]` to the configuration."
-    )))
+    let advice = match verdict {
+        Verdict::Holds => "If your variant means to break these properties, all others hold with:",
+        _ => "If your variant means to break these properties, leave them out. Others may follow:",
+    };
+    let names = except.iter().map(|it| format!("\"{}\"", it.name())).join(", ");
+    // The line is not wrapped, so that it can be copied.
+    Some(
+        paragraph(&went_on.iter().map(String::as_str).chain([advice]).join(" "))
+            + &format!("    except = [{names}]\n"),
+    )
 }
 
 /// Prints the worst counterexample in full. Then lists the other violations.

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
 use raft_checker::any_network::SearchError;
-use raft_checker::check::{Options, Report, check};
+use raft_checker::check::{Options, Report, Verdict, check};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::{Control, Phase, StopReason};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::{bytes, count};
-use raft_core::Paper;
+use raft_core::{Paper, Variant};
 use raft_support::watchdog::watched;
 use serde::{Deserialize, Serialize};
 
@@ -182,7 +182,62 @@ impl<'a> Watch<'a> {
         let mut report = report?;
         report.summary.peak_bytes = peak_bytes;
         self.check_behind_auxiliary(name, config, options, &mut report)?;
+        self.find_needed_except(name, config, options, &mut report)?;
         Ok(report)
+    }
+
+    /// If a violation may be intended, leaves out each violated property and checks again, until the rest holds or Figure 3
+    /// is violated.
+    fn find_needed_except(
+        &mut self,
+        name: &str,
+        config: &BoundedConfig,
+        options: &Options<'_>,
+        report: &mut Report,
+    ) -> Result<(), SearchError> {
+        let is_harmless = report.without_auxiliary.is_some_and(|it| it != Verdict::Violated);
+        let may_be_intended = is_harmless || config.settings.variant != Variant::default();
+        let mut except = report.violated();
+        if !may_be_intended
+            || except.is_empty()
+            || report.violates_figure_3()
+            || options.mutant.is_some()
+            || !options.scale.is_plain()
+        {
+            return Ok(());
+        }
+        except.extend(config.settings.except);
+        let mut verdict = Verdict::Incomplete;
+        // A check with fewer exceptions would not finish either.
+        while report.without_auxiliary != Some(Verdict::Incomplete) && !self.is_interrupted() {
+            let next = self.check_again(name, &config.without(except), options)?;
+            if next.violates_figure_3() {
+                report.add_harm(next, &Paper);
+                return Ok(());
+            }
+            if next.violated().without(except).is_empty() {
+                verdict = next.summary.verdict;
+                break;
+            }
+            except.extend(next.violated());
+        }
+        report.needed_except = Some((except, verdict));
+        Ok(())
+    }
+
+    fn check_again(
+        &mut self,
+        name: &str,
+        config: &BoundedConfig,
+        options: &Options<'_>,
+    ) -> Result<Report, SearchError> {
+        let own_limit = self.growth_limit;
+        let options =
+            Options { on_transitions: None, demands_all_actions: false, ..options.clone() };
+        self.growth_limit = own_limit.or(Some(GrowthLimit::AFTER_VIOLATION));
+        let (report, _) = self.run(name, |control| check(config, &options, control));
+        self.growth_limit = own_limit;
+        report
     }
 
     /// If a report has only violations of auxiliary invariants, adds the result of a check without them.
@@ -194,13 +249,8 @@ impl<'a> Watch<'a> {
         report: &mut Report,
     ) -> Result<(), SearchError> {
         if report.violates_only_auxiliary() && options.scale.is_plain() && !self.is_interrupted() {
-            let (config, own_limit) = (config.without_auxiliary(), self.growth_limit);
-            let options =
-                Options { on_transitions: None, demands_all_actions: false, ..options.clone() };
-            self.growth_limit = own_limit.or(Some(GrowthLimit::AFTER_VIOLATION));
-            let (second, _) = self.run(name, |control| check(&config, &options, control));
-            self.growth_limit = own_limit;
-            report.add_second_check(second?, options.mutant.as_deref().map_or(&Paper, |it| it));
+            let second = self.check_again(name, &config.without_auxiliary(), options)?;
+            report.add_second_check(second, options.mutant.as_deref().map_or(&Paper, |it| it));
         }
         Ok(())
     }

@@ -30,11 +30,7 @@ fn cluster(term: u64, logs: [&[u64]; 3]) -> Vec<Replica> {
             stability: LeaderStability::off(),
             variant: raft_core::Variant::default(),
         };
-        let state = PersistentState {
-            current_term: Term(term),
-            voted_for: Some(NodeId(1)),
-            log: log(terms),
-        };
+        let state = PersistentState::new(Term(term), Some(NodeId(1)), log(terms));
         let started = replica.start(config, state, Index::ZERO, true);
         assert!(started.is_ok(), "{started:?}");
         replica
@@ -110,7 +106,7 @@ fn committed_before(history: &mut History, term: u64) {
 
 fn on_disk(replica: &mut Replica, term: u64, vote: u64, terms: &[u64]) {
     let (current_term, voted_for) = (Term(term), Some(NodeId(vote)));
-    let disk = PersistentState { current_term, voted_for, log: log(terms) };
+    let disk = PersistentState::new(current_term, voted_for, log(terms));
     replica.world = Environment::of(disk, Index::ZERO);
 }
 

@@ -234,6 +234,11 @@ impl Replica {
         self.input(now, timer.input());
     }
 
+    /// Passes on an input that a variant of Raft adds. The node has no source of such inputs.
+    pub fn variant_input(&mut self, now: Duration, input: raft_core::VariantInput) {
+        self.input(now, Input::Variant(input));
+    }
+
     /// Names the backup with which the log began. Messages about earlier entries come from the former cluster.
     #[doc(hidden)]
     pub fn set_backup(&mut self, backup: Option<crate::types::SnapshotName>) {

@@ -15,7 +15,7 @@
 
 use std::io;
 
-use raft_core::{Bytes, Entry, Index, LogWrite, NodeId, Snapshot, Term, VoteRecord, Write};
+use raft_core::{Bytes, Entry, Index, LogWrite, NodeId, Snapshot, Term, Write};
 use redb::StorageBackend;
 use serde::Deserialize;
 
@@ -23,6 +23,7 @@ use super::error::LogStoreError;
 use super::file::{self, File, FileContents};
 use super::new_file::{Sizes, salt};
 use super::record::{self, FORMAT, Record};
+use super::stored_writes::StoredVote;
 use crate::types::{Identity, ids};
 
 pub(super) const VERSION: u32 = 2;
@@ -30,7 +31,7 @@ pub(super) const VERSION: u32 = 2;
 #[derive(Deserialize)]
 enum FormerBody {
     Start { _format: u32, cluster: String, node: NodeId, disk: u64, parts: u64 },
-    Writes(Vec<(Option<VoteRecord>, Option<FormerLogWrite>)>),
+    Writes(Vec<(StoredVote, Option<FormerLogWrite>)>),
     TakesOver,
 }
 
@@ -72,7 +73,11 @@ fn start(record: &Record<'_>, wanted: &Identity) -> Option<(Identity, u64)> {
 
 fn writes(record: &Record<'_>) -> Option<Vec<Write>> {
     let FormerBody::Writes(writes) = record.decode()? else { return Some(Vec::new()) };
-    Some(writes.into_iter().map(|(vote, log)| Write { vote, log: log.map(Into::into) }).collect())
+    let write = |(vote, log): (StoredVote, Option<FormerLogWrite>)| Write {
+        vote: vote.into_record(),
+        log: log.map(Into::into),
+    };
+    Some(writes.into_iter().map(write).collect())
 }
 
 /// Returns the identity that a file of this layout will have.

@@ -84,6 +84,7 @@ mod reclaim;
 mod record;
 pub mod salvage;
 mod scrub;
+mod stored_writes;
 #[cfg(test)]
 mod sync_tests;
 mod window;

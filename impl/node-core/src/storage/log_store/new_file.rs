@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raft_core::{Entry, Index, LogWrite, Payload, PersistentState, VoteRecord, Write};
+use raft_core::{Entry, Index, LogWrite, Payload, PersistentState, Write};
 
 /// The sizes of files. The defaults are for production. Small sizes make the store change files
 /// very often.
@@ -45,9 +45,7 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
 
 /// Returns writes that build `state` from an empty state.
 pub(super) fn parts(state: &PersistentState, max: usize) -> VecDeque<Write> {
-    let PersistentState { current_term, voted_for, log } = state;
-    let (current_term, voted_for) = (*current_term, *voted_for);
-    let vote = Some(VoteRecord { current_term, voted_for });
+    let (vote, log) = (Some(state.vote()), &state.log);
     let install = Some(LogWrite::Install(log.snapshot().clone()));
     let mut parts = VecDeque::from([Write { vote, log: install }]);
     let mut first = log.base().index.next();

@@ -17,6 +17,7 @@ use raft_core::Write;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::stored_writes;
 use crate::types::{Identity, Scratch};
 
 /// The version of the layout that this program writes. It also reads layout 2.
@@ -35,7 +36,7 @@ pub(super) enum Body {
     /// and carry the number of that transaction, like this record.
     Start { format: u32, identity: Identity, parts: u64 },
     /// One transaction.
-    Writes(Vec<Write>),
+    Writes(#[serde(with = "stored_writes")] Vec<Write>),
     /// The file has everything. The other file is no longer needed.
     TakesOver,
 }

@@ -125,7 +125,7 @@ pub(super) fn prepare(
         }
     };
     index_gap::mark(&**directory).map_err(io)?;
-    let vote = VoteRecord { current_term: term, voted_for: Some(config.id) };
+    let vote = VoteRecord::new(term, Some(config.id));
     Ok((Recovery { last, membership }, Some(Write { vote: Some(vote), log: Some(log) })))
 }
 
@@ -158,7 +158,7 @@ mod tests {
         let book = AddressBook { removed: [one].into(), ..AddressBook::default() };
         let membership = Membership::of_voters([two, three].into());
         let membership = Arc::new(Membership { context: book.encode(), ..membership });
-        let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+        let vote = Some(VoteRecord::new(Term(1), None));
         let entries = vec![Entry { term: Term(1), payload: Payload::Membership(membership) }];
         let removal = LogWrite::Append { first: Index(1), entries };
         log.commit(vec![Write { vote, log: Some(removal) }]).unwrap();

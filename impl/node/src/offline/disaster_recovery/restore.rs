@@ -113,10 +113,8 @@ pub(crate) fn begin_log(
         handle: name.handle(),
         membership: None,
     };
-    let write = Write {
-        vote: Some(VoteRecord { current_term: term, voted_for: None }),
-        log: Some(LogWrite::Install(snapshot)),
-    };
+    let write =
+        Write { vote: Some(VoteRecord::new(term, None)), log: Some(LogWrite::Install(snapshot)) };
     let path = directory.path(LOG_FILES[0]);
     log.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
     directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)

@@ -88,7 +88,7 @@ fn the_files_that_a_salvage_keeps_are_durable_before_it_overwrites_the_log() {
 fn a_log_that_is_closed_has_nothing_unsynced() {
     let (audit, data) = Audit::new();
     let (mut log, _) = raft_node_core::startup::create_log(&data, &startup().identity, 1).unwrap();
-    let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+    let vote = Some(VoteRecord::new(Term(1), None));
     log.commit(vec![raft_core::Write { vote, log: None }]).unwrap();
     log.close().unwrap();
     audit.assert_durable();

@@ -264,7 +264,7 @@ fn is_renamed(effect: &Effect, original: &Effect, renaming: &Renaming) -> bool {
         (Effect::Persist { mark, write }, Effect::Persist { mark: number, write: written }) => {
             mark == number
                 && write.log == written.log
-                && write.vote == written.vote.map(|it| renaming.vote(it))
+                && write.vote == written.vote.clone().map(|it| renaming.vote(it))
         }
         (Effect::ReadRefused { id, .. }, Effect::ReadRefused { id: refused, .. }) => id == refused,
         (

@@ -382,6 +382,7 @@ fn message_kind(message: &Message) -> &'static str {
         Message::PreVoteReply(reply) if reply.granted => "a pre-vote",
         Message::PreVoteReply(_) => "no pre-vote",
         Message::TimeoutNow(_) => "TimeoutNow",
+        Message::Variant { .. } => "a message of the variant",
     }
 }
 

@@ -118,8 +118,7 @@ fn is_reply(input: &Input) -> bool {
 
 /// Persists the node's current term and vote, in the step's existing write or in a new write.
 pub(super) fn write_vote(outcome: &mut Outcome<'_>) {
-    let (current_term, voted_for) = (outcome.node.current_term, outcome.node.voted_for);
-    let vote = Some(raft_core::VoteRecord { current_term, voted_for });
+    let vote = Some(outcome.node.vote());
     if let Some(Effect::Persist { write, .. }) = outcome.effects.first_mut() {
         write.vote = vote;
     } else {

@@ -10,7 +10,6 @@ use raft_trace::Envelope;
 use raft_view::checks::broken_by;
 use raft_view::history::{Fact, History};
 use raft_view::properties::{Property, WitnessSet};
-use raft_view::verdict::Network;
 
 use super::{BoundedCluster, NumberedAction, ViewedServer, as_action, plain_cluster};
 use crate::cluster::budget::Used;
@@ -54,10 +53,11 @@ impl System for BoundedCluster {
         Initial {
             sent,
             servers,
-            used: match self.network {
-                // The network model counts duplicates itself.
-                Network::Bounded => Used { duplicates: 0, ..used },
-                Network::Any => Used { heartbeats: 0, duplicates: 0, ..used },
+            // The network model counts duplicates itself.
+            used: Used {
+                heartbeats: if self.counts_heartbeats { used.heartbeats } else { 0 },
+                duplicates: 0,
+                ..used
             },
             history: cluster.history,
             findings,

@@ -8,7 +8,7 @@
 //! when the later term was current, and a server that enters a term only makes those clauses true.
 
 use itertools::Itertools as _;
-use raft_core::{Entry, NodeId};
+use raft_core::NodeId;
 use raft_view::history::History;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -23,7 +23,7 @@ use super::sets::{Bits, Id, SetId, Sets};
 use crate::cluster::interner::Interner;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
-use crate::cluster::unfolded_server::UnfoldedServer;
+use crate::cluster::unfolded_server::{UnfoldedLog, UnfoldedServer};
 use crate::cluster::{id, place};
 use crate::node_properties::property_checks::check_cluster;
 
@@ -73,7 +73,7 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
         let Link { is_winner, acked, credited, .. } = link;
         let matches =
             matches.iter().filter(|it| it.0 == id(peer)).map(|it| (id(1), it.1)).collect();
-        let log = if leads.is_some() { log.clone() } else { Vec::new() };
+        let log = if leads.is_some() { log.clone() } else { UnfoldedLog::default() };
         let view =
             UnfoldedServer { log, durable: durable.clone(), disk_term, leads, matches, ..blank() };
         all.push(feature(
@@ -214,11 +214,11 @@ fn check_singles(
 ) -> Result<(), Alarm> {
     let check =
         |servers: Vec<UnfoldedServer>| check(context, &servers.iter().collect_vec(), history);
-    let with_disk = |at, durable: &Vec<Entry>| UnfoldedServer {
+    let with_disk = |at, durable: &UnfoldedLog| UnfoldedServer {
         durable: durable.clone(),
         ..UnfoldedServer::blank(id(at))
     };
-    let decided = history.decided.iter().map(|it| it.entry.clone()).collect_vec();
+    let decided = history.decided.iter().map(|it| it.entry.clone()).collect_vec().into();
     let backs =
         |at: usize| singles[at].iter().all(|it| it.kind == Kind::Single { backs_winner: true });
     let now = context.sorter.term;
@@ -227,8 +227,12 @@ fn check_singles(
     {
         for Feature { view, .. } in features {
             let mut servers = (0..singles.len()).map(|at| with_disk(at, &decided)).collect_vec();
-            servers[own] =
-                UnfoldedServer { id: id(own), durable: decided.clone(), term: now, ..view.clone() };
+            servers[own] = UnfoldedServer {
+                id: id(own),
+                durable: UnfoldedLog::clone(&decided),
+                term: now,
+                ..view.clone()
+            };
             for (at, server) in servers.iter_mut().enumerate().filter(|_| view.elected_in.is_some())
             {
                 (server.disk_term, server.disk_vote) = (now, backs(at).then_some(id(own)));
@@ -237,7 +241,10 @@ fn check_singles(
         }
     }
     for (index, decided) in history.indexed() {
-        let has = |it: &&&Feature| it.view.disk().log.has(index, &decided.entry);
+        let has = |it: &&&Feature| {
+            let disk = it.view.durable.view();
+            (disk.has(index, &decided.entry), disk.has_whole(index, &decided.entry))
+        };
         let worst = |at: usize| {
             singles[at].iter().min_by_key(has).map(|it| with_disk(at, &it.view.durable))
         };

@@ -1,19 +1,23 @@
 //! The passage from one term to the next: states join groups, letters become old messages, and cells become seeds.
+//!
+//! Every later cell has every old message of Raft, which makes no difference because Raft refuses them. A variant may act on
+//! its old messages, so those stay with the cells whose runs can have sent them.
 
 use itertools::Itertools as _;
+use raft_core::Message;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::blocks::Blocks;
 use super::key::{Cell, Key};
-use super::label::Taken;
+use super::label::{Letter, Taken};
 use super::layer::Layer;
 use super::past::{OldMessage, Past};
 use super::sets::{Bits, Id, SetId};
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 
-/// A cell with which a term begins: its key, and the groups of each server.
-pub(super) type Seed = (Key, Vec<Vec<Id>>);
+/// A cell with which a term begins: its key, the groups of each server, and the old messages of a variant.
+pub(super) type Seed = (Key, Vec<Vec<Id>>, Vec<Letter>);
 
 /// What the next term needs of one that has ended.
 pub(super) struct EndedTerm {
@@ -25,16 +29,24 @@ pub(super) struct EndedTerm {
     states: Vec<(Id, Server)>,
     postponed: Interner<(Id, Taken)>,
     messages: FxHashSet<OldMessage>,
+    /// For each set of letters, those that stay letters.
+    of_variant: FxHashMap<SetId, Vec<Letter>>,
 }
 
 impl EndedTerm {
     pub(super) fn of(layer: Layer<'_>) -> EndedTerm {
         let Layer { values, closures, keys, cells, .. } = layer;
         let (graph, groups) = (&closures.graph, closures.graph.groups);
-        let letters =
-            cells.iter().map(|it| it.letters).unique().flat_map(|it| graph.letter_sets.get(it));
-        let messages = letters.unique().map(|it| &graph.letters[*it]);
+        let letter_sets = || cells.iter().map(|it| it.letters).unique();
+        let letters = |set| graph.letter_sets.get(set).iter().map(|it| &graph.letters[*it]);
+        let is_of_variant = |it: &&Letter| matches!(it.message, Message::Variant { .. });
+        let of_variant = letter_sets()
+            .map(|set| (set, letters(set).filter(is_of_variant).map(Letter::aged).collect()))
+            .collect();
+        let messages = letter_sets().flat_map(|it| graph.letter_sets.get(it)).unique();
         let messages = messages
+            .map(|it| &graph.letters[*it])
+            .filter(|it| !is_of_variant(it))
             .map(|it| OldMessage { ends: (it.from, it.to), message: it.message.clone() })
             .collect();
         let sets = cells.iter().flat_map(|it| it.sets).unique();
@@ -50,12 +62,13 @@ impl EndedTerm {
             states: states.map(|(element, state)| (element, state.server)).collect(),
             postponed,
             messages,
+            of_variant,
         }
     }
 
     /// Adds the states and messages to the past, and returns the seeds of the next term.
     pub(super) fn add_to(self, blocks: &Blocks, past: &mut Past) -> Vec<Seed> {
-        let EndedTerm { cells, mut sets, groups, states, postponed, messages } = self;
+        let EndedTerm { cells, mut sets, groups, states, postponed, messages, of_variant } = self;
         let of_states =
             states.into_iter().map(|(element, it)| (element, past.add_server(blocks, it)));
         let group_of: FxHashMap<Id, Id> = (0..groups).map(|it| (it, it)).chain(of_states).collect();
@@ -70,6 +83,8 @@ impl EndedTerm {
         }
         let by_server =
             |cell: Cell| cell.sets[..blocks.size].iter().map(|it| sets[it].clone()).collect();
-        cells.into_iter().map(|(key, cell)| (key, by_server(cell))).collect()
+        let seed =
+            |(key, cell): (Key, Cell)| (key, by_server(cell), of_variant[&cell.letters].clone());
+        cells.into_iter().map(seed).collect()
     }
 }

@@ -52,6 +52,13 @@ pub(super) struct Letter {
     pub(super) message: Message,
 }
 
+impl Letter {
+    /// Returns it as a letter of a later term, without what it knows of its own.
+    pub(super) fn aged(&self) -> Letter {
+        Letter { from_winner: false, to_winner: false, heard: 0, after_read: 0, ..self.clone() }
+    }
+}
+
 /// The outputs of a step.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Label {

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use itertools::Itertools as _;
+use raft_core::Message;
 use raft_view::checks::broken_by;
 use raft_view::history::{Fact, Finding};
 use raft_view::properties::{Property, PropertySet};
@@ -31,9 +32,11 @@ pub(super) struct Layer<'a> {
     pub(super) cells: Vec<Cell>,
     is_queued: Vec<bool>,
     queue: BinaryHeap<Reverse<([usize; 4], Id)>>,
-    inboxes: FxHashMap<(SetId, Block, bool), SetId>,
+    /// The letters for a server: those of Raft, and those of a variant.
+    inboxes: FxHashMap<(SetId, Block, bool), [SetId; 2]>,
     /// All letters that a winner with this log, block and reads has had in any cell. More letters are always sound, and
-    /// with the same ones, cells share the winner's closure, which is by far the largest.
+    /// with the same ones, cells share the winner's closure, which is by far the largest. The letters of a variant are left out,
+    /// because they may tell it what is true only in another cell.
     winners_inboxes: FxHashMap<(Option<Id>, Block, u8), SetId>,
     recorded: FxHashMap<(Id, Id), Id>,
 }
@@ -155,20 +158,24 @@ impl<'a> Layer<'a> {
     fn inbox(&mut self, key: &Key, letters: SetId, at: usize) -> SetId {
         let (block, is_winner) = (self.blocks.of[at], key.slots[at].is_winner);
         let Graph { letters: all, letter_sets: sets, .. } = &mut self.closures.graph;
-        let inbox = *self.inboxes.entry((letters, block, is_winner)).or_insert_with(|| {
-            let fits = |id: &Id| {
-                let letter = &all[*id];
-                letter.to == block
-                    && !(if is_winner { letter.from_winner } else { letter.to_winner })
-            };
-            sets.of(sets.get(letters).iter().copied().filter(fits).collect())
-        });
+        let [inbox, of_variant] =
+            *self.inboxes.entry((letters, block, is_winner)).or_insert_with(|| {
+                let fits = |id: &Id| {
+                    let letter = &all[*id];
+                    letter.to == block
+                        && !(if is_winner { letter.from_winner } else { letter.to_winner })
+                };
+                let is_of_raft = |id: &Id| !matches!(all[*id].message, Message::Variant { .. });
+                let (of_raft, of_variant) =
+                    sets.get(letters).iter().copied().filter(fits).partition(is_of_raft);
+                [sets.of(of_raft), sets.of(of_variant)]
+            });
         if !is_winner {
-            return inbox;
+            return sets.union(inbox, of_variant);
         }
         let shared = self.winners_inboxes.entry((key.log, block, key.accepted)).or_default();
         *shared = sets.union(*shared, inbox);
-        *shared
+        sets.union(*shared, of_variant)
     }
 
     /// Returns the history after some facts.

@@ -181,10 +181,12 @@ fn seed(layer: &mut Layer<'_>, start: &Cluster, mut seeds: Vec<Seed>) -> Result<
                 sorter.normal_form(State { server: server.clone(), ghost: Ghost::default() });
             sets.push(vec![layer.closures.graph.add_state(state)]);
         }
-        seeds.push((Key::initial(start.history.clone(), layer.values), sets));
+        seeds.push((Key::initial(start.history.clone(), layer.values), sets, Vec::new()));
     }
-    for (key, sets) in seeds {
-        let mut cell = Cell::default();
+    for (key, sets, letters) in seeds {
+        let graph = &mut layer.closures.graph;
+        let letters = letters.into_iter().map(|it| graph.letters.add(it)).collect();
+        let mut cell = Cell { letters: graph.letter_sets.of(letters), ..Cell::default() };
         cell.sets
             .iter_mut()
             .zip(sets)

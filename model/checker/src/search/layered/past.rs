@@ -1,6 +1,6 @@
 //! What remains of the terms that have ended: the states of the servers, and the messages.
 
-use raft_core::{Entry, Index, Message, Term};
+use raft_core::{Index, Message, Term};
 use rustc_hash::FxHashSet;
 
 use super::blocks::{Block, Blocks, Memo};
@@ -9,7 +9,7 @@ use super::label::Taken;
 use super::sets::Id;
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
-use crate::cluster::unfolded_server::UnfoldedServer;
+use crate::cluster::unfolded_server::{UnfoldedLog, UnfoldedServer};
 
 /// States of an ended term that a set has all or none of. They agree on their [`Traits`].
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(super) struct Group {
 }
 
 /// The block, the term on disk, the logs in memory and on disk, the commit index, and whether the server leads.
-type Traits = (Block, Term, [Vec<Entry>; 2], Index, bool);
+type Traits = (Block, Term, [UnfoldedLog; 2], Index, bool);
 
 /// A message of an ended term, with the blocks of its sender and its receiver.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]

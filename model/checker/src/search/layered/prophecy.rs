@@ -11,8 +11,7 @@
 //! can only ask for pre-votes there, so the same crash before the lost term has the same result. It never crashes here.
 
 use raft_core::{
-    Index, Log, LogPosition, LogWrite, Mark, Message, PersistentState, PreVote, Role, Snapshot,
-    Term, VoteRecord, Write,
+    Index, Log, LogPosition, LogWrite, Mark, Message, PersistentState, PreVote, Role, Term, Write,
 };
 use raft_trace::{Action, ApplyMode, DiskMode};
 use raft_view::View;
@@ -24,7 +23,7 @@ use super::ghost::{Ghost, saturated};
 use super::label::Taken;
 use crate::cluster::id;
 use crate::cluster::server::{ApplyTask, Process, Server};
-use crate::cluster::unfolded_server::unfolded;
+use crate::cluster::unfolded_server::UnfoldedServer;
 use crate::config::BoundedConfig;
 use crate::node_properties::promise_is_durable;
 use crate::search::bounded_cluster::BoundedCluster;
@@ -159,7 +158,8 @@ impl Prophecy<'_> {
     ) -> Result<Taken, Alarm> {
         let mut broken = PropertySet::default();
         for write in writes {
-            let earlier = PersistentState { log: Log::default(), ..server.disk };
+            let PersistentState { current_term, voted_for, .. } = server.disk;
+            let earlier = PersistentState::new(current_term, voted_for, Log::default());
             server.disk.write(write);
             let [earlier, now] = [&earlier, &server.disk].map(|it| View::of_disk(server.id, it));
             broken.insert_if(Property::Monotonic, monotonic::disk_broken(&earlier, &now));
@@ -206,7 +206,7 @@ impl Queue {
         let (node, is_losing) = (&process.node, loses_writes(process));
         let [kept, issued] = [kept(process), node.disk.issued].map(|it| it.0 - notices as u64);
         if is_losing {
-            let vote = VoteRecord { current_term: node.current_term, voted_for: node.voted_for };
+            let vote = node.vote();
             let (first, entries) = (node.log.base().index.next(), node.log.entries().to_vec());
             let writes: [Write; Queue::STAND_INS] = [
                 Write {
@@ -258,8 +258,6 @@ fn runnable(server: &Server) -> Vec<ApplyTask> {
 
 /// Cuts the disk down to the entries that the node's log shares with it. With less on the disk, no check passes more easily.
 fn forget_disk(server: &mut Server) {
-    let (mut entries, in_memory) = (unfolded(&server.disk.log), unfolded(server.log()));
-    entries.truncate(entries.iter().zip(&in_memory).take_while(|(a, b)| a == b).count());
-    let log = Log::new(Snapshot::none(), entries);
-    server.disk = PersistentState { log, ..PersistentState::default() };
+    let UnfoldedServer { log, durable, .. } = UnfoldedServer::of(server);
+    server.disk = PersistentState { log: durable.shared_with(&log), ..PersistentState::default() };
 }

@@ -189,7 +189,8 @@ impl Work<'_> {
         let mut ghost = of_state.copied().unwrap_or_default();
         ghost[peer].is_winner |= of_state.is_none() && letter.from_winner;
         let (link, own) = (ghost[peer], ghost[place(self.server.id)]);
-        // A letter of an earlier term answers a question of this term, which no member of a group has asked.
+        // A letter of an earlier term answers a question of this term, which no member of a group has asked. Or it is of a
+        // variant, and the members have had it in their own terms.
         let is_current = message.term() == self.stepper.sorter.term;
         let fits = letter.from_winner <= link.is_winner
             && letter.to_winner <= own.is_winner
@@ -200,7 +201,7 @@ impl Work<'_> {
         match (fits, is_current) {
             (false, _) => Ok(0..0),
             (true, true) => self.deliver(&ghost, peer, message, cause),
-            (true, false) => self.deliver(&ghost, peer, message, Cause::OldAnswer),
+            (true, false) => self.deliver(&ghost, peer, message, Cause::OldLetter),
         }
     }
 

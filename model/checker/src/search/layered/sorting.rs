@@ -21,8 +21,8 @@ use crate::search::bounded_cluster::BoundedCluster;
 pub(super) enum Cause<'a> {
     /// An action that no bound counts, or a message that every cell has.
     Free,
-    /// What a server of an earlier term has answered to a question of this term.
-    OldAnswer,
+    /// What a server of an earlier term has answered to a question of this term, or an old message of a variant.
+    OldLetter,
     /// An action after which these budgets are used.
     Counted(Used),
     /// A message of the current term.

@@ -4,11 +4,15 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
+use std::mem::discriminant;
+
 use fastrand::Rng;
+use raft_core::{Role, Term};
 
 use super::walk::Walk;
 use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::viewed_server::ViewedServer;
+use crate::runs::lenient::Marks;
 
 /// The size of the tournament: how many random states are compared to choose a rarely visited one.
 const TOURNAMENT: usize = 4;
@@ -24,13 +28,20 @@ pub(super) enum Detail {
     Roles,
     /// The server's log terms, term, role and knowledge of the others, plus its disk and its state machine.
     Storage,
+    /// The role, whether the server is up and in the latest term, and what its timers would end: contact, a period of answers,
+    /// a transfer. Of the cluster, the kinds of messages that can race with those timers.
+    Timers,
 }
 
 impl Detail {
     pub(super) const ALL: [Detail; 4] =
         [Detail::Outline, Detail::Logs, Detail::Roles, Detail::Storage];
 
-    fn kind(self, ViewedServer { server, view }: &ViewedServer) -> u64 {
+    /// The properties of Raft ignore timers, but those of a test may not.
+    pub(super) const OF_TESTS: [Detail; 5] =
+        [Detail::Outline, Detail::Timers, Detail::Logs, Detail::Roles, Detail::Storage];
+
+    fn kind(self, ViewedServer { server, view }: &ViewedServer, latest: Term) -> u64 {
         let terms = view.log.iter().fold(0_u64, |all, it| all.wrapping_mul(67) ^ it.term.0);
         let logs = (terms, view.commit, view.leads);
         let matched = || view.matches.iter().map(|(_, it)| it.0 * it.0).sum::<u64>();
@@ -43,6 +54,16 @@ impl Detail {
             }
             Detail::Logs => fingerprint(logs),
             Detail::Roles => fingerprint((roles(), &view.log)),
+            Detail::Timers => fingerprint(server.node().map(|node| {
+                let timers = match &node.role {
+                    Role::Follower { leader, in_contact } => {
+                        (usize::from(leader.is_some()), *in_contact)
+                    }
+                    Role::PreCandidate { .. } | Role::Candidate { .. } => (0, false),
+                    Role::Leader(it) => (it.answered.len(), it.transfer.is_some()),
+                };
+                (view.term == latest, discriminant(&node.role), timers)
+            })),
             Detail::Storage => {
                 let disk = (view.disk_term, view.durable.len(), server.disk.log.base().index);
                 fingerprint((roles(), disk, server.applied(), server.pending_reads().count()))
@@ -121,10 +142,18 @@ impl Archive {
 }
 
 fn kind(detail: Detail, walk: &Walk) -> u64 {
+    let latest = walk.term();
     // Servers that the protocol tells apart cannot stand in for each other.
     let kinds = walk
         .servers()
         .zip(walk.blocks)
-        .map(|(it, block)| detail.kind(it).rotate_left(block.into()));
-    kinds.fold(0, u64::wrapping_add)
+        .map(|(it, block)| detail.kind(it, latest).rotate_left(block.into()));
+    let Marks { labels, history } = walk.marks;
+    let more = match detail {
+        // A history variable can take a new value in every step, so only the finest level tells its values apart.
+        Detail::Storage => history,
+        Detail::Timers => fingerprint(walk.current_messages()),
+        Detail::Outline | Detail::Logs | Detail::Roles => 0,
+    };
+    kinds.fold(labels ^ more, u64::wrapping_add)
 }

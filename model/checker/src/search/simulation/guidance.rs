@@ -10,6 +10,10 @@ use super::walk::Walk;
 use crate::query::closeness::Closeness;
 use crate::search::bounded_cluster::BoundedCluster;
 
+/// The number of iterations in the first round. Each round starts with new archives, and the next ten rounds each
+/// double in length.
+pub(super) const FIRST_ROUND: u64 = 1000;
+
 /// The capacity of each coverage archive.
 const MAX_STATES: usize = 1 << 13;
 
@@ -19,16 +23,21 @@ const MAX_CLOSE_STATES: usize = 1 << 9;
 
 pub(super) struct Guidance {
     /// One archive per level of detail. The useful level depends on the goal, so every archive sees every state.
-    by_coverage: [Archive; Detail::ALL.len()],
+    by_coverage: Vec<Archive>,
     /// For each formula that the search tries to satisfy, one archive per closeness score (how nearly a state satisfies
     /// it) seen so far. Keeping only the closest states often leads to a dead end.
     by_goal: Vec<BTreeMap<Closeness, Archive>>,
 }
 
 impl Guidance {
-    pub(super) fn new(system: &BoundedCluster, start: &Walk, rng: &mut Rng) -> Guidance {
+    pub(super) fn new(
+        system: &BoundedCluster,
+        details: &[Detail],
+        start: &Walk,
+        rng: &mut Rng,
+    ) -> Guidance {
         let mut guidance = Guidance {
-            by_coverage: Detail::ALL.map(|detail| Archive::new(detail, MAX_STATES, start)),
+            by_coverage: details.iter().map(|it| Archive::new(*it, MAX_STATES, start)).collect(),
             by_goal: start.closeness(system).iter().map(|_| BTreeMap::new()).collect(),
         };
         guidance.approach_goals(system, start, rng);
@@ -52,9 +61,9 @@ impl Guidance {
 
     /// Offers the state after a step to the archives.
     pub(super) fn visit(&mut self, system: &BoundedCluster, walk: &Walk, rng: &mut Rng) {
-        let changes = self.by_coverage.each_mut().map(|archive| archive.visit(walk, rng));
+        let changes = self.by_coverage.iter_mut().map(|it| it.visit(walk, rng)).filter(|it| *it);
         // Computing the closeness costs as much as a step, and it seldom changes unless the kind of state does.
-        if changes.contains(&true) {
+        if changes.count() > 0 {
             self.approach_goals(system, walk, rng);
         }
     }

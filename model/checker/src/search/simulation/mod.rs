@@ -8,6 +8,7 @@
 
 mod archive;
 mod guidance;
+pub(super) mod guided_test;
 mod walk;
 
 use std::convert::Infallible;
@@ -25,15 +26,9 @@ use raft_view::properties::Witness;
 use crate::cluster::server::Server;
 use crate::runs::generator::Phase;
 use crate::search::bounded_cluster::BoundedCluster;
-use guidance::Guidance;
-use walk::Walk;
-
-/// The maximum number of steps in a run. It bounds the time that shrinking takes.
-const MAX_RUN_LENGTH: usize = 1000;
-
-/// The number of iterations in the first round. Each round starts with new archives, and the next ten rounds each
-/// double in length.
-const FIRST_ROUND: u64 = 1000;
+use archive::Detail;
+use guidance::{FIRST_ROUND, Guidance};
+use walk::{MAX_RUN_LENGTH, Walk};
 
 /// The number of iterations between two checks of the [`Aim`].
 const AIM_INTERVAL: u64 = 32;
@@ -113,7 +108,7 @@ impl Simulation<'_> {
         self.note(&start, findings, &mut seen);
         // All states in an archive may have lost a message that the bug needs, so each round starts from scratch.
         for round in 0.. {
-            let mut guidance = Guidance::new(self.system, &start, rng);
+            let mut guidance = Guidance::new(self.system, &Detail::ALL, &start, rng);
             for iteration in 0..FIRST_ROUND << round.min(10) {
                 if seen.findings.broken & !self.examples != 0 {
                     is_found.store(true, Relaxed);

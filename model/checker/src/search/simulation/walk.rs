@@ -11,16 +11,19 @@ use raft_trace::{Action, Envelope};
 use raft_view::history::History;
 
 use crate::cluster::budget::Used;
-use crate::cluster::place;
 use crate::cluster::rename::PLACES;
 use crate::cluster::server::Server;
 use crate::cluster::viewed_server::ViewedServer;
+use crate::cluster::{Cluster, place};
 use crate::query::closeness::Closeness;
 use crate::query::evaluation::State;
 use crate::runs::choice::Kinds;
-use crate::runs::generator::{Partition, Phase};
-use crate::runs::lenient::nearest;
+use crate::runs::generator::{Partition, Phase, kind};
+use crate::runs::lenient::{Marks, Variable, nearest};
 use crate::search::bounded_cluster::{BoundedCluster, NumberedAction};
+
+/// The maximum number of steps in a run. It bounds the time that shrinking takes.
+pub(super) const MAX_RUN_LENGTH: usize = 1000;
 
 /// A run that starts after the configuration's script (a fixed prefix of actions). Clones share their servers and their
 /// earlier steps, so they are cheap.
@@ -37,6 +40,9 @@ pub(super) struct Walk {
     actor: Option<Rc<ViewedServer>>,
     /// The network partition in effect during the run's most recent stretch of random steps.
     partition: Partition,
+    /// In a property test: its history variable, and what its condition has made of the last step.
+    pub(super) variable: Variable,
+    pub(super) marks: Marks,
 }
 
 struct Step {
@@ -65,6 +71,8 @@ impl Walk {
             last: None,
             actor: None,
             partition: Partition::default(),
+            variable: None,
+            marks: Marks::default(),
         };
         walk.send(sent);
         (walk, findings)
@@ -78,9 +86,28 @@ impl Walk {
         self.last.as_ref().map_or(0, |it| it.number)
     }
 
+    /// Returns a bit for each kind of message that is in flight, and not of an earlier term than its receiver.
+    pub(super) fn current_messages(&self) -> u8 {
+        let is_current =
+            |it: &&Rc<Envelope>| it.message.term() >= self.servers[place(it.to)].view.term;
+        self.network.keys().filter(is_current).fold(0, |all, it| all | kind(&it.message))
+    }
+
+    pub(super) fn cluster(&self) -> Cluster {
+        Cluster {
+            servers: self.servers().map(|it| it.server.clone()).collect(),
+            network: self.network.iter().map(|(it, copies)| ((**it).clone(), *copies)).collect(),
+            history: (*self.history).clone(),
+        }
+    }
+
+    pub(super) fn last_action(&self) -> Option<&Action> {
+        Some(&self.last.as_ref()?.action)
+    }
+
     /// Returns the last step with the server before it, unless the network took it.
     pub(super) fn last_step(&self) -> Option<(&Server, &Action)> {
-        let action = &self.last.as_ref()?.action;
+        let action = self.last_action()?;
         action.server().and(Some((&self.actor.as_ref()?.server, action)))
     }
 
