@@ -3,8 +3,8 @@
 
     .ci/tutorial.py PAGE DIR        DIR gets the copy, and keeps its build for the next run
 
-A block `diff` is an edit, and a block `toml` the file that the text before it names. In a block `console`, each line below a
-command must be a part of its output.
+A block `diff` is an edit, and a block `toml` or `rust` the file that the text before it names. In a block `console`, each line
+below a command must be a part of its output.
 """
 
 import pathlib
@@ -43,9 +43,10 @@ def run(copy: pathlib.Path, block: str) -> None:
         print(f"$ {command}", flush=True)
         isolated = f"export CARGO_TARGET_DIR=target; {command}"
         done = subprocess.run(isolated, shell=True, cwd=copy, text=True, capture_output=True, check=False)
-        output = " ".join(done.stdout.split())
+        output = " ".join((done.stdout + done.stderr).split())
         missing = [line for line in shown if " ".join(line.split()) not in output]
-        expected = 1 if any("VIOLATED" in line or line.startswith("X ") for line in shown) else 0
+        failure = 101 if "cargo test" in command else 1
+        expected = failure if any("VIOLATED" in line or line.startswith("X ") for line in shown) else 0
         if missing or done.returncode != expected:
             sys.exit(f"{done.stderr}{done.stdout}\nIt exits with {done.returncode}, and does not print {missing}.")
 
@@ -57,8 +58,8 @@ def main() -> None:
         kind, block = found.groups()
         if kind == "diff":
             edit(copy, block)
-        elif kind == "toml":
-            (copy / re.findall(r"`([\w-]+\.toml)`", page[: found.start()])[-1]).write_text(block)
+        elif kind in ("toml", "rust"):
+            (copy / re.findall(r"`([\w/-]+\.(?:toml|rs))`", page[: found.start()])[-1]).write_text(block)
         elif kind == "console":
             run(copy, block)
     left = subprocess.check_output(["git", "status", "--porcelain"], cwd=copy, text=True)
