@@ -9,6 +9,7 @@ is missing. CONTRIBUTING.md#browser-tests says what is tested.
 """
 
 import argparse
+import base64
 import contextlib
 import json
 import os
@@ -20,6 +21,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+import zlib
 
 INCOMPLETE = 6
 HERE = pathlib.Path(__file__).resolve().parent
@@ -54,7 +56,9 @@ FAINT = """() => {
       const { left, right, top, bottom } = area.getBoundingClientRect();
       return left <= middle[0] && middle[0] <= right && top <= middle[1] && middle[1] <= bottom;
     });
-    return getComputedStyle(areas.at(-1)).fill;
+    const painted = areas.map((area) => getComputedStyle(area)).filter(({ fill }) => fill !== "none");
+    const mix = (below, { fill, fillOpacity: share }) => below.map((part, at) => part + share * (numbers(fill)[at] - part));
+    return `rgb(${painted.reduce(mix, [255, 255, 255]).map(Math.round).join(", ")})`;
   };
   const faint = [];
   let looked = 0;
@@ -151,9 +155,9 @@ class Browser:
         self.chromium, self.programs, self.screenshots = chromium, programs, screenshots
         self.report = f"file://{report}/index.html"
 
-    def open(self, address, width=1600, scheme="light", route=None):
+    def open(self, address, width=1600, scheme="light", height=900):
         """Opens a page that reaches nothing but its own origin."""
-        context = self.chromium.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme)
+        context = self.chromium.new_context(viewport={"width": width, "height": height}, color_scheme=scheme)
         page = context.new_page()
         page.wrong = []
         page.set_default_timeout(60_000)
@@ -163,15 +167,13 @@ class Browser:
         own = address.split("#")[0]
 
         def only_own(route):
-            if route.request.url.startswith(own):
+            if route.request.url.startswith((own, "blob:")):
                 route.continue_()
             else:
                 page.wrong.append(f"a request to {route.request.url}")
                 route.abort()
 
         page.route("**/*", only_own)
-        if route:
-            page.route(*route)
         if own.startswith("file:"):
             context.set_offline(True)
         page.goto(address)
@@ -179,7 +181,7 @@ class Browser:
 
     def open_stepper(self, stepper, link="", **how):
         page = self.open(stepper.url + link, **how)
-        wait(lambda: now(page), lambda text: text != "Loading", "shows a run")
+        page.locator("#actions button").first.wait_for()
         return page
 
     def look(self, page, name):
@@ -223,8 +225,8 @@ def server(page, name):
 
 def boxes(page, name, kind=""):
     """Returns the texts in the boxes of a server's log; with a kind, only those that are `.new` or `.committed`."""
-    found = row_of(page, name).locator(f"td.entry{kind}, td.snapshot{kind}").all()
-    return [" ".join(box.inner_text().split()) for box in found]
+    found = row_of(page, name).locator(f"td.entry{kind}, td.snapshot{kind}")
+    return [" ".join(text.split()) for text in found.all_inner_texts()]
 
 
 # The page of the gate.
@@ -327,40 +329,92 @@ def shows(page, beginning):
     wait(lambda: now(page), lambda text: text.startswith(beginning), f"begins with {beginning!r}")
 
 
-def status(page, part):
-    wait(page.locator("#status").inner_text, lambda text: part in text, f"has {part!r}")
+def notice(page, part):
+    """Waits for a notice, which has to be in the window."""
+    wait(page.locator("#notice").text_content, lambda text: part in text, f"has {part!r}")
+    check(is_in_window(page, page.locator("#notice")), f"{part!r} is out of view")
 
 
-def choose(page, action):
-    page.get_by_role("button", name=action, exact=True).click()
+def is_in_window(page, element):
+    box = element.bounding_box()
+    return box["y"] >= 0 and box["y"] + box["height"] <= page.viewport_size["height"]
+
+
+def button(page, words):
+    return page.get_by_role("button", name=re.compile(f"^{words}")).first
+
+
+def choose(page, *actions):
+    for words in actions:
+        step = int(page.locator("#place").input_value()) + 1
+        button(page, words).click()
+        shows(page, f"Step {step} of ")
+
+
+def deliver(sender, receiver):
+    return f"Deliver .n{sender} to n{receiver}"
 
 
 def elect(page):
-    """Elects n1 in election-2."""
-    choose(page, "n1 election timeout")
-    shows(page, "Step 1 of 1: n1 election timeout")
-    choose(page, "n2 <- n1 vote? t1 log start")
-    shows(page, "Step 2 of 2")
-    choose(page, "n1 <- n2 vote t1")
-    shows(page, "Step 3 of 3")
+    """Elects n1 among two or three servers."""
+    choose(page, "n1: Time out", deliver(1, 2), deliver(2, 1))
 
 
 def steps(page):
-    return page.locator("#run tbody tr").count() - 1
+    return page.locator("#run tbody tr").count()
 
 
-def witness_of(page, property):
-    page.get_by_role("button", name=f"Show me a run that tests {property}", exact=True).click()
+def witness_of(page, title):
+    button(page, f"Show me a run that puts {title} at risk").click()
 
 
 def paste(page, text):
-    page.get_by_role("button", name="Paste a trace").click()
+    button(page, "Open a file").click()
     page.locator("#text").fill(text)
-    page.get_by_role("button", name="Open").click()
+    page.get_by_role("button", name="Open", exact=True).click()
+
+
+def url_of(page):
+    """Unlike `page.url`, this asks the browser."""
+    return page.evaluate("location.href")
+
+
+def start_with(page, label):
+    before = url_of(page)
+    page.locator("#start").select_option(label=page.locator("#start option", has_text=label).inner_text())
+    wait(lambda: url_of(page), lambda url: url != before, "changes")
 
 
 def corpus(name):
     return (ROOT / "specs/corpus" / f"{name}.jsonl").read_text()
+
+
+def raftcheck(browser, folder, *arguments):
+    command = [browser.programs / "raftcheck", *arguments]
+    return subprocess.run(command, cwd=folder, check=False, capture_output=True, text=True)
+
+
+def one_server(commands, about=""):
+    """Returns the trace of a server alone, which elects itself and gets these commands."""
+    settings = {"servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}
+    actions = [{"election_timeout": {"server": 1}}] + [{"propose": {"server": 1, "command": it}} for it in commands]
+    lines = [{"schema": "raft-cluster-trace", "version": 2, "about": about, "settings": settings}]
+    lines += [{"step": step, "action": action} for step, action in enumerate(actions, 1)]
+    return "\n".join(map(json.dumps, [*lines, {"end": {"steps": len(actions)}}]))
+
+
+def browser_errors(page):
+    """Drops Chromium's own lines about answers that the page expects."""
+    page.wrong[:] = [line for line in page.wrong if "the server responded with a status of 400" not in line]
+
+
+def fits_one_screen(browser, page, name):
+    """The verdict, the log of each server and all its actions can be seen without scrolling."""
+    page.locator("#actions:not([inert])").wait_for()
+    for part in ("#verdict", "#logs tbody", "#actions button", "#messages-title"):
+        check(all(is_in_window(page, it) for it in page.locator(part).all()), f"{name}: {part} is below the window")
+    if browser.screenshots:
+        page.screenshot(path=browser.screenshots / f"screen-{name}.png")
 
 
 @test
@@ -371,57 +425,114 @@ def stepper_in_every_width_and_scheme(browser):
             page = browser.open_stepper(stepper, width=width, scheme=scheme)
             browser.look(page, name)
             witness_of(page, "own-term-commit")
-            status(page, "A shortest run that reaches older-term-held-back.")
+            notice(page, "This is a shortest run")
             page.keyboard.press("k")
-            page.keyboard.press("k")
-            shows(page, "Step 13 of 15")
+            shows(page, "Step 14 of 15")
             browser.look(page, f"{name}-run")
             paste(page, "garbage")
             page.locator("#wrong").wait_for()
             browser_errors(page)
             browser.look(page, f"{name}-dialog")
             page.keyboard.press("Escape")
-            paste(page, corpus("figure-8-older-entry-overwritten"))
-            wait(page.locator("#start").input_value, lambda name: name == "", "shows the trace")
-            browser.look(page, f"{name}-trace")
-
-
-def browser_errors(page):
-    """Drops Chromium's own lines about answers that the page expects."""
-    page.wrong[:] = [line for line in page.wrong if "the server responded with a status of 400" not in line]
+            paste(page, corpus("counterexamples/two-leaders-in-one-term"))
+            page.locator("#verdict.broken").wait_for()
+            browser.look(page, f"{name}-violation")
 
 
 @test
-def stepper_shows_a_violation_in_every_scheme(browser):
-    # The rules of the paper break nothing, so the answer of the server is changed.
-    def breaks(route):
-        view = route.fetch().json()
-        if view["steps"]:
-            view["steps"][-1]["broken"] = ["election-safety"]
-            view["properties"][0]["broken_at"] = len(view["steps"])
-        route.fulfill(json=view)
-
-    with Stepper(browser.programs, "election-2") as stepper:
-        for scheme in SCHEMES:
-            page = browser.open_stepper(stepper, scheme=scheme, route=("**/api/view", breaks))
-            choose(page, "n1 election timeout")
-            page.get_by_role("button", name="violated at step 1", exact=True).wait_for()
-            equal(page.locator("#run tr.violation").count(), 1)
-            browser.look(page, f"stepper-{scheme}-violation")
+def stepper_fits_one_screen_with_three_and_five_servers(browser):
+    with Stepper(browser.programs) as stepper:
+        page = browser.open_stepper(stepper, width=1280, height=800)
+        fits_one_screen(browser, page, "three-start")
+        elect(page)
+        choose(page, deliver(1, 2), deliver(2, 1), "n1: Client command", "n1: Snapshot", "n3: Crash")
+        fits_one_screen(browser, page, "three-run")
+        start_with(page, "a bug")
+        elect(page)
+        choose(page, "n3: Time out", deliver(3, 2), deliver(2, 3))
+        equal(page.locator("#headline").inner_text(), "VIOLATED: Election Safety.")
+        fits_one_screen(browser, page, "three-violation")
+        start_with(page, "five servers")
+        fits_one_screen(browser, page, "five-start")
+        start_with(page, "Figure 8")
+        fits_one_screen(browser, page, "five-figure-8")
+        paste(page, "servers = 5\ninvariants = ['not n1 at 1']")
+        shows(page, "Before the first step")
+        choose(page, "n1: Time out", deliver(1, 2), deliver(2, 1), deliver(1, 3), deliver(3, 1))
+        page.locator("#verdict.broken").wait_for()
+        fits_one_screen(browser, page, "five-violation")
+        equal(page.wrong, [])
 
 
 @test
 def stepper_makes_a_run_with_actions(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
-        shows(page, "Start, before the first step")
+        shows(page, "Before the first step")
         elect(page)
         contains(server(page, "n1"), "leader term 1 voted for n1")
         check(page.locator("#logs mark").count() > 0, "nothing that changed is marked")
         check(page.locator("#rules code").count() > 0, "no rule is shown")
         contains(page.locator("#diagram svg").text_content(), "n1 election timeout")
-        equal(steps(page), 3)
-        equal(page.wrong, [])
+        equal((steps(page), page.wrong), (3, []))
+
+
+@test
+def stepper_says_why_an_action_is_not_possible(browser):
+    with Stepper(browser.programs) as stepper:
+        page = browser.open_stepper(stepper)
+        button(page, "n1: Client command").click(force=True)
+        notice(page, "Only a leader can do this")
+        equal(steps(page), 0)
+
+
+@test
+def stepper_takes_one_step_for_a_double_click(browser):
+    with Stepper(browser.programs) as stepper:
+        page = browser.open_stepper(stepper)
+        choose(page, "n1: Time out")
+        for delay, step in ((0, 2), (400, 3)):
+            button(page, "Deliver").dblclick(delay=delay)
+            shows(page, f"Step {step} of {step}")
+            page.wait_for_load_state("networkidle")
+            equal(steps(page), step)
+
+
+@test
+def stepper_saves_a_run_that_replay_and_the_stepper_show_alike(browser):
+    def looks(page):
+        return [page.locator(part).inner_text() for part in ("#verdict", "#logs", "#run", "#now")]
+
+    with Stepper(browser.programs) as stepper, tempfile.TemporaryDirectory() as folder:
+        page = browser.open_stepper(stepper)
+        start_with(page, "a bug")
+        elect(page)
+        choose(page, "n1: Client command", "n3: Time out", deliver(3, 2), deliver(2, 3))
+        with page.expect_download() as download:
+            button(page, "Save as a trace").click()
+        download.value.save_as(f"{folder}/run.jsonl")
+        replayed = raftcheck(browser, folder, "replay", "run.jsonl", "--html", "run.html")
+        equal((replayed.returncode, replayed.stdout.splitlines()[-1]), (1, page.locator("#headline").inner_text()))
+        contains(page.locator("#explanation").inner_text(), "The cause is step 6")
+        equal(looks(browser.open(f"file://{folder}/run.html")), looks(page))
+        other = browser.open_stepper(stepper)
+        button(other, "Open a file").click()
+        other.locator("#file").set_input_files(f"{folder}/run.jsonl")
+        shows(other, "Step 7 of 7")
+        equal(looks(other), looks(page))
+
+
+@test
+def both_pages_show_a_lasso_as_a_violation_with_its_loop(browser):
+    with tempfile.TemporaryDirectory() as folder:
+        raftcheck(browser, folder, "check", "--servers=2", "--terms=1", "--commands=0", "--liveness=eventually n1 leads")
+        trace = f"{folder}/raftcheck-traces/custom-liveness.jsonl"
+        raftcheck(browser, folder, "replay", trace, "--html", "run.html")
+        with Stepper(browser.programs, trace) as stepper:
+            for name, page in (("stepper", browser.open_stepper(stepper)), ("replay", browser.open(f"file://{folder}/run.html"))):
+                contains(page.locator("#verdict.broken").inner_text(), "repeat for ever")
+                check(page.locator("#run tr.loop").count() > 0, "no loop is marked")
+                browser.look(page, f"{name}-lasso")
 
 
 @test
@@ -437,41 +548,35 @@ def stepper_draws_figure_7_under_one_row_of_indexes(browser):
             hidden = page.evaluate("(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('.boxes'))")
             check(hidden <= 0, f"{hidden} pixels of the logs are hidden at {width} pixels")
             browser.look(page, f"stepper-{scheme}-{width}-figure-7")
+        button(page, "Save as a trace").click()
+        notice(page, "Copy the link instead")
 
 
 @test
 def stepper_draws_servers_that_are_down_snapshots_and_members(browser):
-    with Stepper(browser.programs, "--scenario", "figure-8-d") as stepper:
+    with Stepper(browser.programs, "figure-8-d") as stepper:
         page = browser.open_stepper(stepper)
         equal(server(page, "n1"), "n1 down term 4 voted for n1")
         equal(boxes(page, "n1"), ["1 a", "2 x", "4 no-op"])
-        page.locator("#start").select_option("scenario figure-10")
+        paste(page, (ROOT / "specs/scenarios/figure-10.toml").read_text())
         names_members = lambda logs: any("members n1 n2 n3, learners n4 n5" in box for box in logs)
         wait(lambda: boxes(page, "n3"), names_members, "has the members")
-        contains(row_of(page, "n2").inner_text(), "empty log")
-        page.locator("#start").select_option("configuration snapshot-3")
-        shows(page, "Start, before the first step")
+        paste(page, (ROOT / "specs/configs/snapshot-3.toml").read_text())
+        shows(page, "Before the first step")
         witness_of(page, "snapshot-is-prefix")
-        status(page, "A shortest run that reaches snapshot-installed.")
+        notice(page, "This is a shortest run")
         equal(boxes(page, "n3", ".new"), ["snapshot to 1, term 1"])
         browser.look(page, "stepper-snapshot")
 
 
 @test
 def stepper_shows_what_changes_in_a_long_log(browser):
-    # A server alone, which elects itself and gets 99 commands.
-    settings = {"servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}
-    actions = [{"election_timeout": {"server": 1}}]
-    actions += [{"propose": {"server": 1, "command": f"c{number}"}} for number in range(2, 101)]
-    lines = [{"schema": "raft-cluster-trace", "version": 2, "about": "", "settings": settings}]
-    lines += [{"step": step, "action": action} for step, action in enumerate(actions, 1)]
-    lines += [{"end": {"steps": len(actions)}}]
     with Stepper(browser.programs, "election-2") as stepper:
         for width in WIDTHS:
             page = browser.open_stepper(stepper, width=width)
-            paste(page, "\n".join(map(json.dumps, lines)))
-            shows(page, "Step 100 of 100")
-            equal((len(boxes(page, "n1")), boxes(page, "n1", ".new")), (100, ["1 c100"]))
+            paste(page, one_server(f"c{number}" for number in range(2, 251)))
+            shows(page, "Step 250 of 250")
+            equal(boxes(page, "n1", ".new"), ["1 c250"])
             box, last = page.locator(".boxes").bounding_box(), page.locator(".new").bounding_box()
             check(last["x"] + last["width"] <= box["x"] + box["width"] + 1, "the new entry is not in view")
             equal(page.wrong, [])
@@ -486,19 +591,19 @@ def stepper_undoes_redoes_and_starts_over(browser):
         shows(page, "Step 2 of 2")
         page.keyboard.press("r")
         shows(page, "Step 3 of 3")
-        page.get_by_role("button", name="Undo (u)").click()
+        button(page, "Undo").click()
         shows(page, "Step 2 of 2")
-        page.get_by_role("button", name="Redo (r)").click()
+        button(page, "Redo").click()
         shows(page, "Step 3 of 3")
-        page.get_by_role("button", name="Start over").click()
-        shows(page, "Start, before the first step")
+        button(page, "Start over").click()
+        shows(page, "Before the first step")
         page.keyboard.press("u")
         shows(page, "Step 3 of 3")
         # Another action in the middle drops the steps after it, and undo brings them back.
-        page.locator("#run tbody tr").nth(1).click()
+        page.locator("#run tbody tr").first.click()
         shows(page, "Step 1 of 3")
-        choose(page, "n2 election timeout")
-        shows(page, "Step 2 of 2: n2 election timeout")
+        choose(page, "n2: Time out")
+        shows(page, "Step 2 of 2. n2: Time out")
         page.keyboard.press("u")
         shows(page, "Step 1 of 3")
         equal(page.wrong, [])
@@ -509,22 +614,18 @@ def stepper_moves_along_the_run(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
         elect(page)
-        page.keyboard.press("k")
-        shows(page, "Step 2 of 3")
         for _ in range(5):
             page.keyboard.press("k")
-        shows(page, "Start, before 3 steps")
+        shows(page, "Before the first step")
         page.keyboard.press("j")
         shows(page, "Step 1 of 3")
-        page.get_by_role("button", name="Next step (j)").click()
+        button(page, "Forward").click()
         shows(page, "Step 2 of 3")
-        page.get_by_role("button", name="Previous step (k)").click()
+        button(page, "Back").click()
         shows(page, "Step 1 of 3")
         page.locator("#place").focus()
         page.keyboard.press("End")
         shows(page, "Step 3 of 3")
-        page.get_by_role("button", name="Go to the start").click()
-        shows(page, "Start, before 3 steps")
         equal(page.wrong, [])
 
 
@@ -532,91 +633,61 @@ def stepper_moves_along_the_run(browser):
 def stepper_needs_only_the_keyboard(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
-        def press(action):
-            page.get_by_role("button", name=action, exact=True).focus()
-            page.keyboard.press("Enter")
 
-        # The focus stays on an action that is still possible, and goes in front of the actions otherwise.
-        press("n1 election timeout")
-        shows(page, "Step 1 of 1")
-        equal(page.evaluate("document.activeElement.ariaLabel"), "n1 election timeout")
-        press("n2 <- n1 vote? t1 log start")
-        shows(page, "Step 2 of 2")
-        equal(page.evaluate("document.activeElement.id"), "columns")
+        def press(words, focus):
+            page.locator("#actions:not([inert])").wait_for()
+            button(page, words).focus()
+            before = url_of(page)
+            page.keyboard.press("Enter")
+            wait(lambda: url_of(page), lambda url: url != before, "changes")
+            equal(page.evaluate("document.activeElement.ariaLabel ?? document.activeElement.id"), focus)
+
+        # The focus stays on an action that is still there, and goes in front of the messages otherwise.
+        press("n1: Time out", "n1: Time out")
+        press("Deliver", "network")
         page.keyboard.press("Tab")
-        check(page.evaluate("document.activeElement.matches('.choice')"), "Tab goes on with the actions")
+        contains(page.evaluate("document.activeElement.ariaLabel"), "Deliver")
         page.evaluate("document.activeElement.blur()")
         reaches_every_control(page)
-        page.get_by_role("button", name="Paste a trace").focus()
-        page.keyboard.press("Enter")
-        equal(page.evaluate("document.activeElement.id"), "text")
+        button(page, "Open a file").click()
+        page.locator("#text").focus()
         page.keyboard.type("jku")
         shows(page, "Step 2 of 2")
-        page.keyboard.press("Escape")
-        equal(page.evaluate("document.activeElement.id"), "paste")
         equal(page.wrong, [])
 
 
 @test
-def stepper_restores_a_link(browser):
-    with Stepper(browser.programs, "election-2") as stepper:
-        page = browser.open_stepper(stepper)
-        elect(page)
-        page.keyboard.press("k")
-        shows(page, "Step 2 of 3")
-        page.context.grant_permissions(["clipboard-read", "clipboard-write"])
-        page.get_by_role("button", name="Copy link").click()
-        status(page, "Link copied.")
-        link = page.evaluate("navigator.clipboard.readText()")
-        equal(link, page.url)
-        text = page.locator("main").inner_text()
-        other = browser.open(link)
-        shows(other, "Step 2 of 3")
-        equal(other.locator("#start").input_value(), "configuration election-2")
-        check(steps(other) == 3, "the link has all steps")
-        equal(other.locator("#columns").inner_text(), page.locator("#columns").inner_text())
-        contains(text, "Step 2 of 3")
-        # A link that is opened in the same tab is a run that can be undone.
-        page.evaluate("location.hash = '#configuration=election-3'")
-        shows(page, "Start, before the first step")
-        page.keyboard.press("u")
-        shows(page, "Step 2 of 3")
-        equal(page.wrong + other.wrong, [])
+def a_link_holds_the_configuration_and_opens_on_another_server(browser):
+    with tempfile.TemporaryDirectory() as folder:
+        own = pathlib.Path(folder, "replication-3.toml")
+        own.write_text("servers = 5\ninvariants = ['n2 term = 0']")
+        with Stepper(browser.programs, own) as first, Stepper(browser.programs) as second:
+            page = browser.open_stepper(first)
+            choose(page, "n1: Time out", deliver(1, 2), deliver(2, 1))
+            page.keyboard.press("k")
+            page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+            button(page, "Copy link").click()
+            notice(page, "Link copied.")
+            link = page.evaluate("navigator.clipboard.readText()")
+            other = browser.open_stepper(second, link[link.index("#"):])
+            equal(*(it.locator(".screen > div").all_inner_texts() for it in (other, page)))
+            contains(other.locator("#headline").inner_text(), "VIOLATED")
+            equal(page.wrong + other.wrong, [])
 
 
 @test
 def stepper_says_what_is_wrong_with_a_link(browser):
+    unknown = base64.urlsafe_b64encode(zlib.compress(b"{}")).decode().rstrip("=")
     with Stepper(browser.programs, "election-2") as stepper:
-        impossible = "W3siaGVhcnRiZWF0Ijp7InNlcnZlciI6OX19XQ"
         for link, reason in (
-            ("#configuration=election-2&actions=%%%", "The link is corrupt."),
-            ("#trace=e30", "The link cannot be shown: "),
-            ("#configuration=nothing", "unknown configuration \"nothing\""),
-            (f"#configuration=election-2&actions={impossible}", "step 1 is not possible"),
+            ("#run=%%%", "The link is incomplete"),
+            ("#configuration=election-3", "of an earlier release"),
+            (f"#run={unknown}", "The link cannot be shown: "),
         ):
             page = browser.open_stepper(stepper, link)
-            contains(page.locator("#problem").inner_text(), reason)
-            equal(now(page), "Start, before the first step")
+            notice(page, reason)
             browser_errors(page)
             equal(page.wrong, [])
-
-
-@test
-def stepper_opens_a_trace_that_is_pasted(browser):
-    with Stepper(browser.programs, "election-2") as stepper:
-        page = browser.open_stepper(stepper)
-        text = corpus("vote-survives-a-crash")
-        paste(page, text)
-        length = len(text.strip().splitlines()) - 2
-        shows(page, f"Step {length} of {length}")
-        contains(page.locator("#about").inner_text(), "A trace that was pasted")
-        check(page.locator(".choice").count() > 0, "the run can go on")
-        other = browser.open(page.url)
-        shows(other, f"Step {length} of {length}")
-        page.keyboard.press("u")
-        shows(page, "Start, before the first step")
-        equal(page.locator("#start").input_value(), "configuration election-2")
-        equal(page.wrong + other.wrong, [])
 
 
 @test
@@ -625,16 +696,14 @@ def stepper_refuses_garbage(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
         for text, reason in (
-            ("", "not a cluster trace"), ("garbage", "not a cluster trace"),
-            (whole[: len(whole) // 2], "truncated"), (whole.replace('"step":2', '"step":9'), "line 3"),
-            ("<img src=x onerror=alert(1)>", "not a cluster trace"),
+            ("", "empty"), (whole[: len(whole) // 2], "truncated"), (whole.replace('"step":2', '"step":9'), "line 3"),
+            ("<img src=x onerror=alert(1)>", "pasted: "),
         ):
             paste(page, text)
             page.locator("#wrong").wait_for()
             contains(page.locator("#wrong").inner_text(), reason)
-            check(page.locator("#dialog").is_visible(), "the dialog stays")
-            page.get_by_role("button", name="Cancel").click()
-        equal(now(page), "Start, before the first step")
+            button(page, "Cancel").click()
+        equal(now(page), "Before the first step")
         browser_errors(page)
         equal(page.wrong, [])
 
@@ -642,19 +711,12 @@ def stepper_refuses_garbage(browser):
 @test
 def stepper_shows_texts_as_texts(browser):
     command = "<img src=x onerror=alert(1)></text><script>alert(2)</script>"
-    lines = [
-        {"schema": "raft-cluster-trace", "version": 2, "about": command, "settings": {
-            "servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}},
-        {"step": 1, "action": {"election_timeout": {"server": 1}}},
-        {"step": 2, "action": {"propose": {"server": 1, "command": command}}},
-        {"end": {"steps": 2}},
-    ]
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
-        paste(page, "\n".join(json.dumps(line) for line in lines))
-        shows(page, f"Step 2 of 2: n1 <- client: {command}")
+        paste(page, one_server([command], about=command))
+        shows(page, f"Step 2 of 2. n1: Client command {command}")
         contains(page.locator("#diagram svg").text_content(), "onerror=alert(1)")
-        equal(page.locator("main img, main script").count(), 0)
+        equal(page.locator("img, main script, .screen script").count(), 0)
         equal(page.wrong, [])
 
 
@@ -663,30 +725,11 @@ def stepper_jumps_to_a_witness(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         page = browser.open_stepper(stepper)
         witness_of(page, "vote-once")
-        status(page, "A shortest run that reaches second-vote-refused.")
-        length = steps(page)
-        page.get_by_role("button", name=f"holds, tested at step {length}", exact=True).first.wait_for()
-        page.keyboard.press("k")
-        shows(page, f"Step {length - 1} of {length}")
-        page.keyboard.press("u")
-        shows(page, "Start, before the first step")
+        notice(page, "This is a shortest run that puts vote-once at risk.")
+        check(is_in_window(page, page.locator("#now")), "the run is out of view")
+        button(page, f"holds; at risk at step {steps(page)}").wait_for()
         witness_of(page, "reads")
-        status(page, "No run within the bounds of election-2 reaches read-served.")
-        equal(page.wrong, [])
-
-
-@test
-def stepper_chooses_a_configuration(browser):
-    with Stepper(browser.programs) as stepper:
-        page = browser.open_stepper(stepper)
-        equal(page.locator("#start").input_value(), "configuration election-3")
-        page.locator("#start").select_option("configuration figure-8-end-3")
-        note = page.locator("#run-note").inner_text
-        wait(note, lambda text: "are the script" in text, "shows the script")
-        check(page.locator(".choice").count() > 0, "the run goes on after the script")
-        page.keyboard.press("k")
-        status(page, "you choose the steps after it")
-        equal(page.locator(".choice").count(), 0)
+        notice(page, "No run within these bounds puts reads at risk.")
         equal(page.wrong, [])
 
 
@@ -694,19 +737,12 @@ def stepper_chooses_a_configuration(browser):
 def stepper_starts_from_a_scenario_and_answers_its_questions(browser):
     with Stepper(browser.programs, "--scenario", "figure-8-c") as stepper:
         page = browser.open_stepper(stepper)
-        equal(page.locator("#start").input_value(), "scenario figure-8-c")
-        check(page.locator("#questions li").count() == 7, "every question is listed")
-        question = "can n1 leads in 4"
-        page.get_by_role("button", name=f"Answer: {question}", exact=True).click()
-        show = page.get_by_role("button", name=f"Show a run that decides: {question}", exact=True)
-        show.click()
-        wait(lambda: steps(page), lambda count: count > 0, "shows the run")
+        check(page.locator("#queries li").count() == 7, "every question is listed")
+        button(page, "Answer: can n1 leads in 4$").click()
+        button(page, "Show a run that decides: can n1 leads in 4$").click()
+        notice(page, "This run decides")
         contains(server(page, "n1"), "leader term 4")
         browser.look(page, "stepper-scenario")
-        again = browser.open_stepper(stepper, page.url[page.url.index("#"):])
-        equal(steps(again), steps(page))
-        page.locator("#start").select_option("configuration election-2")
-        wait(lambda: page.locator("#questions").is_visible(), lambda seen: not seen, "no questions")
         equal(page.wrong, [])
 
 
@@ -716,23 +752,20 @@ def stepper_shows_the_invariant_of_a_file_and_of_a_trace(browser):
         page = browser.open_stepper(stepper)
         contains(page.locator("#queries").inner_text(), "holds so far")
         paste(page, STALE_LEADER.read_text())
-        page.get_by_role("button", name=re.compile("violated at step")).wait_for()
+        button(page, "violated at step").wait_for()
         equal(page.locator(".logs .violating").count(), 2)
         browser.look(page, "stepper-invariant")
-        linked = browser.open_stepper(stepper, page.url[page.url.index("#"):])
-        contains(linked.locator("#queries").inner_text(), "violated at step")
 
 
 @test
 def replay_page_marks_the_violation_and_spells_out_no_ops(browser):
     with tempfile.TemporaryDirectory() as folder:
-        command = [browser.programs / "raftcheck", "replay", STALE_LEADER, "--html", f"{folder}/run.html"]
-        equal(subprocess.run(command, check=False, capture_output=True).returncode, 1)
+        equal(raftcheck(browser, folder, "replay", STALE_LEADER, "--html", "run.html").returncode, 1)
         for width, scheme in LOOKS:
             page = browser.open(f"file://{folder}/run.html", width, scheme)
             browser.look(page, f"replay-{scheme}-{width}")
         equal(page.locator(".logs .violating").count(), 2)
-        for part in ("#explanation", "#run", "#messages"):
+        for part in ("#explanation", "#run"):
             text = page.locator(part).inner_text()
             check("no-op@" in text and not re.search(r"[\s\[]-\d", text), f"{part} has {text!r}")
         page.keyboard.press("k")
@@ -745,9 +778,8 @@ def stepper_says_that_the_server_is_gone(browser):
         page = browser.open_stepper(stepper)
         stepper.process.kill()
         stepper.process.wait()
-        choose(page, "n1 election timeout")
-        page.locator("#problem").wait_for()
-        contains(page.locator("#problem").inner_text(), "Is raftcheck step-through still running?")
+        witness_of(page, "nobody-halts")
+        notice(page, "Is raftcheck step-through still running?")
 
 
 # Stateright's Explorer, which the example `explorer` serves.

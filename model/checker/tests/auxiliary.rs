@@ -5,8 +5,8 @@ use std::sync::Arc;
 use raft_checker::check::{Options, Report, check};
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
-use raft_checker::evidence::damage::{self, Harm};
 use raft_checker::evidence::mutants::{self, Mutant};
+use raft_checker::runs::replay::Replay;
 use raft_view::properties::Property;
 use raft_view::verdict::Verdict;
 
@@ -36,7 +36,7 @@ fn a_run_that_breaks_figure_3_replaces_that_of_the_auxiliary_invariant() {
 #[test]
 fn the_replay_of_that_run_passes_the_auxiliary_invariant() {
     let trace = check_and_go_on(&election()).summary.violation.unwrap().trace;
-    let replay = damage::replay(Harm::Any, &trace, Some(&mutant())).unwrap();
+    let replay = Replay::run_of_mutant(&mutant(), &trace.settings, &trace.actions).unwrap();
     assert!(replay.violation().unwrap().1.contains(Property::ElectionSafety));
 }
 

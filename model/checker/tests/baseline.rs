@@ -9,7 +9,9 @@ use raft_checker::check::{Options, check};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{Catalog, Strategy, Tier};
 use raft_checker::control::Control;
-use raft_checker::evidence::baseline::behaviour::{Behaviour, Class, Example, first_difference};
+use raft_checker::evidence::baseline::behaviour::{
+    Behaviour, Class, Example, kind_of, simplest_differences,
+};
 use raft_checker::evidence::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
 use raft_checker::evidence::decisive_answers::RuleAnswers;
 use raft_trace::Action;
@@ -167,8 +169,9 @@ fn first_difference_of(id: &str) -> (String, String, String) {
     .unwrap();
     let all = all.into_inner().unwrap();
     let behaviour = Behaviour::of(&config, all.iter().map(|(a, b)| (a, b.clone())), 1, &|_| false);
-    let classes: Vec<&str> = behaviour.classes.keys().map(String::as_str).collect();
-    let (before, now) = first_difference(&config, &all, &classes, &mutant, &|| true).expect(id);
+    let kinds: Vec<&str> = behaviour.classes.keys().map(|it| kind_of(it)).collect();
+    let (_, before, now) =
+        simplest_differences(&config, &all, &kinds, &mutant, &|| true).swap_remove(0);
     (now.input.clone(), before.effect(), now.effect())
 }
 

@@ -89,7 +89,7 @@ properties! {
     StateMachineSafety "state-machine-safety"
         "If a server has applied an entry at an index, no server ever applies a different \
          one there (paper, Figure 3; 5.4.3)."
-        /// Every server has applied a client's command.
+        /// Every server has applied an entry.
         AppliedEverywhere "applied-everywhere";
     /// See raft-view's `properties::committed_on_majority`.
     CommittedOnMajority "committed-on-majority"

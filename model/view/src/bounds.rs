@@ -28,7 +28,7 @@ pub enum Budget {
 
 impl Budget {
     /// Returns its words for one and for many.
-    const fn words(self) -> (&'static str, &'static str) {
+    pub const fn words(self) -> (&'static str, &'static str) {
         match self {
             Budget::Commands => ("client command", "client commands"),
             Budget::Reads => ("read", "reads"),

@@ -23,7 +23,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
         let steps =
             Steps::check(&Options::all(args.search.threads.number()), &Paper, &Interrupt::listen());
         if steps.exit() != Exit::Fine {
-            let step = steps.failure().map_or_default(|it| harm::explain(it, None));
+            let step = steps.failure().map_or_default(|it| harm::explain(it, None, false));
             print(&format!("{step}\n{}\n{NOT_BLESSED}", wrap(&steps.sentence(), "")))?;
             return Ok(steps.exit());
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use raft_checker::any_network::AllToAll;
-use raft_checker::check::{CellReport, Options, Report};
+use raft_checker::check::{Options, Report};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Catalog, Strategy, Tier};
 use raft_checker::evidence::baseline::Baseline;
@@ -14,20 +14,18 @@ use raft_checker::evidence::mutants::Mutant;
 use raft_checker::search::transitions_file::Transitions;
 use raft_cli::file::{Destination, FileError};
 use raft_cli::options::shell_word;
-use raft_cli::output::Output;
-use raft_cli::text;
 use raft_support::quantity::counted;
 use raft_support::text_width::wrap;
 use raft_trace::Action;
 use raft_verify_clusters::baseline_comparison::{Comparison, skip_layered};
-use raft_verify_clusters::counterexample::{self, Traces};
+use raft_verify_clusters::counterexample::Traces;
+use raft_verify_clusters::ending::Ending;
+use raft_verify_clusters::findings::{self, Findings};
 use raft_verify_clusters::growth_limit::GrowthLimit;
-use raft_verify_clusters::liveness::Assumptions;
-use raft_verify_clusters::recovery::print_recovery;
+use raft_verify_clusters::memory;
 use raft_verify_clusters::stored_runs::store_runs;
 use raft_verify_clusters::verdict::{self, Total};
 use raft_verify_clusters::watch::Watch;
-use raft_verify_clusters::{memory, overview, queries, table};
 use raft_view::checklist::{Case, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Verdict};
@@ -45,9 +43,6 @@ use crate::{chosen_configs, embedded_baseline, mutants, settings_as_flags, stopp
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(30);
 
-const NEXT: &str =
-    "Next: `raftcheck list` shows all configurations, and what their bounds leave out.";
-
 pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failure> {
     let search = limits(args);
     let job = mpi_job::join()?;
@@ -55,8 +50,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
         refuse_without_effect(job.is_some() && path.is_some(), option, "under mpirun")?;
     }
     let processes = job.as_ref().map(|job| Arc::clone(&job.processes));
-    let ending = |total: &Total<'_>, advice: &str| total.conclusion() + advice;
-    let exit = run_watched(folder, args, processes, &mut Watch::new(&search), &ending)?;
+    let exit = run_watched(folder, args, processes, &mut Watch::new(&search), &|it| it.text())?;
     if let Some(job) = job {
         job.leave();
     }
@@ -73,13 +67,13 @@ fn limits(args: &CheckArgs) -> SearchArgs {
 }
 
 /// Does what [`run`] does, with the limits of a watch. Of the processes of a job, only the first reports.
-/// `ending` makes the text after the summary, from the total and the advice for a stopped search.
+/// `conclude` formats the ending, to which it may add the other parts of a command.
 pub(crate) fn run_watched(
     folder: Option<&Path>,
     args: &CheckArgs,
     processes: Option<Arc<dyn AllToAll>>,
     watch: &mut Watch<'_>,
-    ending: &dyn Fn(&Total<'_>, &str) -> String,
+    conclude: &dyn Fn(Ending<'_>) -> String,
 ) -> Result<Exit, Failure> {
     let is_alone = processes.is_none();
     let is_silent = processes.as_ref().is_some_and(|it| it.place().0 > 0);
@@ -114,6 +108,7 @@ pub(crate) fn run_watched(
     let mut results = Results { mutant, shows_loop: chosen.len() == 1, ..Results::default() };
     results.skipped.extend(skipped);
     let (mut not_kept, not_written) = (None, OnceLock::new());
+    let mut findings = Findings::new(&traces, mutant, args.verbose);
     for (config, warning) in chosen.iter().zip(warnings) {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
@@ -147,35 +142,57 @@ pub(crate) fn run_watched(
         let name = format!("{}: script", config.name);
         results.skipped.extend(warning.map(|why| Case::skipped(&name, Skip::NothingToCheck, &why)));
         not_kept = not_kept.or(results.add(checked, &traces).and(noted).err());
+        findings.print_last(&mut out, &results.reports)?;
     }
-    results.describe_cells();
+    results.notes.extend(findings::notes_on_cells(&results.reports));
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
     let total = Total::new(&results.reports, &chosen, changes)
         .with_cases(std::mem::take(&mut results.skipped))
-        .with_overrides(args.has_overrides())
         .verbose(args.verbose);
     let coverage = results.reports.iter().filter_map(Coverage::of).collect();
     let written = json
         .write(&Json { total: total.json(), notes: &results.notes, coverage })
         .and(junit.write(&suite(&total)));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    results.print(&mut out, folder, args, &traces, (&chosen, &total))?;
+    findings.print_details(&mut out, &total, &results.notes);
+    out.print(
+        &results.warnings.iter().filter(|_| !args.verbose).map(|it| wrap(it, "") + "\n").join(""),
+    );
     if args.coverage {
         out.print(&action_coverage::tables(&results.reports));
     }
-    out.print(&total.properties(NEXT));
-    out.print(&ending(&total, &stopped_search::advice(&results.reports, &chosen, &search)));
-    if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
-        let file = args.baseline.as_ref().map(|it| shell_word(&it.to_string_lossy()));
-        out.print(
-            &comparison.show(&format!("raftcheck bless --baseline {}", file.unwrap_or_default())),
-        );
-    }
+    let compared = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds);
+    out.print(&compared.map_or_default(Comparison::differences));
+    let (rows, change) =
+        (compared.map_or_default(Comparison::row), compared.and_then(Comparison::change));
+    let next = next(args, chosen.len(), change.is_some());
+    out.print(&conclude(Ending { mutant, rows, change, ..Ending::new(&total, &traces, &next) }));
+    out.print(&stopped_search::advice(&results.reports, &chosen, &search));
     written?;
     listed?;
     not_written.into_inner().map_or(Ok(()), Err)?;
     out.finish()?;
     not_kept.map_or_else(|| Ok(total.exit()), Err)
+}
+
+/// Says what to do after a check of this many configurations without a violation.
+fn next(args: &CheckArgs, configs: usize, has_changed: bool) -> String {
+    let word = |path: &PathBuf| shell_word(&path.to_string_lossy());
+    match (&args.baseline, &args.own.save) {
+        (Some(path), _) if has_changed => {
+            format!(
+                "a refactoring changes nothing. If you meant this, accept it: raftcheck bless --baseline {}",
+                word(path)
+            )
+        }
+        (_, Some(path)) => {
+            format!("the check is saved. To repeat it: raftcheck check {}", word(path))
+        }
+        _ if args.has_overrides() && configs == 1 => {
+            "raise a bound, or add --save my.toml to keep this check as a file.".to_owned()
+        }
+        _ => "`raftcheck list` shows all configurations, and --verbose every property.".to_owned(),
+    }
 }
 
 fn suite(total: &Total<'_>) -> Suite {
@@ -202,6 +219,8 @@ struct Results<'a> {
     shows_loop: bool,
     /// The bounds, the settings and the reductions of checks that the user has defined.
     notes: Vec<String>,
+    /// The notes that limit the verdict, which are shown also without `--verbose`.
+    warnings: Vec<String>,
     /// A case for each script and each configuration that the command has skipped.
     skipped: Vec<Case>,
 }
@@ -210,34 +229,20 @@ impl Results<'_> {
     /// Says what the verdict on a configuration of the user is about.
     fn describe(&mut self, config: &BoundedConfig, checked: &Report) {
         let config = BoundedConfig { network: checked.summary.network, ..config.clone() };
-        let mut scope = overview::scope(&config, checked);
+        let mut scope = findings::notes(&config, checked);
         scope.insert(1, settings_as_flags::sentence(&config));
         self.notes.extend(scope);
-        if checked.lines_skipped_by_mutant > 0 {
+        let skipped = (checked.lines_skipped_by_mutant > 0).then(|| {
             let lines = counted(checked.lines_skipped_by_mutant as u64, "line");
-            self.notes.push(format!(
-                "SKIPPED {lines} of the script, which the mutant has made impossible."
-            ));
-        }
+            format!("SKIPPED {lines} of the script, which the mutant has made impossible.")
+        });
         let idle = self.mutant.filter(|_| checked.is_mutant_idle);
-        self.notes.extend(idle.map(|it| settings_as_flags::idle_mutant(it, &config)));
-    }
-
-    /// Says what the layered search contributed. A sentence about several configurations is said once, after their names.
-    fn describe_cells(&mut self) {
-        let all = || self.reports.iter().flat_map(|it| &it.cells);
-        let with_names = |sentence: String| {
-            if self.reports.len() == 1 {
-                return sentence;
-            }
-            let names = all()
-                .filter(|it| it.sentences().contains(&sentence))
-                .map(|it| &it.config)
-                .join(", ");
-            format!("{names}: {sentence}")
-        };
-        let notes = all().flat_map(CellReport::sentences).unique().map(with_names).collect_vec();
-        self.notes.extend(notes);
+        let warnings = skipped
+            .into_iter()
+            .chain(idle.map(|it| settings_as_flags::idle_mutant(it, &config)))
+            .collect_vec();
+        self.notes.extend(warnings.iter().cloned());
+        self.warnings.extend(warnings);
     }
 
     /// Adds a result even if its runs cannot be stored.
@@ -245,64 +250,6 @@ impl Results<'_> {
         let stored = store_runs(&mut report, self.shows_loop, self.mutant, traces);
         self.reports.push(report);
         Ok(stored?)
-    }
-
-    /// Returns whether one built-in configuration was explored as it is defined, so that a table would add nothing.
-    fn fit_in_a_sentence(&self, args: &CheckArgs) -> bool {
-        let has_own_search = args.network.is_some() || args.strategy.is_some() || args.no_symmetry;
-        self.reports.len() == 1 && self.notes.is_empty() && !has_own_search && !args.verbose
-    }
-
-    fn print(
-        &self,
-        out: &mut Output,
-        folder: Option<&Path>,
-        args: &CheckArgs,
-        traces: &Traces,
-        (configs, total): (&[BoundedConfig], &Total<'_>),
-    ) -> Result<(), Failure> {
-        let is_sentence = total.verdict() == Verdict::Holds && self.fit_in_a_sentence(args);
-        let assumptions = &mut Assumptions::default();
-        if is_sentence {
-            out.print(&overview::cluster(&configs[0], &self.reports[0].summary));
-        } else {
-            self.print_table(out, folder, args, traces);
-            queries::print(out, total.queries(), self.mutant, traces, assumptions)?;
-        }
-        let by_name = |name: &str| by_name(folder, args, name);
-        print_recovery(out, total, traces, assumptions, &by_name);
-        if !is_sentence {
-            out.print(&total.numbers());
-        }
-        Ok(())
-    }
-
-    /// Prints the table of the configurations, the notes, and a counterexample to a built-in property.
-    fn print_table(
-        &self,
-        out: &mut Output,
-        folder: Option<&Path>,
-        args: &CheckArgs,
-        traces: &Traces,
-    ) {
-        out.print(&table::results(&self.reports));
-        let can_save = args.has_overrides() && self.reports.len() == 1;
-        let last = match (&args.own.save, self.mutant) {
-            (Some(path), _) => Some(format!(
-                "Saved. To repeat this check: raftcheck check {}",
-                shell_word(&path.to_string_lossy())
-            )),
-            (_, Some(it)) => Some(format!(
-                "Mutant {}: {}. The built-in properties are skipped.",
-                it.id, it.wrong
-            )),
-            _ => can_save.then(|| "To keep this check as a file, add --save my.toml.".to_owned()),
-        };
-        for (place, note) in self.notes.iter().chain(&last).enumerate() {
-            writeln!(out, "{}{}", if place == 0 { "\n" } else { "" }, wrap(note, ""));
-        }
-        let by_name = |name: &str| by_name(folder, args, name);
-        counterexample::print(out, &self.reports, traces, &by_name);
     }
 }
 
@@ -375,19 +322,6 @@ fn growth_limit(
     let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();
     embedded_baseline::growth_limit(&config.name)
         .filter(|_| is_built_in && is_as_usual && !has_limits)
-}
-
-/// Returns the arguments that make another command find the configuration of that name, if it has a file.
-fn by_name(folder: Option<&Path>, args: &CheckArgs, name: &str) -> Option<String> {
-    if args.has_overrides() {
-        return args.own.save.as_ref().map(|it| shell_word(&it.to_string_lossy()));
-    }
-    let is_file = |path: &&String| text::name(Path::new(path)) == name;
-    let config = shell_word(args.names.iter().find(is_file).map_or(name, String::as_str));
-    Some(match folder {
-        Some(folder) => format!("{config} --configs {}", shell_word(&folder.to_string_lossy())),
-        None => config,
-    })
 }
 
 #[cfg(test)]

@@ -10,9 +10,11 @@ use raft_driver::{
     Sent, Style, Trace, View,
 };
 use raft_support::text_width::{terminal_width, wrap};
+use raft_verify::claims::paragraph;
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::watch::Watch;
 use raft_view::checklist::{Case, Skip};
+use raft_view::ending::{Standing, detail, figure_3, figure_3_rows, row};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Summary;
 use raft_view::verdict::Verdict;
@@ -95,10 +97,37 @@ pub(crate) fn run(
     } else if let Some(excuse) = traces.excuse().filter(|_| report.run.is_some()) {
         writeln!(out, "{excuse}\n");
     }
-    out.print(&report.conclusion(style));
+    let except = &args.bounds.except;
+    out.print(&if report.exit() == Exit::Fine {
+        ending(&report, except)
+    } else {
+        report.conclusion(style)
+    });
     written?;
     out.finish()?;
     kept.map_err(Failure::from).and(noted).map(|()| suite.checklist.exit())
+}
+
+/// Formats the end of a check that holds.
+fn ending(report: &Report, except: &[Property]) -> String {
+    let is_tested = |it: &Property| report.summary.properties_tested.contains(it);
+    let rows = figure_3_rows(|it| match (except.contains(&it), is_tested(&it)) {
+        (true, _) => Standing::NotChecked,
+        (false, true) => Standing::AtRisk,
+        (false, false) => Standing::NeverAtRisk,
+    });
+    let others = raft_driver::CHECKED.into_iter().filter(|it| !figure_3().contains(it));
+    let (tested, untested): (Vec<_>, Vec<_>) = others.partition(is_tested);
+    let names = untested.iter().map(|it| it.name()).collect::<Vec<_>>().join(", ");
+    let notes: String = report.notes.iter().map(|it| wrap(it, "") + "\n").collect();
+    rows + &row(&format!("{} other properties", tested.len()), "HOLDS", "all at risk")
+        + &notes
+        + &paragraph(&format!("HOLDS: {}.", report.claim()))
+        + &detail("Left out, or never at risk", &names)
+        + &detail(
+            "Next",
+            "raise a bound, or run `raftcheck hunt` for longer runs in larger clusters.",
+        )
 }
 
 /// Runs the checks that `docs/driver-check.md` recommends, until one does not hold. Returns that one, or else the first, and

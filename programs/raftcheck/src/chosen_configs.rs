@@ -6,13 +6,11 @@ use raft_checker::query::{Kind, Query};
 use raft_cli::file::Destination;
 use raft_core::NodeId;
 use raft_driver::Recovery;
+use raft_verify_clusters::ending::CUSTOM;
 use raft_view::properties::Property;
 
 use crate::args::{CheckArgs, DiskArg, NetworkArg};
 use crate::failure::{Failure, refuse_without_effect};
-
-/// The name of the configuration that flags alone define.
-const CUSTOM: &str = "custom";
 
 pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<BoundedConfig>, Failure> {
     let is_custom = args.has_overrides() && args.names.is_empty() && args.tier.is_none();

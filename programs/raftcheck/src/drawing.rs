@@ -1,26 +1,24 @@
 //! The files that show a run: a picture, a Mermaid diagram, a page, and ITF.
 
+pub(crate) mod page;
+pub(crate) mod words;
+
 use std::path::PathBuf;
 
-use raft_checker::cluster::Cluster;
-use raft_checker::runs::explanation;
-use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::text::printable;
-use raft_core::{Index, NodeId};
 use raft_driver::{Run, Style};
 use raft_hunt::Finding;
-use raft_support::html;
 use raft_support::text_width::{WIDTH, wrap_to};
 use raft_view::diagram::{self, Theme};
-use raft_view::notation::describe_envelope;
-use raft_view::run;
 use raft_view::server_state::ServerState;
-use raft_view::{log_figure, table};
+use raft_view::{run, table};
+use serde_json::{Value, json};
 
 use crate::args::DiagramArgs;
 use crate::failure::{Failure, refuse_without_effect};
+use crate::judged_run::JudgedRun;
 
 /// The most steps that are drawn of an attempt to recover. A long one repeats itself.
 const STEPS_OF_ATTEMPT: usize = 60;
@@ -64,38 +62,27 @@ pub(crate) struct Drawing<'t> {
     /// The servers before the first step, and after each.
     states: Vec<Vec<ServerState>>,
     explanation: String,
-    /// The places in the logs that violate the user's invariant after the last step.
-    violating: Vec<(NodeId, Index)>,
     /// The run, if it is one of raft-core.
-    replay: Option<&'t Replay>,
+    judged: Option<&'t JudgedRun>,
 }
 
 impl<'t> Drawing<'t> {
-    pub(crate) fn of_replay(replay: &'t Replay, title: &'t str) -> Drawing<'t> {
-        let states =
-            clusters(replay).map(|it| it.servers.iter().map(ServerState::of).collect()).collect();
-        let explanation = explanation::explain(replay, WIDTH);
+    pub(crate) fn of_judged(judged: &'t JudgedRun) -> Drawing<'t> {
+        let states = page::clusters(&judged.replay)
+            .map(|it| it.servers.iter().map(ServerState::of).collect());
         Drawing {
-            title,
-            run: replay.into(),
-            states,
-            explanation,
-            violating: Vec::new(),
-            replay: Some(replay),
+            title: &judged.trace.about,
+            run: judged.run.clone(),
+            states: states.collect(),
+            explanation: format!("{}{}", judged.notes, judged.explanation),
+            judged: Some(judged),
         }
     }
 
     pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
         let explanation = run.explanation(Style::default());
         let run = &run.with_attempt(STEPS_OF_ATTEMPT);
-        Drawing {
-            title,
-            run: run.into(),
-            states: run.states(),
-            explanation,
-            violating: Vec::new(),
-            replay: None,
-        }
+        Drawing { title, run: run.into(), states: run.states(), explanation, judged: None }
     }
 
     pub(crate) fn of_finding(finding: &Finding, title: &'t str) -> Drawing<'t> {
@@ -107,16 +94,6 @@ impl<'t> Drawing<'t> {
     pub(crate) fn of_script(replay: &raft_hunt::Replay) -> Drawing<'t> {
         let explanation = replay.verdict(Style::default());
         Drawing { explanation, ..Drawing::of_run(&replay.run, "A script") }
-    }
-
-    /// Shows the violation of a user's invariant, or a lasso, instead of the built-in properties.
-    pub(crate) fn with_violation(
-        self,
-        run: run::Run,
-        explanation: String,
-        violating: Vec<(NodeId, Index)>,
-    ) -> Drawing<'t> {
-        Drawing { run, explanation, violating, ..self }
     }
 
     /// Adds to the explanation what was not judged, if anything.
@@ -134,54 +111,36 @@ impl<'t> Drawing<'t> {
             file.write(diagram::mermaid(self.run.clone()).as_bytes())?;
         }
         if let Some(file) = &files.html {
-            file.write(self.page().as_bytes())?;
+            file.write(page::with_run(&self.data()).as_bytes())?;
         }
-        if let Some((file, replay)) = files.itf.as_ref().zip(self.replay) {
-            file.write(self.itf(replay).as_bytes())?;
+        if let Some((file, judged)) = files.itf.as_ref().zip(self.judged) {
+            file.write(self.itf(judged).as_bytes())?;
         }
         Ok(())
     }
 
     /// Returns the run in ITF. For a lasso, `loop` is the index of the state in which the loop begins.
-    fn itf(&self, replay: &Replay) -> String {
-        let text = raft_tla::itf::write(replay, self.title);
+    fn itf(&self, judged: &JudgedRun) -> String {
+        let text = raft_tla::itf::write(&judged.replay, self.title);
         let Some(start) = self.run.loop_start else { return text };
-        let mut trace: serde_json::Value = serde_json::from_str(&text).expect("ITF is JSON");
+        let mut trace: Value = serde_json::from_str(&text).expect("ITF is JSON");
         trace["loop"] = start.into();
         format!("{trace}\n")
     }
 
-    /// Returns a page that needs no other file and no server.
-    fn page(&self) -> String {
-        let run = serde_json::json!({
-            "title": printable(self.title),
+    /// Returns all that the page shows.
+    pub(crate) fn data(&self) -> Value {
+        let has_marks = self.run.violation.is_some() || self.run.loop_start.is_some();
+        json!({
+            "title": printable(&self.title.replace('\n', " ")),
+            "is_violated": self.judged.map_or(has_marks, |it| it.violated.is_some()),
+            "verdict": self.judged.map_or_default(JudgedRun::verdict),
             "explanation": self.explanation,
             "states": self.states,
-            "violating": self.violating,
-            "messages": self.replay.map(|it| clusters(it).map(in_flight).collect::<Vec<_>>()),
+            "violating": self.judged.map_or_default(|it| &it.violating[..]),
             "rows": table::rows(&self.run, false),
-        });
-        let body = format!(
-            include_str!("drawing/page.html"),
-            picture = diagram::svg(self.run.clone(), "", Theme::Auto),
-            legend = include_str!("drawing/legend.html"),
-            run = html::script_data(&run),
-        );
-        let style = [include_str!("stepper/page.css"), &log_figure::style()].concat();
-        let script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat();
-        html::page("raftcheck replay", &style, &body, &script)
+            "picture": diagram::svg(self.run.clone(), "", Theme::Auto),
+            "details": self.judged.map(|it| page::details(&it.replay, &self.run, it.trace.settings.except)),
+        })
     }
-}
-
-/// Returns the cluster before the first step, and after each.
-fn clusters(replay: &Replay) -> impl Iterator<Item = &Cluster> {
-    std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after))
-}
-
-fn in_flight(cluster: &Cluster) -> Vec<(String, usize)> {
-    cluster
-        .network
-        .iter()
-        .map(|(envelope, copies)| (describe_envelope(envelope), *copies))
-        .collect()
 }

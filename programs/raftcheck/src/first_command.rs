@@ -6,12 +6,12 @@ use std::path::Path;
 use raft_checker::config::Catalog;
 use raft_cli::output::Output;
 use raft_core::Paper;
-use raft_verify::claims::{claims, paragraph};
+use raft_verify::claims::{paragraph, proof_row};
 use raft_verify::proof_record::Sources;
 use raft_verify::steps::{Options, Steps};
 use raft_verify_clusters::counterexample::Traces;
+use raft_verify_clusters::ending::Ending;
 use raft_verify_clusters::harm::{self, HarmSearch, Outcome};
-use raft_verify_clusters::verdict::{Total, overall};
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
@@ -24,7 +24,7 @@ use crate::failure::Failure;
 const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sources.rs"));
 
 pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
-    let of_clusters = CheckArgs { verbose: true, ..CheckArgs::default() };
+    let of_clusters = CheckArgs::default();
     // An unusable directory is reported before the long check of the steps.
     Catalog::open(folder)?;
     let (mut watch, mut out) =
@@ -32,44 +32,38 @@ pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let threads = of_clusters.search.threads.number();
     let mut steps = Steps::check(&Options::all(threads), &Paper, watch.interrupt());
     if let Some(wrong) = steps.failure() {
-        out.print(&harm::explain(wrong, None));
-        let search = HarmSearch { wrong, traces: &Traces::open(None)?, mutant: None };
+        out.print(&harm::explain(wrong, None, false));
+        let search =
+            HarmSearch { wrong, traces: &Traces::open(None)?, mutant: None, lists_rules: false };
         let outcome = search.report(&mut out, &mut watch)?;
         if outcome != Outcome::NotFound {
-            steps.has_harm = outcome == Outcome::Harm;
-            out.print(&paragraph(&steps.sentence()));
-            out.print(&paragraph(&overall(steps.exit(), None)));
+            steps.has_harm = outcome != Outcome::GivenUp;
+            out.print(&outcome.ending(&steps));
             out.finish()?;
             return Ok(steps.exit());
         }
-        writeln!(out, "\nChecking the default configurations, which may find a counterexample:\n");
     }
     let sources = SOURCES.iter().collect();
-    let end = |total: &Total<'_>, advice: &str| ending(&steps, total, &sources, advice);
-    let exit = check::run_watched(folder, &of_clusters, None, &mut watch, &end)?;
+    let exit = check::run_watched(folder, &of_clusters, None, &mut watch, &|it| {
+        ending(&steps, it, &sources)
+    })?;
     out.finish()?;
     Ok(exit.min(steps.exit()))
 }
 
 /// Returns the end of the output. A line starts with HOLDS only if both the steps and the clusters hold.
-fn ending(steps: &Steps, clusters: &Total<'_>, sources: &Sources, advice: &str) -> String {
-    let details = match (steps.exit(), clusters.verdict()) {
-        (Exit::Fine, Verdict::Holds) => {
-            let enumerated = paragraph(&format!("Enumerated: {}.", steps.enumerated()));
-            return format!(
-                "{enumerated}{}\n{}",
-                claims(&sources.missing()),
-                clusters.conclusion()
-            );
+fn ending(steps: &Steps, clusters: Ending<'_>, sources: &Sources) -> String {
+    match (steps.exit(), clusters.total.verdict()) {
+        (Exit::Fine, _) => {
+            Ending { rows: steps.row() + &proof_row(&sources.missing()), ..clusters }.text()
         }
-        (Exit::Fine, _) | (_, Verdict::Violated) => clusters.conclusion() + advice,
+        (_, Verdict::Violated) => clusters.text(),
         (_, Verdict::Holds) => {
             steps.failure().map_or_default(|it| harm::may_be_right(it.fault))
                 + &paragraph(&steps.sentence())
         }
-        _ => clusters.conclusion() + advice + &paragraph(&steps.sentence()),
-    };
-    details + &paragraph(&overall(steps.exit(), Some(clusters.verdict())))
+        _ => clusters.text() + &paragraph(&steps.sentence()),
+    }
 }
 
 #[cfg(test)]
@@ -78,6 +72,7 @@ mod tests {
     use raft_steps::Scale;
     use raft_testing::repository;
     use raft_verify::proof_record::Check;
+    use raft_verify_clusters::verdict::Total;
 
     use super::*;
 
@@ -96,7 +91,8 @@ mod tests {
             raft_checker::evidence::damage::protocol(mutant),
             &Interrupt::default(),
         );
-        ending(&steps, &Total::new(&[], &[], &[]), sources, "")
+        let (total, traces) = (Total::new(&[], &[], &[]), Traces::open(None).unwrap());
+        ending(&steps, Ending::new(&total, &traces, ""), sources)
     }
 
     #[test]
@@ -117,14 +113,19 @@ mod tests {
     fn the_proof_is_not_claimed_for_an_edited_core() {
         let edit = [("model/core/src/commit.rs", "fn advance_commit() {}")];
         let text = ending_with("votes", None, &SOURCES.iter().chain(&edit).collect());
-        assert!(text.contains("Not covered by the proof") && !text.contains("Proved"), "{text}");
+        assert!(text.contains("not on record") && !text.contains("is proved"), "{text}");
     }
 
     #[test]
-    fn the_claims_come_before_the_verdict() {
+    fn the_steps_and_the_proof_come_before_the_verdict() {
         let text = ending_after("votes", None);
-        let (claims, last) = text.rsplit_once("\n\n").unwrap();
-        assert!(claims.contains("Trusted: ") && last.starts_with("HOLDS: "), "{text}");
+        let (rows, last) = text.rsplit_once("\n\n").unwrap();
+        assert!(
+            rows.contains(" Single steps ")
+                && rows.contains(" Proof ")
+                && last.starts_with("HOLDS: "),
+            "{text}"
+        );
     }
 
     #[test]
@@ -133,23 +134,11 @@ mod tests {
             (ending_after("votes", Some("EL-02")), "UNPROVEN: "),
             (ending_after("random", None), "INCOMPLETE: "),
         ] {
-            assert!(text.lines().next_back().unwrap().starts_with(verdict), "{text}");
-            assert!(!text.contains("HOLDS") && !text.contains("Proved"), "{text}");
+            assert!(
+                text.rsplit("\n\n").next().unwrap().trim_start().starts_with(verdict),
+                "{text}"
+            );
+            assert!(!text.contains("HOLDS") && !text.contains("is proved"), "{text}");
         }
-    }
-
-    #[test]
-    fn the_overall_verdict_is_the_worse_one_and_fits_in_a_line() {
-        let order = [Verdict::Violated, Verdict::Incomplete, Verdict::Vacuous, Verdict::Holds];
-        for (place, worse) in order.into_iter().enumerate() {
-            for &better in &order[place..] {
-                for line in
-                    [overall(worse.exit(), Some(better)), overall(better.exit(), Some(worse))]
-                {
-                    assert!(line.starts_with(worse.name()) && line.len() <= 100, "{line}");
-                }
-            }
-        }
-        assert!(overall(Exit::Violated, None).starts_with("VIOLATED: "));
     }
 }

@@ -21,6 +21,7 @@ mod first_command;
 mod graph;
 mod hunt;
 mod init;
+mod judged_run;
 mod junit;
 mod known;
 mod lab;

@@ -2,12 +2,8 @@
 
 use std::path::Path;
 
-use raft_checker::evidence::mutants::Mutant;
-use raft_checker::fair_runs::Fairness;
-use raft_checker::query::{self, Query};
-use raft_checker::runs::lasso::Lasso;
-use raft_checker::runs::replay::Replay;
-use raft_checker::runs::{explanation, trace_file};
+use raft_checker::query::Query;
+use raft_checker::runs::trace_file;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_cli::text::printable;
@@ -16,15 +12,15 @@ use raft_driver::{Driver as _, Pipe, ReplayError, Style, Trace, TraceError};
 use raft_hunt::Script;
 use raft_support::text_width::wrap;
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
-use raft_trace::{ClusterTrace, LassoMarks, Subject};
-use raft_verify_clusters::counterexample::ExplainedRun;
-use raft_verify_clusters::{liveness, queries};
+use raft_trace::Subject;
+use raft_verify_clusters::queries::no_op_legend;
 use raft_view::exit_code::Exit;
 use raft_view::table::table;
 
 use crate::args::ReplayArgs;
 use crate::drawing::{Drawing, Files};
 use crate::failure::{Failure, refuse_without_effect};
+use crate::judged_run::{Judge, JudgedRun};
 use crate::{mutants, scripts};
 
 pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Failure> {
@@ -71,8 +67,6 @@ fn on_raft_core(
     let (subject, registry) =
         (Subject::of(text).unwrap_or_default(), raft_checker::evidence::mutants::all());
     let mutant = subject.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
-    let replayer = Replayer { args, files, mutant };
-    let (replay, protocol) = (replayer.replay(&trace)?, queries::protocol(mutant));
     let query = Query::of_subject(&subject).map(|(kind, text)| {
         Query::parse(kind, text, trace.settings.servers).map_err(|error| Failure::Query {
             source_name: "the trace's invariant",
@@ -80,154 +74,24 @@ fn on_raft_core(
             error,
         })
     });
-    let query = query.transpose()?;
-    if let Some(marks) = subject.lasso {
-        match replayer.check_lasso(&trace, &replay, marks, query.as_ref()) {
-            Ok(lasso) => return replayer.show_lasso(out, &lasso, query.as_ref()),
-            Err(reason) => {
-                let note = format!("{}. It is replayed as an ordinary trace.", printable(&reason));
-                writeln!(out, "{}\n", wrap(&note, ""));
-            }
-        }
+    let (queries, width) = (Vec::from_iter(query.transpose()?), args.table.width());
+    let judged = Judge { mutant, queries: &queries, width }.judge(&trace, subject.lasso);
+    let judged = judged.map_err(|source| Failure::NotReplayed { path: path(), source })?;
+    Drawing::of_judged(&judged).write(files)?;
+    let JudgedRun { run, notes, explanation, rules, violated, .. } = &judged;
+    writeln!(out, "{}\n{notes}", printable(&trace.about));
+    if !run.steps.is_empty() {
+        writeln!(out, "{}", table(run.clone(), width, out.has_colours()));
     }
-    if let Some(query) = &query
-        && replayer.show_violated_query(out, &trace, query)?
-    {
-        return Ok(Exit::Violated);
+    if !explanation.is_empty() {
+        writeln!(out, "{explanation}{}{rules}", no_op_legend(run));
     }
-    let run = ExplainedRun::new(&trace, &replay, protocol, None);
-    if let Some(lasso) = run.lasso() {
-        return replayer.show_lasso(out, lasso, None);
-    }
-    Drawing::of_replay(&replay, &trace.about).write(files)?;
-    writeln!(out, "{}\n", printable(&trace.about));
-    run.print(out, args.table.width());
-    if violates_built_in_property(&replay) {
-        return Ok(Exit::Violated);
-    }
-    if let Some(divergence) = divergence {
+    if let Some(divergence) = divergence.filter(|_| violated.is_none()) {
         writeln!(out, "DIFFERENT: {divergence}");
         return Ok(Exit::Diverged);
     }
-    writeln!(out, "{} steps, and nothing is violated.", replay.steps.len());
-    Ok(Exit::Fine)
-}
-
-fn violates_built_in_property(replay: &Replay) -> bool {
-    replay.violation().is_some() || !replay.broken_in_last_state().is_empty()
-}
-
-/// Replays and shows traces of raft-core, or of a mutant.
-struct Replayer<'a> {
-    args: &'a ReplayArgs,
-    files: &'a Files,
-    mutant: Option<&'a Mutant>,
-}
-
-impl Replayer<'_> {
-    fn replay(&self, trace: &ClusterTrace) -> Result<Replay, Failure> {
-        queries::replay(trace, self.mutant).map_err(|source| Failure::NotReplayed {
-            path: self.args.trace.path().to_owned(),
-            source,
-        })
-    }
-
-    /// Checks the claim of a file's marks. The error is a sentence without a full stop.
-    fn check_lasso(
-        &self,
-        trace: &ClusterTrace,
-        replay: &Replay,
-        marks: LassoMarks,
-        query: Option<&Query>,
-    ) -> Result<Lasso, String> {
-        const NO_LASSO: &str = "The trace is not, or is no longer, a fair lasso";
-        if query.is_some_and(|it| it.kind != query::Kind::Liveness) {
-            return Err(format!("{NO_LASSO}: it is about an invariant"));
-        }
-        let protocol = queries::protocol(self.mutant);
-        let lasso = Lasso::check(trace.clone(), marks, query, protocol)
-            .map_err(|error| format!("{NO_LASSO}: {error}"))?;
-        // The check of a query with a mutant skips the built-in properties.
-        let has_built_in = self.mutant.is_none() || query.is_none();
-        let is_violated = || {
-            (has_built_in && violates_built_in_property(replay))
-                || query.is_some_and(|it| it.first_evidence(trace, protocol).is_some())
-        };
-        if !lasso.marks.is_violation && is_violated() {
-            let reason = "The trace is marked as harmless, but it violates a property under the default fairness";
-            return Err(reason.to_owned());
-        }
-        Ok(lasso)
-    }
-
-    /// Shows a lasso of a liveness query, or of `can-recover` if there is no query.
-    fn show_lasso(
-        &self,
-        out: &mut Output,
-        lasso: &Lasso,
-        query: Option<&Query>,
-    ) -> Result<Exit, Failure> {
-        let (protocol, width) = (queries::protocol(self.mutant), self.args.table.width());
-        let (stem, is_violation) = (liveness::stem(lasso), lasso.marks.is_violation);
-        let (run, verdict, rules) = if query.is_none() && is_violation {
-            let replay = self.replay(&stem)?;
-            let run = ExplainedRun::new(&stem, &replay, protocol, Some(lasso));
-            (run.run(), run.explanation(width), explanation::explain_asked_rules(&replay, width))
-        } else {
-            let property = query.map_or_else(
-                || "can-recover".to_owned(),
-                |it| format!("The liveness property `{}`", it.text),
-            );
-            let result = if is_violation {
-                "is VIOLATED"
-            } else {
-                "holds with probability 1 only: not in this fair run"
-            };
-            let headline = wrap(&format!("{property} {result}."), "");
-            let evidence =
-                query.filter(|_| is_violation).and_then(|it| it.first_evidence(&stem, protocol));
-            let values = evidence.map_or_default(|it| queries::values(it.step, &it.values));
-            let verdict = format!("{headline}\n{values}{}", lasso.explain(width));
-            (lasso.run(protocol), verdict, String::new())
-        };
-        let (about, legend) = (&lasso.trace.about, queries::no_op_legend(&run));
-        let table = table(run.clone(), width, out.has_colours());
-        out.print(&format!("{}\n\n{table}\n{verdict}{legend}{rules}", printable(about)));
-        let replay = self.replay(&lasso.trace)?;
-        let drawing = Drawing::of_replay(&replay, about);
-        drawing.with_violation(run, verdict, Vec::new()).write(self.files)?;
-        Ok(if is_violation { Exit::Violated } else { Exit::Fine })
-    }
-
-    /// Shows a trace up to the first step that violates a query, with a lasso after it for a liveness query. Returns
-    /// false if there is no such step.
-    fn show_violated_query(
-        &self,
-        out: &mut Output,
-        trace: &ClusterTrace,
-        query: &Query,
-    ) -> Result<bool, Failure> {
-        let protocol = queries::protocol(self.mutant);
-        let Some(evidence) = query.first_evidence(trace, protocol) else { return Ok(false) };
-        let mut stem = trace.clone();
-        stem.actions.truncate(evidence.step);
-        let is_liveness = query.kind == query::Kind::Liveness;
-        if is_liveness
-            && let Some(lasso) = Lasso::find(&stem, Some(query), protocol, Fairness::default())
-        {
-            return self.show_lasso(out, &lasso, Some(query)).map(|_| true);
-        }
-        let what = if is_liveness { "liveness property" } else { "invariant" };
-        let headline = wrap(&format!("The {what} `{}` is VIOLATED.", query.text), "");
-        let verdict = format!("{headline}\n{}", queries::values(evidence.step, &evidence.values));
-        let replay = self.replay(&stem)?;
-        let run = queries::violating(&replay);
-        let table = table(run.clone(), self.args.table.width(), out.has_colours());
-        out.print(&format!("{table}\n{verdict}{}", queries::no_op_legend(&run)));
-        let drawing = Drawing::of_replay(&replay, &trace.about);
-        drawing.with_violation(run, verdict, evidence.entries).write(self.files)?;
-        Ok(true)
-    }
+    writeln!(out, "{}", wrap(&judged.verdict(), ""));
+    Ok(if violated.is_some() { Exit::Violated } else { Exit::Fine })
 }
 
 fn on_driver(

@@ -7,6 +7,7 @@
 mod api;
 mod http;
 mod page;
+mod run;
 
 use std::io::Read as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,8 +22,9 @@ use tiny_http::{Header, Response, Server};
 use crate::args::StepThroughArgs;
 use crate::failure::Failure;
 use api::Api;
-use http::{Answer, MAX_BYTES, Request};
+use http::{Answer, MAX_BYTES, Refused, Request};
 use page::POLICY;
+use run::{Offer, Run};
 
 /// The number of requests that are answered at the same time. One may search for a witness.
 const WORKERS: usize = 4;
@@ -31,18 +33,11 @@ const WORKERS: usize = 4;
 const MAX_BYTES_DISCARDED: usize = 64 * MAX_BYTES;
 
 pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit, Failure> {
-    let catalog = Catalog::open(folder)?;
-    let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::all()?);
-    if let Some(name) = &args.config {
-        let named = catalog.choose(std::slice::from_ref(name), None);
-        match (named, scenario::catalog::open(name)) {
-            (Err(_), Ok(scenario)) => api.begin_with_scenario(scenario),
-            (named, _) => named?.into_iter().for_each(|it| api.begin_with_configuration(it)),
-        }
-    }
-    if let Some(name) = &args.scenario {
-        api.begin_with_scenario(scenario::catalog::open(name)?);
-    }
+    let catalog = Catalog::open(folder)?.with_large_clusters();
+    let mut starts = Vec::from_iter(named_start(&catalog, args)?);
+    starts.extend(if folder.is_some() { Offer::of_catalog(&catalog) } else { Vec::new() });
+    starts.extend(Offer::built_in());
+    let api = Api::new(starts);
     let failed = |source| Failure::Serve { address: args.address, source };
     let listener = std::net::TcpListener::bind(args.address).map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
@@ -52,6 +47,27 @@ pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit,
     writeln!(out, "http://{address}/ (without authentication; stop with Ctrl-C)");
     out.finish()?;
     Err(failed(serve(&server, &api)))
+}
+
+/// Returns the trace, the configuration or the scenario that the user has named, if any.
+fn named_start(catalog: &Catalog, args: &StepThroughArgs) -> Result<Option<Offer>, Failure> {
+    let Some(name) = args.scenario.as_ref().or(args.config.as_ref()) else { return Ok(None) };
+    let path = Path::new(name);
+    let unusable = |Refused(_, reason)| Failure::unusable(path, &reason);
+    let run = if args.scenario.is_some() {
+        Run::of_scenario(&scenario::catalog::open(name)?)
+    } else if name == "-" || path.exists() && !path.is_dir() {
+        let text = raft_cli::text::read(path).map_err(|error| Failure::unusable(path, &error))?;
+        Run::of_file(path, &text).map_err(unusable)?
+    } else {
+        match (catalog.find(name), scenario::catalog::open(name)) {
+            (Err(_), Ok(scenario)) => Run::of_scenario(&scenario),
+            (config, _) => Run::of_configuration(&config?),
+        }
+    };
+    // The terminal is where the user looks now.
+    api::judge(&run).map_err(unusable)?;
+    Ok(Some(Offer::of_file(path, run)))
 }
 
 /// Answers requests until the server cannot accept any more.

@@ -6,7 +6,6 @@ use raft_cli::options::similar;
 use raft_cli::quantity::count;
 use raft_steps::{Fault, Offsets, Outcome, Scale, Size};
 use raft_support::columns::table;
-use raft_support::text_width::wrap;
 use raft_verify::steps::{Options, RANDOM, Row, Steps, parts};
 use raft_verify_clusters::counterexample::Traces;
 use raft_verify_clusters::harm::{self, HarmSearch};
@@ -30,16 +29,19 @@ pub(crate) fn run(args: &StepsArgs) -> Result<Exit, Failure> {
     let mut watch = Watch::new(&limits).with_memory_limit();
     let mut steps = Steps::check(&options(args)?, damage::protocol(mutant), watch.interrupt());
     out.print(&to_table(&steps));
+    let mut outcome = harm::Outcome::GivenUp;
     if let Some(wrong) = steps.failure() {
-        out.print(&harm::explain(wrong, mutant));
-        let search = HarmSearch { wrong, traces, mutant };
-        steps.has_harm =
-            !args.no_damage && search.report(&mut out, &mut watch)? == harm::Outcome::Harm;
+        out.print(&harm::explain(wrong, mutant, true));
+        if !args.no_damage {
+            outcome = HarmSearch { wrong, traces, mutant, lists_rules: true }
+                .report(&mut out, &mut watch)?;
+        }
     }
+    steps.has_harm = matches!(outcome, harm::Outcome::Harm(_));
     let suite = suite(&steps, args, mutant)?;
     let written =
         json.write(&suite.beside(to_json(&steps), args.part.shard)).and(junit.write(&suite));
-    writeln!(out, "\n{}", wrap(&steps.sentence(), ""));
+    out.print(&outcome.ending(&steps));
     written?;
     out.finish()?;
     Ok(steps.exit())
@@ -73,7 +75,7 @@ fn to_table(steps: &Steps) -> String {
 fn suite(steps: &Steps, args: &StepsArgs, mutant: Option<&Mutant>) -> Result<Suite, Failure> {
     let case = |row: &Row| match row.failure() {
         Some(it) => Case::checked(row.name, steps.exit(), it.fault.name())
-            .with_details(harm::explain(it, mutant)),
+            .with_details(harm::explain(it, mutant, true)),
         None if row.outcome.stopped || steps.slices().next().is_none() => {
             Case::skipped(row.name, Skip::Unfinished, &steps.sentence())
         }

@@ -7,14 +7,15 @@ use raft_checker::config::Catalog;
 use raft_checker::runs::replay::Replay;
 use raft_cli::name;
 use raft_cli::options::similar;
-use raft_verify_clusters::counterexample::ExplainedRun;
 use raft_verify_clusters::watch::Watch;
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, Witness};
+use raft_view::table::table;
 
 use crate::args::TraceArgs;
 use crate::drawing::{Drawing, Files};
 use crate::failure::Failure;
+use crate::judged_run::JudgedRun;
 
 pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failure> {
     let witness = find(&args.witness)?;
@@ -36,10 +37,11 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
                 trace.write(&mut text).expect("a vector takes everything");
                 file.write(&text)?;
             }
-            Drawing::of_replay(&replay, &trace.about).write(&files)?;
             writeln!(out, "{}, in {} steps\n", trace.about, trace.actions.len());
-            let run = ExplainedRun::new(&trace, &replay, &raft_core::Paper, None);
-            run.print(&mut out, args.table.width());
+            let judged = JudgedRun::of_steps(trace, replay, args.table.width());
+            Drawing::of_judged(&judged).write(&files)?;
+            let table = table(judged.run, args.table.width(), out.has_colours());
+            write!(out, "{table}\n{}", judged.explanation);
             Exit::Fine
         }
         Ok(None) => {

@@ -31,6 +31,10 @@ pub struct Args {
     #[arg(long)]
     pub quick: bool,
 
+    /// Show each search with its engine and counts, every property, and the rules that a wrong step evaluates
+    #[arg(long, short)]
+    pub verbose: bool,
+
     #[command(flatten)]
     pub threads: ThreadsArgs,
 

@@ -47,7 +47,7 @@ fn run(args: &Args) -> io::Result<u8> {
             Steps::check(&Options::all(args.threads.number()), &Paper, &Interrupt::listen());
         let is_last = steps.exit() == Exit::Incomplete
             || ((args.quick || is_bless) && steps.failure().is_some());
-        Output::stdout().print(&verdict(&steps, is_last));
+        Output::stdout().print(&verdict(&steps, is_last, args.verbose));
         if is_last {
             Output::stdout().print(if is_bless { NOT_BLESSED } else { "" });
             return Ok(steps.exit().code());
@@ -71,16 +71,21 @@ pub fn exec(mut command: Command) -> io::Result<u8> {
 }
 
 /// Formats the verdict on the single-server transitions. `is_last` says whether the run ends here.
-fn verdict(steps: &Steps, is_last: bool) -> String {
+fn verdict(steps: &Steps, is_last: bool, is_verbose: bool) -> String {
     let line = |text: &str| wrap(text, "") + "\n";
     match steps.failure() {
         Some(failure) if is_last => {
             let next = line("Run `cargo verify` to search for a run in which this step does harm.");
             let next = if failure.fault.stops_server() { String::new() } else { next };
-            format!("{}\n{next}{}", wrong_step::explain(failure, None), line(&steps.sentence()))
+            format!(
+                "{}\n{next}{}",
+                wrong_step::explain(failure, None, is_verbose),
+                line(&steps.sentence())
+            )
         }
-        Some(failure) => wrong_step::explain(failure, None),
+        Some(failure) => wrong_step::explain(failure, None, is_verbose),
         None if is_last => line(&steps.sentence()),
-        None => line(&format!("Single steps: HOLDS. {}.", steps.enumerated())) + "\n",
+        None if is_verbose => line(&format!("{}.", steps.enumerated())) + "\n" + &steps.row(),
+        None => steps.row(),
     }
 }

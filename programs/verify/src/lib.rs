@@ -21,7 +21,7 @@
 //! | --- | --- |
 //! | `proof_record` | records the source hashes for which the proof and the differential tests last passed |
 //! | `thresholds`, `tokens` | find numeric thresholds in raft-core that differential testing might never cross |
-//! | `claims` | formats the summary of proved, tested and trusted claims |
+//! | `claims` | says whether the proof covers this code |
 //!
 //! The modules are public only so that `raftcheck` and `raftgate` can use them. They are hidden from the documentation
 //! because they are not a stable API.

@@ -19,10 +19,10 @@ use raft_steps::{
 };
 use raft_support::shard::Shard;
 use raft_support::watchdog::watched;
-use raft_view::checklist;
 use raft_view::exit_code::Exit;
 use raft_view::obligations::Obligation;
 use raft_view::protocol::Protocol;
+use raft_view::{checklist, ending};
 
 /// The name that selects the randomly generated transitions. It is accepted wherever the name of a slice (a group of
 /// exhaustively enumerated transitions) is.
@@ -210,6 +210,15 @@ impl Steps {
         )
     }
 
+    /// Formats the result of a check in which every step holds.
+    pub fn row(&self) -> String {
+        let rules = Obligation::ALL.len() + ProgressObligation::ALL.len();
+        let entries = self.slices().map(|it| it.size.entries).max().unwrap_or(0);
+        let note =
+            format!("{rules} obligations, in each step of one server with up to {entries} entries");
+        ending::row("Single steps", "HOLDS", &note)
+    }
+
     pub fn claim(&self, steps: &str) -> String {
         let max = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
         format!(
@@ -236,7 +245,7 @@ impl Steps {
                 format!("{verdict}: {} in a step.", fault.wrong())
             }
             (Some(fault), Exit::Violated) => {
-                format!("{verdict}: a step violates {}, and a run above fails.", fault.name())
+                format!("{verdict}: a step violates {}, and does harm in a run.", fault.name())
             }
             (Some(fault @ Fault::Stalls(..)), _) => format!(
                 "{verdict}: a step violates {}, so a cluster may stop making progress. No run is known in which it does.",

@@ -9,10 +9,14 @@ use raft_view::protocol::Protocol;
 
 use crate::moved_step;
 
-/// Formats the violated requirement, the single-server step that violates it, and the Raft rules that raft-core
-/// evaluates during that step. The step is executed by `mutant` (raft-core with an injected bug) if given, and
+/// Formats the violated requirement and the single-server step that violates it. If `lists_rules`, it adds the Raft rules that
+/// raft-core evaluates during that step. The step is executed by `mutant` (raft-core with an injected bug) if given, and
 /// otherwise by raft-core.
-pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Protocol>) -> String {
+pub fn explain(
+    WrongStep { case, fault, .. }: &WrongStep,
+    mutant: Option<&dyn Protocol>,
+    lists_rules: bool,
+) -> String {
     let (title, sentence) = match fault {
         Fault::Broken(obligation, _) => (
             format!("A step violates the obligation {}", obligation.name()),
@@ -44,6 +48,9 @@ pub fn explain(WrongStep { case, fault, .. }: &WrongStep, mutant: Option<&dyn Pr
     let mut parts = case.describe(protocol);
     if let Fault::Moved(offsets) = fault {
         parts.extend(moved_step::describe(case, protocol, *offsets));
+    }
+    if !lists_rules {
+        return out + &with_headings(&parts);
     }
     let rules = Listening::default();
     // The step is rerun only to record which rules it evaluates, so its result is ignored.

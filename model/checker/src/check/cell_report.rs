@@ -43,13 +43,18 @@ impl CellReport {
         let unchecked = (!unchecked.is_empty()).then(|| {
             format!("Not checked in every state: {unchecked}. They need whole states, which the strategy `exact` has.")
         });
-        let suspicion = self.suspicion.as_ref().map(|it| {
-            format!("A suspicion of the layered search, which no random run confirms: {it}.")
-        });
         [format!("{}{how}", switch.unwrap_or_default())]
             .into_iter()
             .chain(unchecked)
-            .chain(suspicion)
+            .chain(self.sentence_about_suspicion())
             .collect()
+    }
+
+    /// Names the suspicion that is still open, if there is one.
+    pub fn sentence_about_suspicion(&self) -> Option<String> {
+        let suspicion = self.suspicion.as_ref()?;
+        Some(format!(
+            "A suspicion of the layered search, which no random run confirms: {suspicion}."
+        ))
     }
 }

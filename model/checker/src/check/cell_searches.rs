@@ -199,10 +199,7 @@ impl<'a> CellSearches<'a> {
     ) -> Explored {
         let (task, needed, first_runs) = (self.task, self.needed(), self.first_runs.take());
         let unchecked = unchecked_in_cells(task).iter().fold(0, |all, it| all | it.witness().bit());
-        let needs_command =
-            u64::from(task.config.bounds.proposals == 0) * Witness::AppliedEverywhere.bit();
-        let (possible, is_proved) =
-            (cells.possible & !unchecked & !needs_command, cells.alarm.is_none());
+        let (possible, is_proved) = (cells.possible & !unchecked, cells.alarm.is_none());
         let is_enough = |seen: &Simulated| {
             let wanted =
                 if are_exhausted(seen) { possible & needed & !self.witnessed } else { possible };

@@ -31,6 +31,9 @@ use crate::search::fair_graphs::recorded_outcome;
 use crate::search::run_translation::actions;
 use crate::search::simulation::{Aim, Simulated, Simulation};
 
+/// The states in which a shorter counterexample is sought, while the user waits for one that is known. They take a few seconds.
+const MAX_STATES_FOR_SHORTER_RUN: u64 = 1_000_000;
+
 /// Receives the local transitions of a complete search.
 pub(super) type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
 
@@ -204,7 +207,14 @@ pub(super) fn over_any_network(
     if is_first && !broken.is_empty() {
         // If the violation also occurs over the bounded network, a level-order search there gives a shortest run.
         let shorter = Task { config: task.config.for_shortest_runs(), ..task.clone() };
-        run = over_bounded_network(&shorter, None, &mut |_| {}).run.or(run);
+        let limit = if run.is_some() { MAX_STATES_FOR_SHORTER_RUN } else { u64::MAX };
+        let goal = if broken.that_end_search().is_empty() {
+            Goal::Breaks(broken.bits())
+        } else {
+            Goal::Violation
+        };
+        control.progress.enter(Phase::States);
+        run = shortest_run(&shorter, goal, limit).or(run);
     }
     // This process does not know which rules were consulted in other processes, or before a checkpoint.
     let rules_asked = (!is_partial(&scale)).then(|| rules.asked());
@@ -265,7 +275,7 @@ pub(super) fn over_bounded_network(
             let outcome = stateright::search(&model, strategy, options.threads, control);
             // Stateright's counterexample need not be a shortest run, so search for one as far as the limits allow.
             let run = outcome.violation.map(|path| {
-                let shortest = shortest_run(task, Goal::Violation);
+                let shortest = shortest_run(task, Goal::Violation, MAX_STATES_FOR_SHORTER_RUN);
                 shortest.unwrap_or_else(|| run_of_path(task, path, false))
             });
             (outcome.counts, outcome.complete, run.is_some(), run)
@@ -278,7 +288,7 @@ pub(super) fn over_bounded_network(
     // property is violated.
     let run = run.or_else(|| {
         let property = noted.iter().next().filter(|_| complete)?;
-        shortest_run(task, Goal::Breaks(property.bit()))
+        shortest_run(task, Goal::Breaks(property.bit()), u64::MAX)
     });
     if complete {
         look(&mut as_actions(model.local_transitions()));
@@ -296,9 +306,10 @@ pub(super) fn over_bounded_network(
     }
 }
 
-/// Finds a shortest run to a goal, by a search in level order.
-fn shortest_run(task: &Task<'_>, goal: Goal) -> Option<FoundRun> {
-    let outcome = level_bfs::search(&fresh_model(task), goal, task.options.threads, task.control);
+/// Finds a shortest run to a goal, in the levels that begin among the first `max_states` states.
+fn shortest_run(task: &Task<'_>, goal: Goal, max_states: u64) -> Option<FoundRun> {
+    let (model, threads) = (&fresh_model(task), task.options.threads);
+    let outcome = level_bfs::search_within(model, goal, max_states, threads, task.control);
     run_of_depth(task, goal, outcome.found_at?)
 }
 

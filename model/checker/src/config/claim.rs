@@ -32,6 +32,15 @@ impl Fault {
         all.into_iter().filter_map(|(is_excluded, it)| is_excluded.then_some(it)).collect()
     }
 
+    /// Returns its name in the plural.
+    pub const fn plural(self) -> &'static str {
+        match self {
+            Fault::Crash => "crashes",
+            Fault::CrashDuringWrite => "crashes during a write",
+            Fault::Duplicate => "duplicated messages",
+        }
+    }
+
     /// Returns the words that say that it does not happen.
     pub const fn absence(self) -> &'static str {
         match self {
@@ -64,7 +73,7 @@ pub fn claim(config: &BoundedConfig) -> String {
 }
 
 /// Returns the budgets for commands, reads, crashes, snapshots, leadership transfers and membership changes.
-pub(crate) fn budgets(bounds: &Bounds) -> [(Budget, u8); 6] {
+pub fn budgets(bounds: &Bounds) -> [(Budget, u8); 6] {
     [
         (Budget::Commands, bounds.proposals),
         (Budget::Reads, bounds.reads),

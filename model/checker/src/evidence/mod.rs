@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | [`mutants`] | mutation testing: injects known bugs, which the checks must detect |
 //! | [`damage`] | extends an incorrect step of one server to a cluster run with a user-visible failure |
+//! | `likeness` | measures how close a run has come to such a step |
 //! | `symptoms` | finds failures that no property describes, such as a request without a reply |
 //! | [`baseline`] | records the accepted results of explorations, to detect any change of behaviour |
 //! | [`decisive_answers`] | determines which rule evaluations affect the outcome of a step |
@@ -29,6 +30,7 @@ pub mod baseline;
 pub mod coverage;
 pub mod damage;
 pub mod decisive_answers;
+mod likeness;
 pub mod mutants;
 pub mod rule_map;
 #[doc(hidden)]

@@ -1,80 +1,38 @@
 //! Finds harm that none of the cluster's properties describes, because the searches have neither clients that wait for a
 //! reply nor links that work in one direction only.
 //!
-//! A breadth-first search visits the first states of a plain cluster, and tries short experiments in each: every request of
-//! a client at every server, a heartbeat whose replies are lost, and everything after which a leader must stay in office. A
-//! correct Raft shows no symptom in any.
-
-use std::collections::{HashSet, VecDeque};
+//! It tries short experiments in a state: every request of a client at every server, a heartbeat whose replies are lost, and
+//! everything after which a leader must stay in office. A correct Raft shows no symptom in any.
 
 use itertools::Itertools as _;
 use raft_core::{Message, Node, NodeId, ReadId};
-use raft_explore::control::Control;
 use raft_steps::{Fault, ProgressObligation};
-use raft_trace::{Action, ClusterTrace, Settings};
+use raft_trace::{Action, Settings};
 use raft_view::protocol::Protocol;
 
-use crate::check::trace;
 use crate::cluster::Cluster;
-use crate::cluster::budget;
-use crate::cluster::fingerprint::fingerprint;
 use crate::cluster::server::{Event, Observer, Server, leadership};
-use crate::config::BoundedConfig;
 
-/// A run from empty disks, with the harm at its end.
+/// A few steps after a state, with the harm at their end.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Symptom {
-    /// The run.
-    pub trace: ClusterTrace,
-    /// The first step of a loop, counted from 0, if the last steps repeat for ever.
-    pub loop_start: Option<usize>,
+    /// The steps.
+    pub steps: Vec<Action>,
+    /// Whether they repeat for ever.
+    pub is_loop: bool,
     /// The harm, in whole sentences.
     pub description: String,
 }
 
-/// The steps after a state, whether they are a loop, and the harm that they do.
-type Shown = (Vec<Action>, bool, String);
-
-/// Finds a shortest run to a state with a symptom, among the first `max_states` states after the script of a
-/// configuration. Returns `None` if there is none, or if the search was stopped.
-pub fn search(
-    config: &BoundedConfig,
-    protocol: &dyn Protocol,
-    max_states: usize,
-    control: &Control,
-) -> Option<Symptom> {
-    let BoundedConfig { settings, bounds, .. } = config;
-    let start = config.script().start(protocol);
-    let mut queue = VecDeque::from([(start.cluster, start.used, start.actions)]);
-    let mut seen = HashSet::new();
-    while let Some((cluster, used, run)) = queue.pop_front().filter(|_| control.stopped().is_none())
-    {
-        let experiment = Experiment { settings, protocol, cluster: &cluster };
-        if let Some((steps, is_loop, description)) = experiment.run() {
-            let (loop_start, about) = (is_loop.then_some(run.len()), description.as_str());
-            return Some(Symptom {
-                trace: trace(config, [run, steps].concat(), about),
-                loop_start,
-                description,
-            });
-        }
-        // A message that is never delivered is as good as lost.
-        let is_needed = |it: &Action| !matches!(it, Action::Drop(_) | Action::Duplicate(_));
-        for action in budget::possible(&cluster, settings, protocol, bounds, used)
-            .into_iter()
-            .filter(is_needed)
-        {
-            let (mut next, used) = (cluster.clone(), bounds.count(used, &action));
-            if seen.len() < max_states
-                && next.act(settings, protocol, &action).is_ok()
-                && seen.insert(fingerprint((&next, used)))
-            {
-                queue.push_back((next, used, [&run[..], &[action]].concat()));
-            }
-        }
+impl Symptom {
+    fn after(steps: Vec<Action>, description: String) -> Symptom {
+        Symptom { steps, is_loop: false, description }
     }
-    None
+}
+
+/// Returns the result of the first experiment that fails in a state.
+pub fn find(settings: &Settings, protocol: &dyn Protocol, cluster: &Cluster) -> Option<Symptom> {
+    Experiment { settings, protocol, cluster }.run()
 }
 
 struct Experiment<'a> {
@@ -96,7 +54,7 @@ impl Observer for Listener {
 }
 
 impl Experiment<'_> {
-    fn run(&self) -> Option<Shown> {
+    fn run(&self) -> Option<Symptom> {
         let servers = || self.cluster.servers.iter();
         let of_leader = |it| {
             self.heartbeat(it).or_else(|| self.message_to(it)).or_else(|| self.quorum_check(it))
@@ -107,7 +65,7 @@ impl Experiment<'_> {
     }
 
     /// Delivers each message that tells a leader of no later term, and looks at its role.
-    fn message_to(&self, leader: &Server) -> Option<Shown> {
+    fn message_to(&self, leader: &Server) -> Option<Symptom> {
         leader.node().filter(|it| has_to_stay(it))?;
         let messages = self.cluster.network.keys().filter(|it| it.to == leader.id);
         let harmless = messages.filter(|it| {
@@ -117,30 +75,44 @@ impl Experiment<'_> {
             let mut after = leader.clone();
             after.run(self.settings, self.protocol, &delivery).ok()?;
             let harm = format!("A needless step-down: {} gives up its leadership, although it has heard of no later term.", leader.id);
-            (!after.is_leader()).then(|| (vec![delivery], false, harm))
+            (!after.is_leader()).then(|| Symptom::after(vec![delivery], harm))
         })
     }
 
-    /// Lets each majority answer a leader's heartbeat, and looks at its role after the next check of its quorum.
-    fn quorum_check(&self, leader: &Server) -> Option<Shown> {
+    /// Lets each majority answer a leader's heartbeat, and looks at its role after the next check of its quorum. An operator may
+    /// promote a learner in between.
+    fn quorum_check(&self, leader: &Server) -> Option<Symptom> {
         let node =
             leader.node().filter(|it| self.settings.stability.check_quorum && has_to_stay(it))?;
         let is_majority = |peers: &Vec<NodeId>| {
             node.membership.has_majority(|id| id == leader.id || peers.contains(&id))
         };
-        node.peers().powerset().filter(is_majority).find_map(|peers| {
-            let steps = self.steps_down_after_answers(leader.id, &peers)?;
+        let (voters, learners) = (&node.membership.voters, &node.membership.learners);
+        let promotion = |id: &NodeId| {
+            let (voters, learners) = (voters | &[*id].into(), learners - &[*id].into());
+            Some(Action::ChangeMembers { server: leader.id, voters, learners })
+        };
+        let requests = std::iter::once(None).chain(learners.iter().map(promotion)).collect_vec();
+        let majorities = node.peers().powerset().filter(is_majority);
+        majorities.cartesian_product(requests).find_map(|(peers, request)| {
+            let steps = self.steps_down_after_answers(leader.id, &peers, request)?;
             let harm = format!(
                 "A needless step-down: {} gives up its leadership, although with {} a majority has just answered it.",
                 leader.id,
                 peers.iter().join(" and ")
             );
-            Some((steps, false, harm))
+            Some(Symptom::after(steps, harm))
         })
     }
 
-    /// Returns the steps of a heartbeat that these peers answer and of a check of the quorum, if only the check ends the leadership.
-    fn steps_down_after_answers(&self, server: NodeId, peers: &[NodeId]) -> Option<Vec<Action>> {
+    /// Returns the steps of a heartbeat that these peers answer, of a request and of a check of the quorum, if only the check ends
+    /// the leadership and the peers are still a majority.
+    fn steps_down_after_answers(
+        &self,
+        server: NodeId,
+        peers: &[NodeId],
+        request: Option<Action>,
+    ) -> Option<Vec<Action>> {
         let (mut cluster, mut steps) = (self.cluster.clone(), Vec::new());
         let term = cluster.server(server)?.current_term();
         let mut act = |action: Action| {
@@ -157,12 +129,16 @@ impl Experiment<'_> {
                 replies.into_iter().find(|it| it.to == server && it.message.term() == term)?;
             act(Action::Deliver(reply))?;
         }
-        act(Action::CheckQuorum { server })?;
-        (!cluster.server(server)?.is_leader()).then_some(steps)
+        for action in request.into_iter().chain([Action::CheckQuorum { server }]) {
+            act(action)?;
+        }
+        let node = cluster.server(server)?.node()?;
+        let is_followed = node.membership.has_majority(|id| id == server || peers.contains(&id));
+        (is_followed && !node.is_leader()).then_some(steps)
     }
 
     /// Sends a server each request of a client, and looks at the reply.
-    fn request(&self, receiver: &Server) -> Option<Shown> {
+    fn request(&self, receiver: &Server) -> Option<Symptom> {
         let (server, voters) = (receiver.id, &receiver.node()?.membership.voters);
         let with = |voters| Action::ChangeMembers { server, voters, learners: [].into() };
         let mut requests = [
@@ -187,12 +163,15 @@ impl Experiment<'_> {
                 ProgressObligation::IdleLeaderAccepts => "is turned away by a healthy cluster",
                 _ => return None,
             };
-            Some((vec![request], false, format!("The client of the last step {harm}: {wrong}.")))
+            Some(Symptom::after(
+                vec![request],
+                format!("The client of the last step {harm}: {wrong}."),
+            ))
         })
     }
 
     /// Delivers a leader's heartbeats, loses the replies, and looks at the election timers.
-    fn heartbeat(&self, leader: &Server) -> Option<Shown> {
+    fn heartbeat(&self, leader: &Server) -> Option<Symptom> {
         let Experiment { settings, protocol, cluster } = *self;
         let (mut steps, mut after) =
             (vec![Action::Heartbeat { server: leader.id }], leader.clone());
@@ -218,7 +197,7 @@ impl Experiment<'_> {
                  exchange is lost or slow, {follower} times out and abandons a leader that works.",
                 leader.id
             );
-            return Some((steps, false, harm));
+            return Some(Symptom::after(steps, harm));
         }
         (after == *leader && self.is_held_up(&listeners, leader)).then(|| {
             let harm = format!(
@@ -227,7 +206,7 @@ impl Experiment<'_> {
                 leader.id,
                 listeners.iter().map(|it| it.server.id).join(" and ")
             );
-            (steps, true, harm)
+            Symptom { steps, is_loop: true, description: harm }
         })
     }
 

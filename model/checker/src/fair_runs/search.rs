@@ -18,9 +18,6 @@ use crate::cluster::rename::Renaming;
 /// only the number of states that are reachable from a single start state.
 pub(crate) const MAX_STATES: usize = 1 << 24;
 
-/// The state limit of a best-effort search, summed over all its start states. Reaching it takes a few seconds.
-const MAX_STATES_OF_ATTEMPT: usize = 1 << 21;
-
 /// The state limit when a single run is checked, for example in a replay.
 const MAX_STATES_OF_ONE_RUN: usize = 1 << 18;
 
@@ -44,9 +41,6 @@ pub(crate) struct FairRuns {
     renamings: Vec<Renaming>,
     max_states: usize,
     is_sample: bool,
-    /// Whether the search gives up when the graph is full. Otherwise it clears the graph and retries the current start
-    /// state.
-    is_attempt: bool,
     cancellation: Arc<Cancellation>,
     states_after_a_stop: AtomicUsize,
     graph: Mutex<Graph>,
@@ -84,7 +78,6 @@ impl FairRuns {
             renamings,
             max_states: MAX_STATES,
             is_sample: false,
-            is_attempt: false,
             cancellation,
             states_after_a_stop: AtomicUsize::new(0),
             graph,
@@ -100,15 +93,6 @@ impl FairRuns {
 
     pub(crate) fn multiplication(&self) -> Option<Multiplication> {
         self.multiplication.get().cloned().flatten()
-    }
-
-    /// Creates the graph for a best-effort search, which looks for a violation but proves nothing if it finds none.
-    pub(crate) fn of_attempt(renamings: Vec<Renaming>) -> FairRuns {
-        FairRuns {
-            max_states: MAX_STATES_OF_ATTEMPT,
-            is_attempt: true,
-            ..FairRuns::new(Fairness::default(), renamings, Arc::default())
-        }
     }
 
     /// Creates a graph with a low state limit, for callers that need a quick answer and cannot be cancelled.
@@ -176,7 +160,7 @@ impl FairRuns {
             if result.is_err() || !self.is_full(scheduler) {
                 break result;
             }
-            *graph = if was_empty || self.is_attempt { Graph::Overflowed } else { Graph::Empty };
+            *graph = if was_empty { Graph::Overflowed } else { Graph::Empty };
         };
         self.seen.fetch_or(result.unwrap_or(Outcome::STUCK).0, Relaxed);
         result

@@ -205,7 +205,11 @@ pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, S
     let mut cluster = Cluster {
         servers: (1..).map(NodeId).zip(starts.iter().zip(&logs)).map(server).collect(),
         network: crate::cluster::InFlight::default(),
-        history: History { decided: decided.collect(), ..History::default() },
+        history: History {
+            founders: settings.founders(),
+            decided: decided.collect(),
+            ..History::default()
+        },
     };
     for (place, start) in starts.iter().enumerate().filter(|(_, start)| start.is_up) {
         let restart = Action::Restart { server: NodeId(place as u64 + 1) };

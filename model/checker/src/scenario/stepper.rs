@@ -1,154 +1,80 @@
-//! Interactive stepping: shows a run that the user builds one action at a time, and the actions enabled at each step.
+//! Interactive stepping: lists what can happen after a run that the user builds one action at a time, and why the rest cannot.
 //!
-//! The stepper is stateless. A run is a list of actions, and every [`Screen`] is recomputed from the whole list, so a
-//! run can be shared as text, and undo is a request with an earlier list. A run is untrusted input, so its sizes are
-//! validated here before it is replayed.
+//! The stepper is stateless. A run is a list of actions from the first state, so it can be shared as text, and undo is a
+//! request with an earlier list. A run is untrusted input, so its sizes are validated here before it is replayed.
 //!
 //! For a configuration over any network, the bounds on messages and heartbeats do not apply.
-//!
-//! The user's actions begin after the script of a configuration or scenario. For a trace, they begin with a freshly
-//! booted cluster.
 
-use raft_core::Paper;
-use raft_explore::MAX_SERVERS;
+use raft_core::{Paper, Term};
 use raft_trace::{Action, Settings};
-use raft_view::diagram::{Theme, svg};
-use raft_view::notation::{describe_action, describe_entry, describe_envelope, describe_server};
-use raft_view::properties::Property;
-use raft_view::server_state::{EntryState, ServerState};
+use raft_view::protocol::Protocol;
 use raft_view::verdict::Network;
-use serde::Serialize;
 
-use crate::cluster::Cluster;
-use crate::cluster::asked_rules::Answer;
 use crate::cluster::budget::{self, Bounds, Members, Used};
+use crate::cluster::local_action::LocalAction;
 use crate::cluster::server::Server;
-use crate::cluster::server_view::describe_server_in_detail;
-use crate::config::BoundedConfig;
-use crate::runs::replay::{self, Replay, ReplayError};
+use crate::cluster::{Cluster, is_for_role};
+use crate::config::{BoundedConfig, MAX_LAYERED_SERVERS};
+use crate::runs::replay::ReplayError;
 use crate::scenario::file::Scenario;
 
-/// The maximum number of steps in a run, including the script.
-pub const MAX_STEPS: usize = 200;
+/// The maximum number of steps in a run. A page holds the servers after each of them.
+pub const MAX_STEPS: usize = 2000;
 
 /// The maximum length of a client command, in bytes. A command is displayed in every log that contains it.
 const MAX_COMMAND_BYTES: usize = 64;
 
-/// A cluster, its bounds, and the fixed script that runs before the user's first action.
+/// A cluster, its bounds, and the script with which its runs begin.
 #[derive(Clone, Debug)]
 pub struct Stepper {
-    settings: Settings,
+    /// The settings of the cluster.
+    pub settings: Settings,
+    /// The fixed first steps of the configuration or scenario.
+    pub script: Vec<Action>,
+    /// The scenario, if any. It has the first state, and restrictions such as a partition, which apply after the script.
+    pub scenario: Option<Scenario>,
     bounds: Bounds,
-    /// The cluster before the script.
-    start: Cluster,
-    script: Vec<Action>,
-    /// The scenario, if any. Its restrictions, such as a partition, apply after the script.
-    scenario: Option<Scenario>,
 }
 
-/// The data needed to display a run, with the cluster's state at one selected step.
-#[derive(Clone, Debug, Serialize)]
-pub struct Screen {
-    /// The number of leading steps that come from the script and cannot be undone.
-    pub script: usize,
-    /// The selected step; 0 is the initial state.
-    pub at: usize,
-    /// The names of the servers.
-    pub servers: Vec<String>,
-    /// The servers before the first step, in the compact notation of a run's table.
-    pub start: Vec<String>,
-    /// All steps of the run.
-    pub steps: Vec<ShownStep>,
-    /// A detailed description of each server after the selected step.
-    pub now: Vec<String>,
-    /// A detailed description of each server before the selected step.
-    pub before: Vec<String>,
-    /// The structured state of each server after the selected step.
-    pub states: Vec<ServerState>,
-    /// The structured state of each server before the selected step.
-    pub states_before: Vec<ServerState>,
-    /// The messages in flight after the selected step.
-    pub messages: Vec<Waiting>,
-    /// A description of each entry that leaders have committed up to the selected step, in log order.
-    pub committed: Vec<String>,
-    /// The entries of `committed` as structured data.
-    pub committed_entries: Vec<EntryState>,
-    /// The actions that are enabled after the selected step and would change the state. Empty before the script ends.
-    pub possible: Vec<Possible>,
-    /// The status of each property over the whole run.
-    pub properties: Vec<PropertyState>,
-    /// A sequence diagram of the whole run as SVG.
-    pub svg: String,
-}
-
-/// A step of a run.
-#[derive(Clone, Debug, Serialize)]
-pub struct ShownStep {
-    /// A description of the action.
-    pub action: String,
-    /// The servers after the step, in the compact notation of a run's table.
-    pub servers: Vec<String>,
-    /// The properties that the step violates.
-    pub broken: Vec<Property>,
-    /// The protocol rules that raft-core evaluated during the step.
-    pub rules: Vec<AskedRule>,
-}
-
-/// A protocol rule that raft-core evaluated during a step.
-#[derive(Clone, Debug, Serialize)]
-pub struct AskedRule {
-    /// The rule's name.
-    pub name: String,
-    /// The result of the rule's first evaluation in the step.
-    pub answer: String,
-    /// The rule, stated as a sentence.
-    pub sentence: &'static str,
-    /// Where the Raft paper or thesis states the rule.
-    pub source: &'static str,
-}
-
-/// A message in flight.
-#[derive(Clone, Debug, Serialize)]
-pub struct Waiting {
-    /// A description of the message.
-    pub text: String,
-    /// The number of copies.
-    pub copies: usize,
-}
-
-/// An action that the user can choose next.
-#[derive(Clone, Debug, Serialize)]
-pub struct Possible {
-    /// The server that acts or receives the message; `None` for an action of the network.
-    pub server: Option<String>,
-    /// The message that the action delivers, drops or duplicates, with the same text as in [`Waiting`].
-    pub message: Option<String>,
-    /// A description of the action.
-    pub text: String,
+/// An action that a user may want to take next.
+#[derive(Clone, Debug)]
+pub struct Choice {
     /// The action.
     pub action: Action,
+    /// The reason why it cannot be taken, if there is one.
+    pub obstacle: Option<Obstacle>,
 }
 
-/// The status of a property in a run.
-#[derive(Clone, Debug, Serialize)]
-pub struct PropertyState {
-    /// The property's name.
-    pub name: &'static str,
-    /// The property, stated as a sentence.
-    pub sentence: &'static str,
-    /// The first step that violates the property, counted from 1.
-    pub broken_at: Option<usize>,
-    /// The name of the property's witness: the situation that a run must reach, or the property holds only vacuously.
-    pub witness: &'static str,
-    /// The first step that reaches the witness, counted from 1.
-    pub witnessed_at: Option<usize>,
+/// The reason why an action cannot be taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The script has not ended.
+    Script,
+    /// The server is down.
+    Down,
+    /// Only a leader does this, or only a server that does not lead.
+    Role,
+    /// The server has reached the highest term of the bounds.
+    LastTerm(u64),
+    /// The bounds allow no further action of this kind.
+    Budget,
+    /// The scenario rules it out.
+    Scenario,
+    /// The server has applied nothing since its last snapshot, or is still storing that.
+    NothingToCompact,
+    /// The bounded network has no room for the messages that it would send.
+    NetworkFull,
+    /// It would change nothing.
+    NoEffect,
 }
 
 /// The reason why a run cannot be shown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StepperError {
     /// A cluster with these settings cannot be explored.
-    #[error("a cluster needs 1 to {MAX_SERVERS} servers, and batch and window must be at least 1")]
+    #[error(
+        "a cluster needs 1 to {MAX_LAYERED_SERVERS} servers, and batch and window must be at least 1"
+    )]
     Settings,
     /// There are too many steps.
     #[error("the run has {0} steps, but the limit is {MAX_STEPS}")]
@@ -168,10 +94,8 @@ impl Stepper {
             Network::Bounded => config.bounds.clone(),
             Network::Any => config.bounds.for_any_network(),
         };
-        let settings = config.settings.clone();
         let script = config.script().start(&Paper).actions;
-        let start = Cluster::boot(&settings, &Paper);
-        Stepper { settings, bounds, start, script, scenario: None }
+        Stepper { settings: config.settings.clone(), bounds, script, scenario: None }
     }
 
     /// Creates a stepper for a scenario. The scenario's restrictions apply after its script.
@@ -179,7 +103,6 @@ impl Stepper {
         Stepper {
             settings: scenario.config.settings.clone(),
             bounds: scenario.config.bounds.clone(),
-            start: scenario.start.clone(),
             script: scenario.after_script(&Paper).actions,
             scenario: Some(scenario.clone()),
         }
@@ -193,7 +116,7 @@ impl Stepper {
     /// [`StepperError::Settings`] if the number of servers is out of range, or the batch or window size is 0.
     pub fn of_run(settings: &Settings, actions: &[Action]) -> Result<Stepper, StepperError> {
         let Settings { servers, limits, .. } = settings;
-        let known = 1..=MAX_SERVERS as u64;
+        let known = 1..=MAX_LAYERED_SERVERS as u64;
         if !known.contains(servers) || limits.batch == 0 || limits.window == 0 {
             return Err(StepperError::Settings);
         }
@@ -212,75 +135,106 @@ impl Stepper {
             pending_writes: None,
             in_flight: usize::MAX,
         };
-        let (start, settings) = (Cluster::boot(settings, &Paper), settings.clone());
-        Ok(Stepper { settings, bounds, start, script: Vec::new(), scenario: None })
+        Ok(Stepper { settings: settings.clone(), bounds, script: Vec::new(), scenario: None })
     }
 
-    /// Returns the script: the fixed steps of the configuration or scenario.
-    pub fn script(&self) -> &[Action] {
-        &self.script
-    }
-
-    /// Replays the script followed by `actions`, and shows the cluster after step `at`. Steps count from 1 and include
-    /// the script; 0 selects the initial state, and a number past the end selects the last step.
+    /// Returns what can happen after a run. The basic actions of each server and the delivery of each message are always
+    /// listed, with their obstacle if they have one, and in an order that does not depend on the state.
     ///
     /// # Errors
     ///
     /// [`StepperError`] if the run is too long, or a step is not possible.
-    pub fn view(&self, actions: &[Action], at: usize) -> Result<Screen, StepperError> {
-        let all: Vec<Action> = self.script.iter().chain(actions).cloned().collect();
-        check_sizes(&all)?;
-        let replay = Replay::run_from(self.start.clone(), &self.settings, &all)?;
-        let at = at.min(all.len());
-        let after = |step: usize| {
-            step.checked_sub(1).map_or(&replay.start, |place| &replay.steps[place].after)
+    pub fn choices(
+        &self,
+        run: &[Action],
+        protocol: &dyn Protocol,
+    ) -> Result<Vec<Choice>, StepperError> {
+        check_sizes(run)?;
+        let mut cluster = match &self.scenario {
+            Some(scenario) => scenario.start.clone(),
+            None => Cluster::boot(&self.settings, protocol),
         };
-        let now = after(at);
-        let before = after(at.saturating_sub(1));
-        let states = |cluster: &Cluster| cluster.servers.iter().map(ServerState::of).collect();
-        let decided = now.history.decided.iter().filter(|d| d.committed_in.is_some());
-        let committed = decided.map(|decided| &decided.entry);
-        let waiting = now.network.iter();
-        let possible = || {
-            let count = |used, action| self.bounds.count(used, action);
-            let used = all[..at].iter().fold(Used::default(), count);
-            let chosen = &all[self.script.len()..at];
-            self.possible(now, used, election_timeouts(chosen))
+        for (step, action) in (1..).zip(run) {
+            cluster
+                .act(&self.settings, protocol, action)
+                .map_err(|reason| ReplayError { step, reason })?;
+        }
+        let used = run.iter().fold(Used::default(), |used, it| self.bounds.count(used, it));
+        let within_bounds =
+            budget::possible(&cluster, &self.settings, protocol, &self.bounds, used);
+        let obstacle = |action: &Action| match run.get(self.script.len()..) {
+            None => Some(Obstacle::Script),
+            Some(_) if !within_bounds.contains(action) => {
+                Some(self.beyond_bounds(&cluster, used, action))
+            }
+            Some(chosen) => self.obstacle(&cluster, protocol, election_timeouts(chosen), action),
         };
-        Ok(Screen {
-            script: self.script.len(),
-            at,
-            servers: now.servers.iter().map(|server| server.id.to_string()).collect(),
-            start: describe(&replay.start, describe_server),
-            steps: replay.steps.iter().map(step).collect(),
-            now: describe(now, describe_server_in_detail),
-            before: describe(before, describe_server_in_detail),
-            states: states(now),
-            states_before: states(before),
-            messages: waiting
-                .map(|(e, copies)| Waiting { text: describe_envelope(e), copies: *copies })
-                .collect(),
-            committed: committed.clone().map(describe_entry).collect(),
-            committed_entries: committed.map(EntryState::of).collect(),
-            possible: if at < self.script.len() { Vec::new() } else { possible() },
-            properties: Property::ALL.map(|property| state_of(&replay, property)).to_vec(),
-            svg: svg(&replay, "", Theme::Auto),
-        })
+        let basic =
+            cluster.servers.iter().flat_map(|it| self.basic_actions(it, used, &within_bounds));
+        let basic: Vec<Action> =
+            basic.chain(cluster.network.keys().cloned().map(Action::Deliver)).collect();
+        let others =
+            within_bounds.iter().filter(|it| !basic.contains(it) && obstacle(it).is_none());
+        Ok(basic
+            .iter()
+            .chain(others)
+            .map(|it| Choice { action: it.clone(), obstacle: obstacle(it) })
+            .collect())
     }
 
-    /// Returns the actions that are enabled within the bounds and would change the cluster's state.
-    fn possible(&self, cluster: &Cluster, used: Used, election_timeouts: usize) -> Vec<Possible> {
-        let permitted = |action: &Action| {
-            let scenario = self.scenario.as_ref();
-            scenario.is_none_or(|scenario| scenario.permits(action, election_timeouts))
+    fn basic_actions(&self, server: &Server, used: Used, within_bounds: &[Action]) -> Vec<Action> {
+        let is_crash =
+            |it: &&Action| matches!(it, Action::Crash { server: id, .. } if *id == server.id);
+        let crash =
+            LocalAction::Crash { writes_kept: 0, applied_kept: server.disk.log.base().index };
+        let last = match within_bounds.iter().find(is_crash) {
+            Some(crash) => crash.clone(),
+            None => used.complete(
+                server.id,
+                if server.node().is_some() { crash } else { LocalAction::Restart },
+            ),
         };
-        let changes = |action: &Action| {
-            let mut after = cluster.clone();
-            let is_possible = after.act(&self.settings, &Paper, action).is_ok();
-            is_possible && after != *cluster && after.in_flight().count() <= self.bounds.in_flight
+        let others = [LocalAction::ElectionTimeout, LocalAction::Heartbeat, LocalAction::Propose];
+        let others = others.into_iter().chain((self.bounds.reads > 0).then_some(LocalAction::Read));
+        others
+            .chain([LocalAction::StartSnapshot])
+            .map(|it| used.complete(server.id, it))
+            .chain([last])
+            .collect()
+    }
+
+    /// Explains why the model does not offer an action.
+    fn beyond_bounds(&self, cluster: &Cluster, used: Used, action: &Action) -> Obstacle {
+        let Some(node) = action.server().and_then(|id| cluster.server(id)?.node()) else {
+            return Obstacle::Down;
         };
-        let all = budget::possible(cluster, &self.settings, &Paper, &self.bounds, used).into_iter();
-        all.filter(permitted).filter(changes).map(possible).collect()
+        match action {
+            _ if !is_for_role(node, action) => Obstacle::Role,
+            _ if !self.bounds.allow(used, action) => Obstacle::Budget,
+            Action::ElectionTimeout { .. } if node.current_term >= Term(self.bounds.max_term) => {
+                Obstacle::LastTerm(self.bounds.max_term)
+            }
+            Action::StartSnapshot { .. } => Obstacle::NothingToCompact,
+            _ => Obstacle::NoEffect,
+        }
+    }
+
+    /// Returns what keeps the user from an action that the model offers.
+    fn obstacle(
+        &self,
+        cluster: &Cluster,
+        protocol: &dyn Protocol,
+        election_timeouts: usize,
+        action: &Action,
+    ) -> Option<Obstacle> {
+        let mut after = cluster.clone();
+        if self.scenario.as_ref().is_some_and(|it| !it.permits(action, election_timeouts)) {
+            Some(Obstacle::Scenario)
+        } else if after.act(&self.settings, protocol, action).is_err() || after == *cluster {
+            Some(Obstacle::NoEffect)
+        } else {
+            (after.in_flight().count() > self.bounds.in_flight).then_some(Obstacle::NetworkFull)
+        }
     }
 }
 
@@ -294,7 +248,11 @@ fn election_timeouts(actions: &[Action]) -> usize {
 }
 
 /// Enforces the limits on the length of a run and of its commands, because the replay does not.
-fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
+///
+/// # Errors
+///
+/// The limit that the run exceeds.
+pub fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
     if actions.len() > MAX_STEPS {
         return Err(StepperError::TooLong(actions.len()));
     }
@@ -302,59 +260,4 @@ fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
         matches!(action, Action::Propose { command, .. } if command.as_slice().len() > MAX_COMMAND_BYTES)
     });
     too_long.map_or(Ok(()), |place| Err(StepperError::LongCommand(place + 1)))
-}
-
-fn describe(cluster: &Cluster, server: fn(&Server) -> String) -> Vec<String> {
-    cluster.servers.iter().map(server).collect()
-}
-
-fn step(step: &replay::ReplayedStep) -> ShownStep {
-    let rule = |(rule, answer): &(raft_core::Rule, Answer)| AskedRule {
-        name: rule.name(),
-        answer: answer.text(),
-        sentence: rule.text().sentence,
-        source: rule.text().source,
-    };
-    ShownStep {
-        action: describe_action(&step.action),
-        servers: describe(&step.after, describe_server),
-        broken: step.broken.iter().collect(),
-        rules: step.asked.iter().map(rule).collect(),
-    }
-}
-
-fn possible(action: Action) -> Possible {
-    let message = match &action {
-        Action::Deliver(envelope) | Action::Drop(envelope) | Action::Duplicate(envelope) => {
-            Some(describe_envelope(envelope))
-        }
-        _ => None,
-    };
-    Possible {
-        server: action.server().map(|id| id.to_string()),
-        message,
-        text: describe_action(&action),
-        action,
-    }
-}
-
-fn state_of(replay: &Replay, property: Property) -> PropertyState {
-    let witness = property.witness();
-    let first = |reached: &dyn Fn(&replay::ReplayedStep) -> bool| {
-        replay.steps.iter().position(reached).map(|place| place + 1)
-    };
-    // The recovery properties are checked only in the final state of a run, not after each step.
-    let is_stuck = match property {
-        Property::CanRecover => replay.stuck.is_some(),
-        Property::RecoversOnAnyGraph => replay.unsettled.is_some(),
-        _ => false,
-    };
-    let broken_at = first(&|step| step.broken.contains(property));
-    PropertyState {
-        name: property.name(),
-        sentence: property.sentence(),
-        broken_at: broken_at.or_else(|| is_stuck.then_some(replay.steps.len())),
-        witness: witness.name(),
-        witnessed_at: first(&|step| step.witnessed.contains(witness)),
-    }
 }

@@ -51,13 +51,6 @@ impl FairGraphs {
         ))
     }
 
-    /// Like [`without_queries`](FairGraphs::without_queries), but gives up much sooner.
-    pub(crate) fn of_attempt(config: &BoundedConfig, symmetry: bool) -> Arc<FairGraphs> {
-        let renamings = if symmetry { config.renamings() } else { Vec::new() };
-        let recoveries = KnownRecoveries(FairRuns::of_attempt(renamings));
-        Arc::new(FairGraphs { recoveries, queries: Vec::new() })
-    }
-
     /// Returns the graph of one of the check's queries.
     pub(crate) fn of(&self, liveness: &Liveness) -> &FairRuns {
         let found = self.queries.iter().find(|(it, _)| it == liveness);

@@ -1,5 +1,6 @@
 //! `raft-steps` finds what is wrong, accepts what is harmless, and leaves no gap to the proof or to real clusters.
 
+mod harm;
 mod harmless;
 mod lean;
 mod mistakes;

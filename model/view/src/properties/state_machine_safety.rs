@@ -9,9 +9,9 @@
 //! or repetition, from the index at which it was started or restored. The server model checks this
 //! when it applies.
 //!
-//! Witness: every server with a state machine has applied a client's command.
+//! Witness: every server with a state machine has applied an entry. A no-op entry counts, because it is compared like any other.
 
-/// Returns whether every server has applied a client's command, given how many each has applied.
-pub fn witnessed(commands_applied: impl IntoIterator<Item = usize>) -> bool {
-    commands_applied.into_iter().all(|commands| commands > 0)
+/// Returns whether every server has applied an entry, given how many each has applied.
+pub fn witnessed(entries_applied: impl IntoIterator<Item = usize>) -> bool {
+    entries_applied.into_iter().all(|entries| entries > 0)
 }

@@ -67,7 +67,7 @@ pub(crate) struct ReplayArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StepThroughArgs {
-    /// Configuration or scenario to open [default: election-3]
+    /// Trace, configuration or scenario to open [default: three servers]
     pub(crate) config: Option<String>,
 
     /// Scenario to open: a name or a path to a TOML file

@@ -30,6 +30,7 @@ pub(crate) struct Answer {
 }
 
 /// A request that cannot be answered, and why.
+#[derive(Debug)]
 pub(crate) struct Refused(pub(crate) u16, pub(crate) String);
 
 impl<E: std::error::Error> From<E> for Refused {

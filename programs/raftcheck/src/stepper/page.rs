@@ -6,24 +6,21 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use raft_support::html;
 use raft_view::diagram::svg::{Theme, style_sheet};
-use raft_view::log_figure;
 use sha2::{Digest as _, Sha256};
 
-static STYLE: LazyLock<String> =
-    LazyLock::new(|| format!("{}{}", include_str!("page.css"), log_figure::style()));
-static SCRIPT: LazyLock<String> =
-    LazyLock::new(|| format!("{}{}", log_figure::SCRIPT, include_str!("page.js")));
+use crate::drawing::page;
 
-/// The page with its style and its script.
-pub(crate) static PAGE: LazyLock<String> = LazyLock::new(|| {
-    let body = format!(include_str!("page.html"), legend = include_str!("../drawing/legend.html"));
-    html::page("raftcheck step-through", &STYLE, &body, &SCRIPT)
-});
+static SCRIPT: LazyLock<String> = LazyLock::new(|| page::script(include_str!("controls.js")));
+
+/// The page for a run, with the controls that build one.
+pub(crate) static PAGE: LazyLock<String> =
+    LazyLock::new(|| page::html("raftcheck step-through", include_str!("controls.html"), &SCRIPT));
 
 /// What the page may do: run its own script, use its own style and that of its picture, and ask this
 /// server.
 pub(crate) static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let (style, picture) = (hash(&html::style_sheet(&STYLE)), hash(&style_sheet(Theme::Auto)));
+    let (style, picture) =
+        (hash(&html::style_sheet(&page::style())), hash(&style_sheet(Theme::Auto)));
     let script = hash(&SCRIPT);
     format!(
         "default-src 'none'; style-src {style} {picture}; script-src {script}; img-src data:; \
@@ -67,6 +64,6 @@ mod tests {
         let markup = ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write"];
         let count: usize = markup.iter().map(|name| PAGE.matches(name).count()).sum();
         assert_eq!(count, 1);
-        assert!(PAGE.contains("innerHTML = view.svg"));
+        assert!(PAGE.contains("innerHTML = run.picture"));
     }
 }

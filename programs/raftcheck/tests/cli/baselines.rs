@@ -22,7 +22,7 @@ fn what_was_accepted_is_found_again() {
     bless(folder.path());
     let output = raftcheck(&["check", "small.toml", "--baseline", "baseline.toml"], folder.path());
     assert_exit(&output, 0);
-    assert!(stdout(&output).contains("Matches baseline.toml"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("unchanged  since baseline.toml"), "{}", stdout(&output));
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_change_of_behaviour_ends_with_4_and_shows_a_step() {
     let output = raftcheck(&arguments, folder.path());
     assert_exit(&output, 4);
     let text = stdout(&output);
-    for part in ["CHANGED: 1 of 1", "local transitions", "input", "raftcheck bless"] {
+    for part in ["\nCHANGED: ", "A transition is new", "input", "raftcheck bless"] {
         assert!(text.contains(part), "no {part:?} in {text}");
     }
     let report = json(&folder.path().join("report.json"));
@@ -116,6 +116,22 @@ fn a_change_that_misses_the_examples_is_shown_with_the_raft_core_of_the_baseline
         line("    before ").contains(" vote t") && line("    now ").contains(" no vote t"),
         "{text}"
     );
+    assert!(
+        text.matches("A reachable transition differs (").count() > 1 && text.lines().count() <= 40,
+        "{text}"
+    );
+}
+
+#[test]
+fn a_change_that_only_evaluates_rules_less_often_says_that_no_transition_differs() {
+    let (folder, _) = folder_with("small.toml", SMALL);
+    bless(folder.path());
+    let path = folder.path().join("baseline.toml");
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace("{ yes = ", "{ yes = 1"))
+        .unwrap();
+    let output = raftcheck(&["check", "small.toml", "--baseline", "baseline.toml"], folder.path());
+    assert_exit(&output, 4);
+    assert!(stdout(&output).starts_with("No reachable transition differs."), "{}", stdout(&output));
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn words(text: &str) -> String {
 #[test]
 fn the_layered_search_holds_and_says_that_it_counts_cells() {
     let (folder, _) = folder_with("own.toml", TINY);
-    let output = check("own.toml --strategy layered --json r.json", folder.path());
+    let output = check("own.toml -v --strategy layered --json r.json", folder.path());
     assert_exit(&output, 0);
     let said = words(&stdout(&output));
     assert!(said.contains("own layered any HOLDS") && said.contains(" cells ("), "{said}");
@@ -45,7 +45,7 @@ fn a_small_search_stays_exact() {
 #[ignore = "merge: the exact search up to its limit, and then the layered search"]
 fn a_large_search_switches_and_says_so() {
     let folder = tempfile::tempdir().unwrap();
-    let output = check("--servers 4 --json r.json", folder.path());
+    let output = check("--servers 4 -v --json r.json", folder.path());
     assert_exit(&output, 0);
     assert!(
         words(&stdout(&output)).contains("the layered search took over"),
@@ -73,7 +73,10 @@ fn the_verdict_names_the_properties_that_cells_cannot_check() {
     let output = check("own.toml --pre-vote --strategy layered --json r.json", folder.path());
     assert_exit(&output, 0);
     let said = words(&stdout(&output));
-    assert!(said.ends_with("not checked in every state: undisturbed."), "{said}");
+    assert!(
+        said.contains("Not checked: can-recover (the built-in liveness property), undisturbed."),
+        "{said}"
+    );
     let report = json(&folder.path().join("r.json"));
     assert_eq!(report["merged"][0]["unchecked"], serde_json::json!(["undisturbed"]));
     assert!(!report["properties_tested"].as_array().unwrap().contains(&"undisturbed".into()));
@@ -82,7 +85,7 @@ fn the_verdict_names_the_properties_that_cells_cannot_check() {
 #[test]
 fn several_configurations_share_one_explanation() {
     let (folder, _) = folder_with("own.toml", TINY);
-    let said = words(&stdout(&check("election-2 own.toml --strategy layered", folder.path())));
+    let said = words(&stdout(&check("election-2 own.toml --strategy layered -v", folder.path())));
     assert_eq!(said.matches("The table counts the cells").count(), 1, "{said}");
     assert!(said.contains("election-2, own: The table counts the cells"), "{said}");
 }
@@ -124,7 +127,7 @@ fn a_strategy_that_cannot_be_obeyed_is_refused_with_the_reason() {
 fn a_saved_check_keeps_its_strategy() {
     let folder = tempfile::tempdir().unwrap();
     assert_exit(&check("--servers 2 --strategy layered --save own.toml", folder.path()), 0);
-    let said = words(&stdout(&check("own.toml", folder.path())));
+    let said = words(&stdout(&check("own.toml -v", folder.path())));
     assert!(said.contains("own layered any HOLDS"), "{said}");
 }
 
@@ -152,7 +155,7 @@ fn a_stopped_search_suggests_whole_bounds_and_warns_that_checkpoints_are_exact()
 #[test]
 fn seven_servers_hold_with_the_layered_search() {
     let folder = tempfile::tempdir().unwrap();
-    let output = check("--servers 7 --terms 1 --commands 0 --json r.json", folder.path());
+    let output = check("-v --servers 7 --terms 1 --commands 0 --json r.json", folder.path());
     assert_exit(&output, 0);
     assert!(words(&stdout(&output)).contains("custom layered any HOLDS"), "{}", stdout(&output));
     assert_eq!(json(&folder.path().join("r.json"))["merged"][0]["is_layered"], true);
@@ -161,7 +164,7 @@ fn seven_servers_hold_with_the_layered_search() {
 #[test]
 fn a_file_or_a_flag_that_names_the_merged_search_gets_the_layered_one() {
     let (folder, _) = folder_with("own.toml", &format!("strategy = 'merged'\n{TINY}"));
-    for line in ["own.toml", "--servers 2 --strategy merged"] {
+    for line in ["own.toml -v", "--servers 2 --strategy merged -v"] {
         let said = words(&stdout(&check(line, folder.path())));
         assert!(said.contains(" layered any HOLDS"), "{said}");
     }

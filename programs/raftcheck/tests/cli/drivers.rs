@@ -23,7 +23,7 @@ fn with_trace() -> Python {
 fn a_correct_raft_holds_within_its_bounds_and_the_limits_of_its_driver() {
     let python = Python::with("\"protocol\": 1,", "\"protocol\": 1, \"limits\": [\"no batches\"],");
     let claim = "HOLDS: 3 servers, any network, any number of crashes; up to 1 term; the driver's limits: no batches.";
-    assert_says(&python.check(""), 0, &[claim, "can-recover, nobody-halts. Not tested here"]);
+    assert_says(&python.check(""), 0, &[claim, "other properties HOLDS"]);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn the_printed_settings_are_flags_that_repeat_the_check() {
         stability.check_quorum = true\nbounds = { terms = 1, commands = 0, heartbeats = 0, duplicates = 1, \
         in_flight = 2, members = [{ voters = [1, 2], learners = [3] }] }";
     let (folder, _) = folder_with("own.toml", file);
-    let said = stdout(&raftcheck(&["check", "own.toml", "--json", "a"], folder.path()));
+    let said = stdout(&raftcheck(&["check", "own.toml", "-v", "--json", "a"], folder.path()));
     let settings =
         said.split_once("Settings:").and_then(|it| it.1.split_once(", without")).unwrap().0;
     let again = ["check", "--json", "b"].into_iter().chain(settings.split_whitespace());

@@ -25,7 +25,7 @@ fn kept(folder: &Path) -> Vec<PathBuf> {
 /// Runs a check, and then the `keep` command that it prints. Returns the output of that.
 fn check_and_keep(arguments: &[&str], folder: &Path) -> String {
     let text = stdout(&raftcheck(arguments, folder));
-    let (_, rest) = text.split_once("    raftcheck keep ").expect(&text);
+    let (_, rest) = text.split_once(": raftcheck keep ").expect(&text);
     let output = raftcheck(&["keep", rest.lines().next().unwrap()], folder);
     assert_exit(&output, 0);
     stdout(&output).replace('\n', " ")

@@ -48,7 +48,7 @@ fn a_signal_ends_a_check_with_what_was_counted() {
         assert_exit(&output, 6);
         let text = stdout(&output);
         assert!(text.contains("INCOMPLETE: ") && text.contains("it was interrupted"), "{text}");
-        assert!(text.contains("not started: small-not-begun"), "{text}");
+        assert!(text.contains("Not started: small-not-begun"), "{text}");
         assert_eq!(complaints(&output), "");
         let report = json(&folder.path().join(name));
         assert_eq!((&report["verdict"], &report["exit_code"]), (&"INCOMPLETE".into(), &6.into()));
@@ -76,6 +76,6 @@ fn an_interrupted_first_command_ends_with_its_verdict() {
     assert_exit(&output, 6);
     let text = stdout(&output);
     let last = text.lines().next_back().unwrap_or_default();
-    assert!(last.starts_with("INCOMPLETE: the single-step check"), "{text}");
+    assert!(last.starts_with("INCOMPLETE: the check of single steps"), "{text}");
     assert!(!text.contains("HOLDS"), "{text}");
 }

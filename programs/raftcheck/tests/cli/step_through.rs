@@ -1,10 +1,13 @@
-//! The server of the page.
+//! The stepper's server, and its agreement with `raftcheck replay`.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Child;
 
-use raft_testing::{assert_exit, stderr};
+use itertools::Itertools as _;
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+use serde_json::Value;
 
 use crate::support::{SMALL, folder_with, raftcheck, start};
 
@@ -27,31 +30,133 @@ fn ask(address: &str, request: &str) -> String {
     answer
 }
 
-#[test]
-fn the_page_is_served_at_the_address_that_is_printed() {
-    let (folder, _) = folder_with("small.toml", SMALL);
-    let arguments = ["step-through", "small.toml", "--address", "127.0.0.1:0"];
-    let mut served = Served(start(&arguments, folder.path()));
+/// Starts the stepper with a file. Returns the address that it prints.
+fn serve(file: &str, folder: &Path) -> (Served, String) {
+    let mut served = Served(start(&["step-through", file, "--address", "127.0.0.1:0"], folder));
     let mut line = String::new();
     let out = served.0.stdout.as_mut().expect("a pipe");
     BufReader::new(out).read_line(&mut line).expect("a line");
     let address = line.strip_prefix("http://").and_then(|rest| rest.split('/').next());
-    let address = address.expect("an address");
+    (served, address.expect("an address").to_owned())
+}
 
-    let head = |host: &str| format!("HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n");
+fn head(host: &str) -> String {
+    format!("HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n")
+}
+
+/// Returns the stepper's answer for the run that it has been started with.
+fn first_run(address: &str) -> Value {
+    let body = |answer: String| parse_json(answer.split_once("\r\n\r\n").expect("a body").1);
+    let run =
+        body(ask(address, &format!("GET /api/starts {}\r\n", head(address))))[0]["run"].to_string();
+    let length = format!("Content-Length: {}\r\n", run.len());
+    body(ask(address, &format!("POST /api/run {}{length}\r\n{run}", head(address))))
+}
+
+/// Replays a trace. Returns the exit code, the terminal's text, and the data of the page that it writes.
+fn replay(trace: &str, folder: &Path) -> (Option<i32>, String, Value) {
+    let output =
+        raftcheck(&["replay", trace, "--width", "400", "--html", "run.html", "--force"], folder);
+    let page = std::fs::read_to_string(folder.join("run.html")).expect("it was written");
+    let data = page
+        .split_once("id=\"data\">")
+        .and_then(|it| it.1.split_once("</script>"))
+        .expect("the run");
+    (output.status.code(), stdout(&output), parse_json(data.0))
+}
+
+/// Asserts that the terminal, the written page and the stepper agree on a trace, also after the stepper has saved it.
+fn assert_shown_alike(trace: &str, folder: &Path, verdict: &str) {
+    let (code, terminal, page) = replay(trace, folder);
+    let (_served, address) = serve(trace, folder);
+    let stepper = first_run(&address);
+    assert_eq!(stepper["page"], page);
+    assert_eq!(
+        (page["verdict"].as_str(), terminal.lines().next_back()),
+        (Some(verdict), Some(verdict))
+    );
+    assert_eq!(code, Some(i32::from(page["is_violated"] == true)));
+    let words = |text: &str| text.split_whitespace().filter(|it| *it != "|").join(" ");
+    let rows = page["rows"].as_array().expect("rows").iter().map(|row| {
+        let servers =
+            row["servers"].as_array().expect("servers").iter().filter_map(Value::as_str).join(" ");
+        format!(
+            "{} {} {} {servers}",
+            row["mark"].as_str().unwrap_or(""),
+            row["number"],
+            row["action"].as_str().expect("text")
+        )
+    });
+    for part in rows.chain(page["explanation"].as_str().expect("text").lines().map(str::to_owned)) {
+        assert!(words(&terminal).contains(&words(&part)), "{part} is not in {terminal}");
+    }
+    std::fs::write(folder.join("saved.jsonl"), stepper["trace"].as_str().expect("a trace"))
+        .expect("ours");
+    assert_eq!(replay("saved.jsonl", folder), (code, terminal, page));
+}
+
+#[test]
+fn the_terminal_the_page_and_the_stepper_show_the_same_states_and_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    let two = ["check", "--servers", "2", "--terms", "2", "--commands", "0"];
+    let of_two = |flags: &[&'static str]| [&two[..], flags].concat();
+    for (arguments, trace, verdict) in [
+        (vec!["mutants", "EL-02", "--show"], "mutant-EL-02", "VIOLATED: vote-once."),
+        (vec!["mutants", "EL-17", "--show"], "mutant-EL-17", "VIOLATED: can-recover."),
+        (
+            of_two(&["--invariant", "n1 commit = 0"]),
+            "custom-invariant",
+            "VIOLATED: `n1 commit = 0`.",
+        ),
+        (
+            of_two(&["--liveness", "eventually n1 leads"]),
+            "custom-liveness",
+            "VIOLATED: `eventually n1 leads`.",
+        ),
+    ] {
+        raftcheck(&arguments, folder.path());
+        assert_shown_alike(&format!("raftcheck-traces/{trace}.jsonl"), folder.path(), verdict);
+    }
+}
+
+/// A variant's trace has its settings and its exceptions in the same place. This build has no variant, so only the latter can be set.
+#[test]
+fn all_three_pass_over_the_exceptions_of_a_trace() {
+    let folder = tempfile::tempdir().unwrap();
+    raftcheck(&["steps", "votes", "--mutant", "EL-02"], folder.path());
+    let trace = "raftcheck-traces/one-vote-per-term.jsonl";
+    assert!(
+        std::fs::read_to_string(folder.path().join(trace))
+            .unwrap()
+            .contains("\"except\":[\"vote-once\"")
+    );
+    assert_shown_alike(trace, folder.path(), "VIOLATED: Election Safety.");
+}
+
+#[test]
+fn a_file_that_cannot_be_shown_is_refused_in_the_terminal() {
+    let (folder, _) = folder_with("cut.jsonl", "{\"schema\":\"raft-cluster-trace\"");
+    assert_exit(
+        &raftcheck(&["step-through", "cut.jsonl", "--address", "127.0.0.1:0"], folder.path()),
+        2,
+    );
+}
+
+#[test]
+fn the_page_is_served_at_the_address_that_is_printed() {
+    let (folder, _) = folder_with("small.toml", SMALL);
+    let (_served, address) = serve("small.toml", folder.path());
+    let address = address.as_str();
     let page = ask(address, &format!("GET / {}\r\n", head(address)));
     assert!(page.starts_with("HTTP/1.1 200 ") && page.contains("Content-Security-Policy: "));
     assert!(page.ends_with("</html>\n"), "{page}");
-    let body = r#"{"start":{"configuration":"small"},"actions":[]}"#;
-    let length = format!("Content-Length: {}\r\n", body.len());
-    let view = ask(address, &format!("POST /api/view {}{length}\r\n{body}", head(address)));
-    assert!(view.starts_with("HTTP/1.1 200 ") && view.contains("n1 election timeout"), "{view}");
+    assert_eq!(first_run(address)["run"]["start"]["configuration"]["name"], "small");
     let other = ask(address, &format!("GET / {}\r\n", head("evil.example")));
     assert!(other.starts_with("HTTP/1.1 403 "), "{other}");
     // A body that nobody can hold.
     let length = format!("Content-Length: {}\r\n", 1_u64 << 60);
     let mut huge = TcpStream::connect(address).expect("it listens");
-    let request = format!("POST /api/view {}{length}\r\n", head(address));
+    let request = format!("POST /api/run {}{length}\r\n", head(address));
     huge.write_all(request.as_bytes()).expect("it reads");
     let page = ask(address, &format!("GET / {}\r\n", head(address)));
     assert!(page.starts_with("HTTP/1.1 200 "), "it goes on: {page}");

@@ -1,8 +1,10 @@
 //! The verdicts of a check, and its exit codes.
 
+use std::io::{BufRead as _, BufReader};
+
 use raft_testing::{assert_exit, json, stdout};
 
-use crate::support::{SMALL, complaints, folder_with, folder_with_endless, raftcheck};
+use crate::support::{SMALL, complaints, folder_with, folder_with_endless, raftcheck, start};
 
 #[test]
 fn a_configuration_that_holds_exits_0_and_is_quiet_on_stderr() {
@@ -22,7 +24,8 @@ fn the_table_names_the_engine_that_has_explored() {
         (&["--network", "any"], "small ours any HOLDS"),
     ];
     for (options, row) in cases {
-        let text = stdout(&raftcheck(&[&["check", "small.toml"], options].concat(), folder.path()));
+        let text =
+            stdout(&raftcheck(&[&["check", "small.toml", "-v"], options].concat(), folder.path()));
         assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(row), "{text}");
     }
 }
@@ -57,7 +60,7 @@ fn any_network_holds_with_fewer_states_and_has_no_search_order() {
     let output = raftcheck(&["check", "small.toml", "--network", "any"], folder.path());
     assert_exit(&output, 0);
     assert!(
-        stdout(&output).contains("1 of 1 configurations allow any network"),
+        stdout(&output).contains("any loss, duplication and reordering of"),
         "{}",
         stdout(&output)
     );
@@ -95,26 +98,15 @@ fn counts_do_not_depend_on_threads_strategy_or_symmetry() {
     assert_eq!(unfolded.1, unfolded.0);
 }
 
-/// Returns the last paragraph of a text, in one line.
-fn last_paragraph(text: &str) -> String {
-    let start = text.rfind("HOLDS:").expect("it holds");
-    text[start..].split_whitespace().collect::<Vec<_>>().join(" ")
+/// Returns the output as one line, so that line breaks and columns make no difference.
+fn words(output: &std::process::Output) -> String {
+    stdout(output).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
-fn what_was_not_tested_is_named_and_never_claimed() {
+fn the_json_report_names_what_was_not_tested() {
     let (folder, _) = folder_with("small.toml", SMALL);
-    let output =
-        raftcheck(&["check", "small.toml", "--verbose", "--json", "r.json"], folder.path());
-    assert_exit(&output, 0);
-    let last = last_paragraph(&stdout(&output));
-    assert!(last.starts_with("HOLDS: 4 of 27 properties were tested"), "{last}");
-    let (_, not_tested) =
-        last.split_once("not tested here (their witness did not occur): ").expect("named");
-    assert!(not_tested.contains("reads") && not_tested.contains("can-recover"), "{last}");
-    assert!(!not_tested.contains("vote-once"), "{last}");
-    assert!(!stdout(&output).contains("every property"), "{}", stdout(&output));
-
+    assert_exit(&raftcheck(&["check", "small.toml", "--json", "r.json"], folder.path()), 0);
     let report = json(&folder.path().join("r.json"));
     let names = |of: &serde_json::Value, field: &str| -> Vec<String> {
         let names = of[field].as_array().unwrap_or_else(|| panic!("{field} is missing"));
@@ -157,20 +149,100 @@ fn a_configuration_that_misses_what_it_is_for_exits_5_alone_and_in_a_tier() {
 }
 
 #[test]
-fn a_configuration_of_the_repository_tests_what_it_says() {
-    let (folder, _) = folder_with("small.toml", SMALL);
-    let output = raftcheck(&["check", "recover-2-snapshot"], folder.path());
-    assert_exit(&output, 0);
-    assert!(last_paragraph(&stdout(&output)).starts_with("HOLDS: 12 of 27"), "{}", stdout(&output));
+fn each_property_is_at_risk_never_at_risk_not_checked_or_does_not_apply() {
+    let line = "check --servers 2 --terms 1 --commands 0 --except log-matching";
+    let said = words(&raftcheck(
+        &line.split(' ').collect::<Vec<_>>(),
+        tempfile::tempdir().unwrap().path(),
+    ));
+    for part in [
+        "Election Safety HOLDS never at risk: no two servers lead at once",
+        "Log Matching unchecked",
+        "State Machine Safety HOLDS at risk: every server applies an entry",
+        "9 more do not apply",
+        "Not checked: can-recover (the built-in liveness property), log-matching (in `except`).",
+    ] {
+        assert!(said.contains(part), "no {part:?} in {said}");
+    }
 }
 
 #[test]
-fn one_configuration_that_holds_is_told_in_a_screen_and_verbose_shows_the_rest() {
+fn the_bounds_name_what_they_exclude_and_no_setting_at_its_default() {
+    let line = "check --servers 2 --terms 1 --commands 0 --crashes 0 --reads 1 --pre-vote";
+    let said = words(&raftcheck(
+        &line.split(' ').collect::<Vec<_>>(),
+        tempfile::tempdir().unwrap().path(),
+    ));
+    let scope = "Bounds: 2 servers, 1 term, 1 read; any loss, duplication and reordering of messages; with pre-vote. \
+        Excluded: crashes, client commands, snapshots, leadership transfers, membership changes.";
+    assert!(said.contains(scope), "{said}");
+}
+
+#[test]
+fn one_configuration_that_holds_takes_at_most_15_lines_without_words_of_the_engines() {
     let folder = tempfile::tempdir().unwrap();
-    let short = stdout(&raftcheck(&["check", "election-2"], folder.path()));
-    assert!(short.starts_with("election-2 is a cluster of 2 servers, with any network"), "{short}");
-    assert!(short.lines().count() <= 15 && !short.contains("NOWHERE"), "{short}");
-    assert!(short.contains(" State Machine Safety  not tested "), "{short}");
-    let long = stdout(&raftcheck(&["check", "election-2", "--verbose"], folder.path()));
-    assert!(long.contains(" transitions ") && long.contains("NOWHERE"), "{long}");
+    for arguments in [
+        &["election-2"][..],
+        &["recover-2-snapshot"],
+        &["production-demote-2"],
+        &["--servers", "2", "--terms", "1", "--invariant", "n1 commit <= n1 last"],
+        &[
+            "--servers",
+            "2",
+            "--terms",
+            "1",
+            "--commands",
+            "0",
+            "--liveness",
+            "eventually anybody leads",
+        ],
+    ] {
+        let output = raftcheck(&[&["check"], arguments].concat(), folder.path());
+        assert_exit(&output, 0);
+        let text = stdout(&output);
+        assert!(text.lines().count() <= 15 && text.lines().all(|it| it.len() <= 100), "{text}");
+        assert!(
+            ["cells", "engine", "layered", "--batch"].iter().all(|it| !text.contains(it)),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn verbose_adds_the_searches_and_every_witness() {
+    let long = stdout(&raftcheck(
+        &["check", "election-2", "--verbose"],
+        tempfile::tempdir().unwrap().path(),
+    ));
+    assert!(
+        long.contains(" transitions ") && long.contains("NOWHERE") && long.contains("\nHOLDS: "),
+        "{long}"
+    );
+}
+
+#[test]
+fn a_violation_is_printed_before_the_next_configuration_is_searched() {
+    let (folder, _) = folder_with("false.toml", "servers = 2\ninvariants = ['n1 term = 0']");
+    std::fs::write(folder.path().join("large.toml"), "servers = 5\nbounds.terms = 9").unwrap();
+    let mut check = start(&["check", "false.toml", "large.toml"], folder.path());
+    let is_printed = BufReader::new(check.stdout.take().unwrap())
+        .lines()
+        .any(|it| it.unwrap().starts_with("X "));
+    let is_running = check.try_wait().unwrap().is_none();
+    check.kill().and_then(|()| check.wait()).unwrap();
+    assert!(is_printed && is_running);
+}
+
+#[test]
+fn a_violation_ends_with_its_name_its_bounds_and_its_trace() {
+    let (folder, _) = folder_with("false.toml", "servers = 2\ninvariants = ['n1 term = 0']");
+    let said = words(&raftcheck(&["check", "false.toml"], folder.path()));
+    let ending = &said[said.rfind("VIOLATED: ").expect(&said)..];
+    for part in [
+        "`n1 term = 0`",
+        "Bounds: 2 servers",
+        "raftcheck replay raftcheck-traces/false-invariant.jsonl",
+    ] {
+        assert!(ending.contains(part), "{ending}");
+    }
 }

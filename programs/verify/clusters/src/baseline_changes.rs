@@ -1,166 +1,137 @@
-//! Formats the differences between the results of model checking and the baseline (the last accepted results).
+//! Formats the differences between the results of model checking and the baseline (the last accepted results): one transition
+//! for each kind of difference, in a few lines. The JSON report has the counts.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::Path;
 
-use raft_checker::evidence::baseline::behaviour::Example;
+use itertools::Itertools as _;
+use raft_checker::evidence::baseline::behaviour::{Example, kind_of};
 use raft_checker::evidence::baseline::{Change, ChangedStep, Changes};
-use raft_checker::evidence::decisive_answers::RuleAnswers;
-use raft_cli::quantity::count;
-use raft_support::text_width::wrap;
+use raft_support::quantity::counted;
+use raft_support::text_width::{cut, wrap};
+use raft_verify::wrong_step::with_headings;
 
 use crate::step_changes::StepChanges;
 
-/// The maximum number of changed Raft rules, and of changed transition classes, to print per configuration. A class
-/// groups the single-server transitions that have the same role, kind of input and kinds of effects.
-const MAX_SHOWN: usize = 12;
+/// The lines for all transitions. The ending of the check needs the rest of 40.
+const MAX_LINES_OF_EXAMPLES: usize = 19;
 
-/// Formats the differences from the baseline, and suggests the command line `bless`, which accepts them. `compared` is
-/// the number of configurations compared.
-pub(crate) fn show(
-    changes: &[Changes],
-    steps: Option<&StepChanges>,
-    compared: usize,
-    baseline: &Path,
-    bless: &str,
-) -> String {
-    let mut out = steps.map_or_default(StepChanges::show);
-    for change in changes {
-        show_configuration(&mut out, change);
-    }
-    let (differ, path, steps) =
-        (changes.len(), baseline.display(), if steps.is_some() { "single steps and " } else { "" });
-    let _ =
-        writeln!(out, "CHANGED: {steps}{differ} of {compared} configurations differ from {path}.");
-    let advice = format!(
-        "A refactoring should cause no difference. To accept the change: {bless}. To see \
-         every local transition, run raftcheck check CONFIG --transitions FILE before and after the change, \
-         and diff the files."
-    );
-    let _ = writeln!(out, "{}", wrap(&advice, "    "));
-    out
+/// The letters of a list of names.
+const MAX_LIST: usize = 150;
+
+/// The differences from the baseline.
+pub(crate) struct Differences<'a> {
+    pub(crate) changes: &'a [Changes],
+    /// For each role and kind of input, a transition that both versions of raft-core have taken differently.
+    pub(crate) examples: &'a BTreeMap<String, ChangedStep>,
+    pub(crate) steps: Option<&'a StepChanges>,
 }
 
-/// Formats the differences that the `bless` subcommand has just accepted and written into the baseline.
-pub(crate) fn accepted(
-    changes: &[Changes],
-    steps: Option<&StepChanges>,
-    compared: usize,
-    baseline: &Path,
-) -> String {
-    let mut out = String::from("\n") + &steps.map_or_default(StepChanges::show);
-    for change in changes {
-        show_configuration(&mut out, change);
-    }
-    let (path, same) = (baseline.display(), compared - changes.len());
-    let steps = if steps.is_some() { "single steps and " } else { "" };
-    let _ =
-        writeln!(out, "ACCEPTED in {path}: {steps}{} changed, {same} unchanged.", changes.len());
-    out
-}
-
-fn show_configuration(out: &mut String, changes: &Changes) {
-    let Changes { name, network, is_new, counts, rules, transitions, example, .. } = changes;
-    let _ = writeln!(out, "{name}, {} network", network.name());
-    if *is_new {
-        let _ = writeln!(out, "    is not in the baseline\n");
-        return;
-    }
-    let (of_liveness, counts): (Vec<_>, Vec<_>) =
-        counts.iter().partition(|it| it.liveness_property().is_some());
-    for change in &of_liveness {
-        let _ = writeln!(out, "{}", wrap(&liveness(change), "  "));
-    }
-    match example {
-        Some(step) => show_step(out, step),
-        None if transitions.is_empty() => {}
-        None => out.push_str("  the baseline's example transitions are unchanged\n"),
-    }
-    if of_liveness.is_empty() || changes.other_states || !counts.is_empty() {
-        out.push_str("  counts\n");
-    }
-    if changes.other_states && counts.is_empty() {
-        let _ = writeln!(out, "    the number of states is unchanged, but the states differ");
-    }
-    for change in counts {
-        let _ = writeln!(out, "    {:28} {}", change.name, numbers(change));
-    }
-    if !transitions.is_empty() {
-        let _ = writeln!(out, "  local transitions");
-    }
-    for change in transitions.iter().take(MAX_SHOWN) {
-        let _ = writeln!(out, "{}", wrap(&class(change), "    "));
-    }
-    show_rest(out, transitions.len(), "classes of local transitions");
-    if !rules.is_empty() {
-        let _ = writeln!(out, "  how often each rule said yes / said no / changed the outcome");
-    }
-    for change in rules.iter().take(MAX_SHOWN) {
-        let [before, now] = [change.before, change.now].map(answers);
-        let _ = writeln!(out, "    {:28} {before} -> {now}", change.name);
-    }
-    show_rest(out, rules.len(), "rules");
-    out.push('\n');
-}
-
-fn show_step(out: &mut String, step: &ChangedStep) {
-    let title = match (&step.before, &step.now) {
-        (Some(_), Some(_)) => "a local transition that differs",
-        (None, _) => "a new local transition",
-        (_, None) => "a local transition that no longer occurs",
-    };
-    let _ = writeln!(out, "  {title}");
-    if let Some(Example { server, input, .. }) = step.before.as_ref().or(step.now.as_ref()) {
-        let _ = writeln!(out, "    server  {server}\n    input   {input}");
-    }
-    for (title, step) in [("before", &step.before), ("now", &step.now)] {
-        if let Some(step) = step {
-            let _ = writeln!(
-                out,
-                "    {title:7} {}",
-                wrap(&step.effect(), &" ".repeat(12)).trim_start()
-            );
+impl Differences<'_> {
+    pub(crate) fn show(&self) -> String {
+        let mut out = String::new();
+        let mut say = |text: &str| _ = writeln!(out, "{}", wrap(text, ""));
+        let (new, compared): (Vec<_>, Vec<_>) = self.changes.iter().partition(|it| it.is_new);
+        if !new.is_empty() {
+            let verb = if new.len() == 1 { "is" } else { "are" };
+            say(&format!("{} {verb} not in the baseline.", list(new.iter().map(|it| &*it.name))));
         }
+        let of_liveness = compared.iter().flat_map(|it| {
+            it.counts.iter().filter_map(|count| Some((liveness(count)?, &*it.name)))
+        });
+        for (change, names) in of_liveness.into_group_map().into_iter().sorted() {
+            say(&format!("In {}, {change}.", list(names.into_iter())));
+        }
+        let kinds = compared
+            .iter()
+            .flat_map(|it| &it.transitions)
+            .map(|it| kind_of(&it.name))
+            .unique()
+            .collect_vec();
+        if !kinds.is_empty() {
+            return out + &self.transitions(&kinds) + "\n";
+        }
+        let states = compared.iter().filter(|it| it.other_states).count();
+        match (states, compared.iter().any(|it| !it.rules.is_empty())) {
+            (0, true) => {
+                say("No reachable transition differs. Only how often rules are evaluated does.");
+            }
+            (0, false) if new.is_empty() => say("No reachable transition differs."),
+            (0, false) => {}
+            _ => say(&format!(
+                "No reachable transition differs, but the states of {} do.",
+                counted(states as u64, "configuration")
+            )),
+        }
+        out + &self.steps.map_or_default(StepChanges::show) + "\n"
+    }
+
+    /// Shows a transition of each kind as far as they fit, and names the other kinds.
+    fn transitions(&self, changed_kinds: &[&str]) -> String {
+        let exact = self.examples.iter().map(|(kind, step)| (kind.as_str(), step));
+        // Without the accepted version of raft-core, there are only the examples that the baseline stores.
+        let stored = self
+            .changes
+            .iter()
+            .filter_map(|it| it.example.as_ref())
+            .filter(|_| self.examples.is_empty());
+        let stored = stored
+            .sorted_by_key(|it| it.before.is_none() || it.now.is_none())
+            .take(1)
+            .map(|it| ("", it));
+        let (mut out, mut left_out) = (String::new(), Vec::new());
+        for (kind, step) in exact.chain(stored) {
+            let text = transition(kind, step);
+            if out.is_empty() || out.lines().count() + text.lines().count() <= MAX_LINES_OF_EXAMPLES
+            {
+                out += &text;
+            } else {
+                left_out.push(kind);
+            }
+        }
+        let rest = if self.examples.is_empty() {
+            format!(
+                "Transitions of these kinds differ, or are reached in other states: {}.",
+                list(changed_kinds.iter().copied())
+            )
+        } else if left_out.is_empty() {
+            return out;
+        } else {
+            format!("{} more kinds differ: {}.", left_out.len(), list(left_out.into_iter()))
+        };
+        out + &wrap(&rest, "") + "\n"
     }
 }
 
-fn show_rest(out: &mut String, all: usize, what: &str) {
-    if all > MAX_SHOWN {
-        let _ = writeln!(out, "    and {} more {what}", all - MAX_SHOWN);
-    }
+fn list<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
+    cut(&names.join("; "), MAX_LIST)
 }
 
-fn liveness(change: &Change<u64>) -> String {
+fn transition(kind: &str, ChangedStep { before, now }: &ChangedStep) -> String {
+    let title = match (before, now) {
+        (Some(_), Some(_)) => "A reachable transition differs",
+        (None, _) => "A transition is new",
+        (_, None) => "A transition no longer occurs",
+    };
+    let title =
+        if kind.is_empty() { format!("{title}:\n") } else { format!("{title} ({kind}):\n") };
+    let cause = before.iter().chain(now).take(1);
+    let cause = cause.flat_map(|Example { server, input, .. }| {
+        [("server", server.clone()), ("input", input.clone())]
+    });
+    let effects = [("before", before), ("now", now)]
+        .into_iter()
+        .filter_map(|(name, it)| Some((name, it.as_ref()?.effect())));
+    title
+        + &with_headings(&cause.chain(effects).map(|(name, text)| (name, vec![text])).collect_vec())
+}
+
+fn liveness(change: &Change<u64>) -> Option<String> {
     let how = |in_every_fair_run: u64| {
         if in_every_fair_run == 0 { "only with probability 1" } else { "in every fair run" }
     };
-    let property = change.liveness_property().unwrap_or(&change.name);
     let before =
         change.before.map_or("was not checked".to_owned(), |it| format!("held {}", how(it)));
     let now = change.now.map_or("is not checked".to_owned(), |it| format!("holds {}", how(it)));
-    format!("{property} {before}, and now {now}")
-}
-
-fn numbers(change: &Change<u64>) -> String {
-    let text = |number: Option<u64>| number.map_or_else(|| "none".to_owned(), count);
-    format!("{} -> {}", text(change.before), text(change.now))
-}
-
-fn answers(answers: Option<RuleAnswers>) -> String {
-    answers.map_or_else(
-        || "not evaluated".to_owned(),
-        |RuleAnswers { yes, no, decisive }| [yes, no, decisive].map(count).join(" / "),
-    )
-}
-
-fn class(change: &Change<u64>) -> String {
-    let (Change { name, before, now }, numbers) = (change, numbers(change));
-    match (before, now) {
-        (None, Some(now)) => format!("{name}: {}, new", count(*now)),
-        (Some(before), None) => format!("{name}: {}, removed", count(*before)),
-        (Some(before), Some(now)) if before == now => {
-            format!("{name}: {} as before, but some transitions differ", count(*now))
-        }
-        _ => format!("{name}: {numbers}"),
-    }
+    Some(format!("{} {before}, and now {now}", change.liveness_property()?))
 }

@@ -5,6 +5,7 @@
 //! Only configurations whose verdict is HOLDS are compared, and only they can become part of a new baseline. Those with the
 //! layered search are checked, but not compared: their cells may contain transitions that no run takes.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -13,7 +14,7 @@ use raft_checker::any_network::SearchError;
 use raft_checker::check::{Options, Report, check};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::{BoundedConfig, Strategy, Tier};
-use raft_checker::evidence::baseline::behaviour::{Example, first_difference};
+use raft_checker::evidence::baseline::behaviour::{Example, kind_of, simplest_differences};
 use raft_checker::evidence::baseline::{Baseline, ChangedStep, Changes, Entry};
 use raft_checker::fair_runs::Answer;
 use raft_cli::file::Destination;
@@ -27,15 +28,17 @@ use raft_trace::Action;
 use raft_verify::claims::paragraph;
 use raft_verify::steps::OutputHashes;
 use raft_view::checklist::{Case, Skip};
+use raft_view::ending;
 use raft_view::verdict::{Network, Verdict};
 
+use crate::baseline_changes::Differences;
 use crate::blessed_core::BlessedCore;
 use crate::error::Error;
 use crate::explored::Explored;
 use crate::growth_limit::GrowthLimit;
 use crate::step_changes::StepChanges;
 use crate::watch::Watch;
-use crate::{baseline_changes, fair_runs, memory, queries, table};
+use crate::{fair_runs, memory, queries, table};
 
 /// The baseline to compare with, and the results and differences collected so far.
 pub struct Comparison {
@@ -43,6 +46,8 @@ pub struct Comparison {
     transitions: Option<Destination>,
     lines: Vec<String>,
     changes: Vec<Changes>,
+    /// For each role and kind of input, a transition that differs.
+    examples: BTreeMap<String, ChangedStep>,
     /// A new baseline entry for each explored configuration whose verdict is HOLDS.
     entries: Vec<Entry>,
     steps: StepsCompared,
@@ -73,6 +78,7 @@ impl Comparison {
             transitions,
             lines,
             changes,
+            examples: BTreeMap::new(),
             entries,
             steps: StepsCompared::NotChecked,
             unordered: Vec::new(),
@@ -106,7 +112,7 @@ impl Comparison {
         {
             record_liveness(&mut entry, &checked);
             if let Some(mut changes) = Changes::between(before, &entry, &listed) {
-                self.find_example(&mut changes, config, &transitions);
+                self.find_examples(&mut changes, config, &transitions);
                 self.changes.extend(self.baseline.is_some().then_some(changes));
             }
             self.entries.push(entry);
@@ -217,7 +223,8 @@ impl Comparison {
         }
         let names = self.unordered.iter().map(|it| &it.summary.name).join(", ");
         fair_runs::multiplying_step(&self.unordered)
-            + &paragraph(&format!("CHANGED: {}", fair_runs::advice(&names)))
+            + &paragraph(&format!("Nothing is violated, but {}", fair_runs::advice(&names)))
+            + "\n"
     }
 
     /// Compares the outputs of all single steps with the baseline.
@@ -254,32 +261,31 @@ impl Comparison {
         self.baseline.as_ref()?.1.get(&config.name, network)
     }
 
-    /// Finds a single-server transition whose old and new results illustrate a difference from the baseline.
+    /// Finds a transition for each kind of difference that has none yet.
     ///
-    /// The baseline stores only one example per class of transitions (same role, kind of input and kinds of effects),
-    /// and a code change seldom affects that example. If the example is unaffected, the transitions of the changed
-    /// classes are run again on the version of raft-core that produced the baseline, and the first transition with a
-    /// different result becomes the example.
-    fn find_example(
+    /// The baseline stores only one example per class of transitions, and a change seldom affects that example. So the
+    /// transitions of the changed classes are run again on the version of raft-core that produced the baseline.
+    fn find_examples(
         &mut self,
         changes: &mut Changes,
         config: &BoundedConfig,
         transitions: &[(Server, Action)],
     ) {
-        let has_both =
-            changes.example.as_ref().is_some_and(|it| it.before.is_some() && it.now.is_some());
-        let Some((path, _)) = self.baseline.as_ref() else { return };
-        if has_both || changes.transitions.is_empty() {
-            return;
-        }
+        let kinds = changes.transitions.iter().map(|it| kind_of(&it.name)).unique();
+        let kinds = kinds.filter(|it| !self.examples.contains_key(*it)).collect_vec();
+        let Some((path, _)) = self.baseline.as_ref().filter(|_| !kinds.is_empty()) else { return };
         let Ok(core) = self.blessed_core.get_or_insert_with(|| BlessedCore::start(path)) else {
             return;
         };
-        let classes: Vec<&str> = changes.transitions.iter().map(|it| it.name.as_str()).collect();
-        if let Some((before, now)) =
-            first_difference(config, transitions, &classes, core, &|| core.has_answered())
+        for (kind, before, now) in
+            simplest_differences(config, transitions, &kinds, core, &|| core.has_answered())
         {
-            changes.example = Some(ChangedStep { before: Some(before), now: Some(now) });
+            self.examples.insert(kind, ChangedStep { before: Some(before), now: Some(now) });
+        }
+        let exact = changes.transitions.iter().find_map(|it| self.examples.get(kind_of(&it.name)));
+        let has_both = |it: &ChangedStep| it.before.is_some() && it.now.is_some();
+        if let Some(exact) = exact.filter(|_| !changes.example.as_ref().is_some_and(has_both)) {
+            changes.example = Some(exact.clone());
         }
     }
 
@@ -288,48 +294,51 @@ impl Comparison {
         &self.changes
     }
 
-    /// Formats the differences from the baseline, or returns an empty string if there is no baseline. `bless` is the
-    /// command that the user can run to accept them.
-    pub fn show(&self, bless: &str) -> String {
-        let Some((path, baseline)) = &self.baseline else { return String::new() };
-        let accepted = self.entries.iter().filter_map(|it| baseline.get(&it.name, it.network));
-        let has_signals = accepted.into_iter().all(Entry::has_signals);
-        if !self.changes.is_empty() || self.step_changes().is_some() {
-            let compared = self.entries.len();
-            return self.excuse()
-                + &baseline_changes::show(
-                    &self.changes,
-                    self.step_changes(),
-                    compared,
-                    path,
-                    bless,
-                );
-        }
-        let (same, lacking) = match (&self.steps, has_signals) {
-            (_, false) => ("counts, rules and local transitions", "timers and replies"),
-            (StepsCompared::NotChecked, _) => {
-                ("counts, rules, local transitions, timers and replies", "")
-            }
-            (StepsCompared::NotRecorded, _) => {
-                ("counts, rules, local transitions, timers and replies", "single steps")
-            }
-            _ => ("all single steps, counts, rules and local transitions", ""),
-        };
-        let advice = if lacking.is_empty() {
-            String::new()
-        } else {
-            format!(" It records no {lacking} yet; {bless} adds them.")
-        };
-        wrap(&format!("Matches {}: {same} are unchanged.{advice}", path.display()), "") + "\n"
+    /// Says what differs from the baseline, if anything does.
+    pub fn change(&self) -> Option<String> {
+        let (path, _) = self.baseline.as_ref()?;
+        (!self.changes.is_empty() || self.step_changes().is_some())
+            .then(|| format!("the behaviour differs from {}.", path.display()))
     }
 
-    /// Returns a note if the baseline's version of raft-core could not be built or started, because some changes then
-    /// lack a before-and-after example. Otherwise returns an empty string.
-    pub(crate) fn excuse(&self) -> String {
-        let Some(Err(reason)) = &self.blessed_core else { return String::new() };
-        let excuse =
-            format!("Only the baseline's examples can be shown before and after: {reason}.");
-        format!("\n{}\n\n", wrap(&excuse, ""))
+    /// Shows how the behaviour differs from the baseline. It is empty if nothing does.
+    pub fn differences(&self) -> String {
+        if self.change().is_none() {
+            return String::new();
+        }
+        let excuse = match &self.blessed_core {
+            Some(Err(reason)) => {
+                wrap(
+                    &format!(
+                        "Only the baseline's examples can be shown before and after: {reason}."
+                    ),
+                    "",
+                ) + "\n"
+            }
+            _ => String::new(),
+        };
+        excuse
+            + &Differences {
+                changes: &self.changes,
+                examples: &self.examples,
+                steps: self.step_changes(),
+            }
+            .show()
+    }
+
+    /// Formats the row of an ending that says the behaviour is unchanged. It is empty if it has changed, or there is no baseline.
+    pub fn row(&self) -> String {
+        let Some((path, baseline)) = self.baseline.as_ref().filter(|_| self.change().is_none())
+        else {
+            return String::new();
+        };
+        let mut accepted = self.entries.iter().filter_map(|it| baseline.get(&it.name, it.network));
+        let lacking = match (&self.steps, accepted.all(Entry::has_signals)) {
+            (_, false) => ", which records no timers and replies yet",
+            (StepsCompared::NotRecorded, _) => ", which records no single steps yet",
+            _ => "",
+        };
+        ending::row("Behaviour", "unchanged", &format!("since {}{lacking}", path.display()))
     }
 
     /// Returns the new baseline entries of the configurations whose verdict is HOLDS.

@@ -13,7 +13,6 @@ use raft_verify::command::NOT_BLESSED;
 use raft_verify::steps::OutputHashes;
 use raft_view::exit_code::Exit;
 
-use crate::baseline_changes;
 use crate::baseline_comparison::Comparison;
 use crate::error::Error;
 use crate::verdict::Total;
@@ -70,13 +69,16 @@ pub fn run(
             baseline.steps = steps;
         }
         file.write(baseline.to_toml().as_bytes())?;
-        out.print(&comparison.excuse());
-        out.print(&baseline_changes::accepted(
-            comparison.changes(),
-            comparison.step_changes(),
-            comparison.entries().len(),
-            path,
-        ));
+        let (changed, steps) = (
+            comparison.changes().len(),
+            comparison.step_changes().map_or("", |_| "single steps and "),
+        );
+        let (differences, same) = (comparison.differences(), comparison.entries().len() - changed);
+        writeln!(
+            out,
+            "\n{differences}ACCEPTED in {}: {steps}{changed} changed, {same} unchanged.",
+            path.display()
+        );
         if !others.is_empty() {
             let names = others.iter().map(|it| &it.name).join(", ");
             let stale = format!(

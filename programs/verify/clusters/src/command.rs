@@ -12,27 +12,24 @@ use raft_checker::evidence::baseline::Baseline;
 use raft_cli::clone;
 use raft_cli::options::did_you_mean;
 use raft_cli::output::{Output, complain_with_help};
-use raft_cli::quantity::count;
 use raft_core::Paper;
 use raft_verify::args::{Args, Command, OUTPUT_HASHES, PROGRAM, WRONG_SLICE};
-use raft_verify::claims::{claims, paragraph};
+use raft_verify::claims::{paragraph, proof_row};
 use raft_verify::command::NOT_BLESSED;
 use raft_verify::proof_record::Sources;
 use raft_verify::steps::{Options, OutputHashes, Steps};
 use raft_verify::thresholds::{DECLARATIONS, Thresholds};
 use raft_view::exit_code::Exit;
-use raft_view::properties::Property;
-use raft_view::verdict::{Summary, Verdict};
+use raft_view::verdict::Verdict;
 
 use crate::baseline_comparison::Comparison;
 use crate::bless::{self, Selection};
 use crate::counterexample::{self, Traces};
+use crate::ending::Ending;
 use crate::error::Error;
+use crate::findings::{self, Findings};
 use crate::harm::{self, HarmSearch, Outcome};
-use crate::liveness::Assumptions;
-use crate::overview::FIGURE_3;
-use crate::recovery::print_recovery;
-use crate::verdict::{Total, overall};
+use crate::verdict::Total;
 use crate::watch::{SearchArgs, Watch};
 use crate::{fair_runs, figure_3, keep, own_configs, regenerate};
 
@@ -108,8 +105,14 @@ fn run_command(catalog: Catalog, args: &Args, limits: &SearchArgs) -> Result<Exi
             let slice = from_first_stage(WRONG_SLICE)?;
             let traces = Traces::open(None)?.of_program(PROGRAM);
             let (out, watch) = (Output::stdout(), Watch::new(limits).with_memory_limit());
-            let mut verification =
-                Verification { catalog, is_quick: args.quick, traces, out, watch };
+            let mut verification = Verification {
+                catalog,
+                is_quick: args.quick,
+                is_verbose: args.verbose,
+                traces,
+                out,
+                watch,
+            };
             let exit = if slice.is_empty() {
                 verification.after_right_steps()?
             } else {
@@ -144,6 +147,7 @@ fn read_sources() -> Result<(Sources, Thresholds), Error> {
 struct Verification<'a> {
     catalog: Catalog,
     is_quick: bool,
+    is_verbose: bool,
     traces: Traces,
     out: Output,
     watch: Watch<'a>,
@@ -151,41 +155,54 @@ struct Verification<'a> {
 
 impl Verification<'_> {
     fn after_right_steps(&mut self) -> Result<Exit, Error> {
-        let Some(dead) = keep::replay_all(&mut self.out, &[])? else {
-            self.out.print(&paragraph(keep::FAILS));
+        let Some(replayed) = keep::replay_all(&mut self.out, &[])? else {
             return Ok(Exit::Violated);
         };
-        let mut comparison = Self::comparison()?;
-        let chosen = self.configurations()?;
-        let began = Instant::now();
-        let mut reports =
-            comparison.explore_each(&chosen, true, &mut self.watch, Some(&mut self.out))?;
+        let (mut comparison, chosen, began) =
+            (Self::comparison()?, self.configurations()?, Instant::now());
+        let mut reports = comparison.explore_each(&chosen, true, &mut self.watch, None)?;
         let elapsed = began.elapsed();
         let stored = reports.iter_mut().try_for_each(|it| self.traces.store(it));
-        let by_name = |name: &str| Some(name.to_owned());
-        counterexample::print(&mut self.out, &reports, &self.traces, &by_name);
-        let clusters = Total::new(&reports, &chosen, &[]).with_cases(dead.clone()).verdict();
-        if clusters == Verdict::Holds {
+        let mut findings = Findings::new(&self.traces, None, self.is_verbose);
+        if let Some(worst) = counterexample::worst(&reports) {
+            findings.print_last(&mut self.out, std::slice::from_ref(worst))?;
+        }
+        let holds = Total::new(&reports, &chosen, &[]).with_cases(replayed.dead.clone()).verdict()
+            == Verdict::Holds;
+        if holds {
             comparison.compare_steps(&output_hashes()?, self.watch.interrupt());
         }
         let total =
-            Total::new(&reports, &chosen, comparison.changes()).with_cases(dead).lasting(elapsed);
-        print_recovery(&mut self.out, &total, &self.traces, &mut Assumptions::default(), &by_name);
+            Total::new(&reports, &chosen, comparison.changes()).with_cases(replayed.dead.clone());
+        let total = total.lasting(elapsed);
+        findings.print_details(&mut self.out, &total, &findings::notes_on_cells(&reports));
         let (sources, thresholds) = read_sources()?;
-        let both = paragraph(&overall(Exit::Fine, Some(clusters)));
-        let ordered = comparison.ordered_delivery();
-        let ending = match clusters {
-            Verdict::Holds => {
-                self.ending(&total, &comparison, &sources) + &ordered + &undeclared(&thresholds)
+        let (ordered, undeclared) = (comparison.ordered_delivery(), undeclared(&thresholds));
+        let (change, next) = match comparison.change() {
+            Some(change) => (
+                Some(change),
+                "a refactoring changes nothing. If you meant this, accept it: cargo verify bless",
+            ),
+            None if !ordered.is_empty() => {
+                (Some("liveness needs a stronger assumption.".to_owned()), "")
             }
-            Verdict::Violated => both,
-            _ => format!("{}\n{}{both}", fair_runs::multiplying_step(&reports), total.conclusion()),
+            None if !undeclared.is_empty() => (Some("a threshold is not declared.".to_owned()), ""),
+            None if self.is_quick => (None, "`cargo verify` explores more clusters."),
+            None => (
+                None,
+                "`cargo suite` runs the tests, and `cargo verify FILE` checks bounds of your own.",
+            ),
         };
-        self.out.print(&ending);
+        let is_changed = holds && change.is_some();
+        let details = if holds {
+            comparison.differences() + &ordered + &undeclared
+        } else {
+            fair_runs::multiplying_step(&reports)
+        };
+        let rows = replayed.row() + &comparison.row() + &proof_row(&sources.missing());
+        let ending = Ending { rows, change, ..Ending::new(&total, &self.traces, next) }.text();
+        self.out.print(&format!("{}{details}{ending}", if details.is_empty() { "" } else { "\n" }));
         stored?;
-        let is_changed = !thresholds.problems.is_empty()
-            || comparison.step_changes().is_some()
-            || !ordered.is_empty();
         Ok(total.exit().min(if is_changed { Exit::Changed } else { Exit::Fine }))
     }
 
@@ -196,24 +213,26 @@ impl Verification<'_> {
         let mut steps = Steps::check(&options, &Paper, interrupt);
         // Only an interrupt keeps the step from being found again.
         let Some(wrong) = steps.failure() else {
-            self.out.print(&paragraph(&overall(Exit::Unproven, None)));
+            self.out.print(&paragraph(
+                "UNPROVEN: a step is wrong, and the search for its harm was interrupted.",
+            ));
             return Ok(Exit::Unproven);
         };
-        let search = HarmSearch { wrong, traces: &self.traces, mutant: None };
-        let outcome = search.report(&mut self.out, &mut self.watch)?;
+        let search =
+            HarmSearch { wrong, traces: &self.traces, mutant: None, lists_rules: self.is_verbose };
+        let mut outcome = search.report(&mut self.out, &mut self.watch)?;
         let regression = if wrong.fault.is_panic() { None } else { keep::first_regression()? };
-        let has_run = outcome == Outcome::Harm || regression.is_some();
-        match regression {
-            Some(regression) if outcome == Outcome::Harm => self.out.print(&regression.line()),
-            Some(regression) => regression.print(&mut self.out)?,
-            None => {}
+        match (&regression, &outcome) {
+            (Some(regression), Outcome::Harm(_)) => self.out.print(&regression.line()),
+            (Some(regression), _) => regression.print(&mut self.out)?,
+            (None, Outcome::NotFound) => {
+                outcome =
+                    seek_harm_in(&self.configurations()?, &search, &mut self.out, &mut self.watch)?;
+            }
+            (None, _) => {}
         }
-        steps.has_harm = has_run
-            || outcome == Outcome::NotFound && {
-                let chosen = self.configurations()?;
-                seek_harm_in(&chosen, &search, &mut self.out, &mut self.watch)?
-            };
-        self.out.print(&paragraph(&steps.sentence()));
+        steps.has_harm = regression.is_some() || matches!(outcome, Outcome::Harm(_));
+        self.out.print(&outcome.ending(&steps));
         Ok(steps.exit())
     }
 
@@ -231,46 +250,18 @@ impl Verification<'_> {
             .sort_by_key(|it| (it.name != figure_3::NAME, it.strategy == Some(Strategy::Layered)));
         Ok(chosen)
     }
-
-    /// Formats the summary of a run in which every check passed. It ends with the differences from the baseline if
-    /// there are any, and otherwise with the HOLDS line.
-    fn ending(&self, total: &Total<'_>, comparison: &Comparison, sources: &Sources) -> String {
-        let (details, holds) = if self.is_quick {
-            let holds = format!(
-                "HOLDS: all steps, and {} small configurations. `cargo verify` explores more.\n",
-                QUICK.len()
-            );
-            (total.describe_excluded_faults(), holds)
-        } else {
-            let figure_3 =
-                total.summaries().find(|it| it.name == figure_3::NAME).map(under_stateright);
-            (
-                total.numbers()
-                    + &total.layered_note()
-                    + &figure_3.unwrap_or_default()
-                    + &claims(&sources.missing()),
-                total.conclusion(),
-            )
-        };
-        let baseline = comparison.show(&format!("`{PROGRAM} bless`"));
-        if comparison.changes().is_empty() && comparison.step_changes().is_none() {
-            format!("{details}\n{baseline}{holds}")
-        } else {
-            format!("{details}\n{holds}\n{baseline}")
-        }
-    }
 }
 
-/// Explores configurations without a table, and prints the worst violation. Returns whether there is one.
+/// Explores configurations without a table, and prints the worst violation.
 fn seek_harm_in(
     chosen: &[BoundedConfig],
     search: &HarmSearch<'_>,
     out: &mut Output,
     watch: &mut Watch<'_>,
-) -> Result<bool, Error> {
+) -> Result<Outcome, Error> {
     let reports = Verification::comparison()?.explore_each(chosen, true, watch, None)?;
     if let Some(worst) = counterexample::worst(&reports) {
-        return search.show_violation(out, &worst.summary).map(|()| true);
+        return search.show_violation(out, &worst.summary);
     }
     let undecided = reports.iter().filter(|it| it.summary.verdict != Verdict::Holds);
     let undecided = undecided.map(|it| &it.summary.name).join(", ");
@@ -280,7 +271,7 @@ fn seek_harm_in(
     if !watch.is_interrupted() {
         out.print(&harm::may_be_right(search.wrong.fault));
     }
-    Ok(false)
+    Ok(Outcome::NotFound)
 }
 
 fn undeclared(thresholds: &Thresholds) -> String {
@@ -288,19 +279,8 @@ fn undeclared(thresholds: &Thresholds) -> String {
         return String::new();
     }
     let verdict = format!(
-        "CHANGED: raft-core has a threshold that is not declared, so no check is known to cross it. Declare it in \
+        "raft-core has a threshold that is not declared, so no check is known to cross it. Declare it in \
          {DECLARATIONS}, or remove it (specs/proof.md#thresholds):"
     );
-    paragraph(&verdict) + &thresholds.list()
-}
-
-fn under_stateright(report: &Summary) -> String {
-    let tested =
-        FIGURE_3.map(|it| it.0).into_iter().filter(|it| report.properties_tested.contains(it));
-    paragraph(&format!(
-        "Figure 3 under stateright: {} hold in all {} states of {}.",
-        tested.map(Property::name).join(", "),
-        count(report.distinct_states),
-        report.name
-    ))
+    paragraph(&verdict) + &thresholds.list() + "\n"
 }

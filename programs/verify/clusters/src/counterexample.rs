@@ -4,8 +4,11 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools as _;
 use raft_checker::check::Report;
+use raft_checker::evidence::damage::Harm;
 use raft_checker::evidence::mutants::Mutant;
+use raft_checker::evidence::symptoms::Symptom;
 use raft_checker::fair_runs::Fairness;
+use raft_checker::runs::cause::Cause;
 use raft_checker::runs::corpus::EXTENSION;
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::Replay;
@@ -17,11 +20,12 @@ use raft_core::Paper;
 use raft_support::text_width;
 use raft_trace::{ClusterTrace, Subject};
 use raft_verify::claims::paragraph;
+use raft_view::ending::figure_3;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 use raft_view::table::table;
-use raft_view::verdict::{Network, Summary, Verdict};
+use raft_view::verdict::{Summary, Verdict};
 
 use crate::liveness;
 
@@ -52,13 +56,15 @@ impl Traces {
         Traces { program, ..self }
     }
 
-    /// Returns a hint with the command that turns the trace at `path` into a regression test.
-    pub(crate) fn how_to_keep(&self, path: &str) -> String {
-        format!(
-            "To keep it as a regression test:\n    {} keep {}\n",
-            self.program,
-            shell_word(path)
-        )
+    /// Returns the lines that say what to do with the trace at `path`, or why none was saved. The commands are not wrapped, so that
+    /// they can be copied.
+    pub fn advice(&self, path: Option<&str>, is_violation: bool) -> String {
+        let Some(path) = path.map(shell_word) else {
+            return self.excuse().map_or_default(|it| text_width::wrap(&it, "  ") + "\n");
+        };
+        let keep = format!("  Keep it as a regression test: {} keep {path}\n", self.program);
+        format!("  Next: raftcheck replay {path}\n  In a browser: raftcheck step-through {path}\n")
+            + if is_violation { &keep } else { "" }
     }
 
     /// Returns an indented line with the command that replays the trace at `path`, or with the reason why no trace was
@@ -105,13 +111,9 @@ impl Traces {
     ) -> Result<String, FileError> {
         let mut subject = Subject::default();
         subject.mutant = mutant.map(|it| it.id.clone());
-        let Some(path) = self.store_file(name, EXTENSION, &run.to_bytes(subject))? else {
-            return Ok(self.excuse().unwrap_or_default() + "\n");
-        };
-        let path = path.to_string_lossy();
-        let replay = format!("To replay the run:\n    raftcheck replay {}\n", shell_word(&path));
+        let path = self.store_file(name, EXTENSION, &run.to_bytes(subject))?;
         let is_violation = run.lasso.is_some() || run.replay.violation().is_some();
-        Ok(if is_violation { replay + &self.how_to_keep(&path) } else { replay })
+        Ok(self.advice(path.as_deref().and_then(Path::to_str), is_violation))
     }
 
     /// Writes `text` to a new file in the trace directory and returns its path, or `None` if the directory is unusable.
@@ -152,14 +154,10 @@ impl Traces {
     }
 }
 
-/// Returns the report with the shortest among the most severe violations of built-in properties.
+/// Returns the first report with the most severe violation of a built-in property.
 pub(crate) fn worst(reports: &[Report]) -> Option<&Report> {
     let violated = reports.iter().filter(|it| it.summary.property.is_some());
-    violated.min_by_key(|it| (it.summary.property.map(severity), steps(&it.summary)))
-}
-
-fn steps(report: &Summary) -> usize {
-    report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
+    violated.min_by_key(|it| it.summary.property.map(severity))
 }
 
 /// Says what a check has found when it went on after a violation that spares Figure 3.
@@ -191,95 +189,49 @@ fn without_harm(report: &Report) -> Option<String> {
     )
 }
 
-/// Prints the worst counterexample in full. Then lists the other violations.
-pub fn print(
-    out: &mut Output,
-    reports: &[Report],
-    traces: &Traces,
-    by_name: &dyn Fn(&str) -> Option<String>,
-) {
-    let violated =
-        || reports.iter().map(|it| &it.summary).filter(|report| report.property.is_some());
-    let Some(worst @ Report { summary: shortest, .. }) = worst(reports) else { return };
-    let of_shortest =
-        reports.iter().flat_map(|it| &it.recovery).find(|it| it.config == shortest.name);
-    let lasso = of_shortest.filter(|_| shortest.property == Some(Property::CanRecover));
-    print_run(out, shortest, lasso.and_then(|it| it.lasso.as_ref()), by_name);
-    out.print(&shortest.trace.as_ref().map_or_default(|it| traces.how_to_keep(it)));
-    if let Some(excuse) = traces.excuse() {
-        writeln!(out, "\n{excuse}");
-    }
-    out.print(&without_harm(worst).unwrap_or_default());
-    let others: Vec<&Summary> =
-        violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
-    if !others.is_empty() {
-        writeln!(out, "\nViolations in other configurations:");
-    }
-    for report in others {
-        let property = report.property.map_or("?", Property::name);
-        let trace = report.trace.as_deref().unwrap_or("without a trace");
-        writeln!(out, "    {property}, {} steps: {trace}", steps(report));
-    }
-}
-
-/// Ranks a violated property; a lower number is more severe. The safety properties of the paper's Figure 3 come first,
+/// Ranks a violated property; a lower rank is more severe. The safety properties of the paper's Figure 3 come first,
 /// then what clients feel, then the auxiliary invariants.
-fn severity(property: Property) -> u8 {
-    match property {
-        Property::ElectionSafety
-        | Property::LeaderAppendOnly
-        | Property::LogMatching
-        | Property::LeaderCompleteness
-        | Property::StateMachineSafety => 0,
-        _ if property.is_auxiliary() => 3,
-        Property::CanRecover | Property::RecoversOnAnyGraph => 2,
-        _ => 1,
-    }
+fn severity(property: Property) -> (Harm, bool) {
+    (Harm::of(property), !figure_3().contains(&property))
 }
 
-fn print_run(
-    out: &mut Output,
-    report: &Summary,
-    lasso: Option<&Lasso>,
-    by_name: &dyn Fn(&str) -> Option<String>,
-) {
+/// Prints the counterexample to a built-in property. If `lists_rules`, it adds the rules that its last step evaluates.
+pub(crate) fn print(out: &mut Output, whole: &Report, lists_rules: bool) {
+    let report = &whole.summary;
     writeln!(out, "\n{} is VIOLATED", report.name);
     let Some(violation) = &report.violation else {
         writeln!(out, "    The search stopped before a trace was built; rerun with higher limits.");
         return;
     };
-    match (violation.shortest, report.network) {
-        (true, _) => {}
-        (false, Network::Any) if report.server_tuples.is_some() => writeln!(
-            out,
-            "    The counterexample exceeds the configuration's network bounds. No step can be removed\n    from \
-             it, but a shorter counterexample may exist."
-        ),
-        (false, _) => writeln!(out, "    A shorter counterexample may exist."),
-    }
-    writeln!(out);
+    writeln!(
+        out,
+        "{}",
+        if violation.shortest { "" } else { "    A shorter counterexample may exist.\n" }
+    );
+    let recovery =
+        whole.recovery.as_ref().filter(|_| report.property == Some(Property::CanRecover));
+    let lasso = recovery.and_then(|it| it.lasso.as_ref());
     let trace = lasso.map_or_else(|| violation.trace.clone(), liveness::stem);
     match Replay::run(&trace.settings, &trace.actions) {
         Ok(replay) => {
             let run = ExplainedRun::new(&trace, &replay, &Paper, lasso);
-            run.print(out, text_width::terminal_width());
+            let print =
+                if lists_rules { ExplainedRun::print } else { ExplainedRun::print_without_rules };
+            print(&run, out, text_width::terminal_width());
         }
         Err(error) => {
             writeln!(out, "    Cannot replay the trace: {error}. Please report this bug.");
         }
     }
-    for property in &report.also_broken {
-        writeln!(out, "Also violated along the way: {}", property.name());
+    if !report.also_broken.is_empty() {
+        let names = report.also_broken.iter().map(|it| it.name()).join(", ");
+        writeln!(
+            out,
+            "{}",
+            text_width::wrap(&format!("Also violated along the way: {names}."), "")
+        );
     }
-    if let Some(trace) = &report.trace {
-        let trace = shell_word(trace);
-        writeln!(out, "\nTo inspect the counterexample:");
-        writeln!(out, "    raftcheck replay {trace}");
-        writeln!(out, "    raftcheck replay {trace} --svg run.svg");
-        if let Some(config) = by_name(&report.name) {
-            writeln!(out, "    raftcheck step-through {config}");
-        }
-    }
+    out.print(&without_harm(whole).unwrap_or_default());
 }
 
 /// A run of raft-core or of a mutant, ready to be printed or saved. If it violates `can-recover`, it is the stem of a
@@ -289,6 +241,8 @@ pub struct ExplainedRun<'a> {
     replay: &'a Replay,
     protocol: &'a dyn Protocol,
     lasso: Option<Lasso>,
+    symptom: Option<&'a Symptom>,
+    cause: Option<Cause>,
 }
 
 impl<'a> ExplainedRun<'a> {
@@ -304,7 +258,32 @@ impl<'a> ExplainedRun<'a> {
             None if is_stuck(replay) => Lasso::find(trace, None, protocol, Fairness::default()),
             known => known.cloned(),
         };
-        ExplainedRun { trace, replay, protocol, lasso }
+        let fails = lasso.is_some() || replay.violation().is_some();
+        let mut failing = lasso.as_ref().map_or(trace, |it| &it.trace).clone();
+        if let Some((last, _)) = replay.violation().filter(|_| lasso.is_none()) {
+            failing.actions.truncate(last + 1);
+        }
+        let cause = fails.then(|| Cause::of(&failing, protocol)).flatten();
+        ExplainedRun { trace, replay, protocol, lasso, symptom: None, cause }
+    }
+
+    /// Shows the harm of the last steps in the place of any violation.
+    pub(crate) fn with_symptom(self, symptom: &'a Symptom) -> ExplainedRun<'a> {
+        let cause = Cause::of(self.trace, self.protocol);
+        ExplainedRun { lasso: None, symptom: Some(symptom), cause, ..self }
+    }
+
+    /// Returns the first step of a symptom that repeats for ever, counted from 0.
+    fn loop_of(&self, symptom: &Symptom) -> Option<usize> {
+        symptom.is_loop.then(|| self.trace.actions.len() - symptom.steps.len())
+    }
+
+    /// Returns the first of the violated properties, if any.
+    pub fn violated(&self) -> Option<Property> {
+        let broken =
+            self.replay.violation().map_or_else(|| self.replay.broken_in_last_state(), |it| it.1);
+        let of_lasso = self.lasso.as_ref().map(|_| Property::CanRecover);
+        broken.iter().next().or(of_lasso).filter(|_| self.symptom.is_none())
     }
 
     /// Returns the lasso, if the run violates `can-recover`.
@@ -314,7 +293,21 @@ impl<'a> ExplainedRun<'a> {
 
     /// Returns the run for tables and diagrams.
     pub fn run(&self) -> Run {
-        let Some(lasso) = &self.lasso else { return Run::from(self.replay) };
+        let mut run = self.run_with_harm();
+        run.also_wrong.extend(self.cause.iter().flat_map(|it| &it.wrong_steps));
+        run
+    }
+
+    fn run_with_harm(&self) -> Run {
+        let Some(lasso) = &self.lasso else {
+            let mut run = Run::from(self.replay);
+            if let Some(symptom) = self.symptom {
+                run.loop_start = self.loop_of(symptom);
+                let last = (run.steps.len() - 1, PropertySet::default());
+                (run.violation, run.contradicted) = ((!symptom.is_loop).then_some(last), None);
+            }
+            return run;
+        };
         let mut run = lasso.run(self.protocol);
         let can_recover: PropertySet = [Property::CanRecover].into_iter().collect();
         let end_of_stem = self.replay.steps.len().checked_sub(1).map(|last| (last, can_recover));
@@ -323,9 +316,23 @@ impl<'a> ExplainedRun<'a> {
         run
     }
 
-    /// Explains the violation, if there is one.
+    /// Explains the violation and its cause, if there is one.
     pub fn explanation(&self, width: usize) -> String {
+        let cause = self.cause.as_ref().map(|it| format!("> {}", it.sentences()));
+        self.explain_harm(width)
+            + &cause.map_or_default(|it| text_width::wrap_to(&it, "", width) + "\n")
+    }
+
+    fn explain_harm(&self, width: usize) -> String {
         let ExplainedRun { trace, replay, protocol, .. } = *self;
+        if let Some(symptom) = self.symptom {
+            let steps = trace.actions.len();
+            let repeats = self
+                .loop_of(symptom)
+                .map_or_default(|it| format!("Steps {} to {steps} repeat for ever. ", it + 1));
+            return text_width::wrap_to(&format!("X {repeats}{}", symptom.description), "", width)
+                + "\n";
+        }
         let mut text = explanation::explain_clauses(replay, &trace.settings, protocol, width);
         let Some(lasso) = &self.lasso else { return text };
         // A replay assumes the default fairness, under which a loop that random timers leave may be no violation.

@@ -1,24 +1,24 @@
 //! `cargo verify figure-3`: model-checks one small cluster with stateright, for the five safety properties of the Raft
-//! paper's Figure 3. The output is the same as that of `raftcheck check figure-3`, but the build is only half as large.
+//! paper's Figure 3. It checks what `raftcheck check figure-3` does, with a build of half the size.
 
 use raft_checker::check::Options;
 use raft_checker::config::Catalog;
+use raft_cli::quantity::count;
 use raft_verify::args::{Figure3Args, PROGRAM};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::Verdict;
 
-use crate::counterexample::{self, Traces};
+use crate::counterexample::Traces;
+use crate::ending::Ending;
 use crate::error::Error;
+use crate::findings::Findings;
+use crate::own_configs::NEXT;
 use crate::verdict::Total;
 use crate::watch::{SearchArgs, Watch};
-use crate::{overview, table};
 
 /// The name of the configuration in which the stateright model checker checks the safety properties of the Raft paper's
 /// Figure 3.
 pub(crate) const NAME: &str = "figure-3";
-
-const NEXT: &str =
-    "Next: `cargo verify` adds crashes, reads and membership changes, and tests every property.";
 
 pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> {
     let chosen = catalog.find(NAME)?;
@@ -34,15 +34,17 @@ pub(crate) fn run(catalog: &Catalog, args: &Figure3Args) -> Result<Exit, Error> 
     let (reports, configs) = ([report], [chosen]);
     let total = Total::new(&reports, &configs, &[]).verbose(args.verbose);
     let written = json.write(&total.json());
-    if total.verdict() == Verdict::Holds && !args.verbose {
-        out.print(&overview::cluster(&configs[0], &reports[0].summary));
-    } else {
-        out.print(&table::results(&reports));
-        counterexample::print(&mut out, &reports, &traces, &|name| Some(name.to_owned()));
-        out.print(&total.numbers());
+    let mut findings = Findings::new(&traces, None, args.verbose);
+    findings.print_last(&mut out, &reports)?;
+    findings.print_details(&mut out, &total, &[]);
+    if total.verdict() == Verdict::Holds {
+        writeln!(
+            out,
+            "stateright explored all {} states.",
+            count(reports[0].summary.distinct_states)
+        );
     }
-    out.print(&total.properties(NEXT));
-    out.print(&total.conclusion());
+    out.print(&Ending::new(&total, &traces, NEXT).text());
     stored.and(written)?;
     out.finish()?;
     Ok(total.exit())

@@ -19,7 +19,9 @@ use raft_support::quantity::counted;
 use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::{ClusterTrace, Subject, TraceError};
 use raft_verify::args::KeepArgs;
+use raft_verify::claims::paragraph;
 use raft_view::checklist::{Case, Skip};
+use raft_view::ending::row;
 use raft_view::exit_code::Exit;
 use raft_view::table::table;
 
@@ -29,8 +31,6 @@ use crate::liveness::print_lasso;
 use crate::queries::violating;
 
 const DEAD: &str = "no step of this kept counterexample is possible; delete it, or keep a new one";
-
-pub(crate) const FAILS: &str = "VIOLATED: a kept counterexample fails; see above.";
 
 /// Copies a trace into the stored regression traces of the clone around the current directory, and reports whether the
 /// current raft-core still fails on it.
@@ -151,23 +151,37 @@ pub(crate) fn first_regression() -> Result<Option<Regression>, Error> {
     kept(&[]).map(first_failing)
 }
 
-/// Replays the regression corpus. Prints the first failure and returns `None`, or returns a case for each trace that could
-/// not be replayed.
+/// The result of replaying the regression corpus, in which no trace fails.
+pub(crate) struct Replayed {
+    passed: usize,
+    /// A case for each trace that could not be replayed.
+    pub(crate) dead: Vec<Case>,
+}
+
+impl Replayed {
+    pub(crate) fn row(&self) -> String {
+        row("Regression tests", "pass", &counted(self.passed as u64, "kept counterexample"))
+    }
+}
+
+/// Replays the regression corpus. If a trace fails, prints it with the verdict and returns `None`.
 pub(crate) fn replay_all(
     out: &mut Output,
     configs: &[BoundedConfig],
-) -> Result<Option<Vec<Case>>, Error> {
+) -> Result<Option<Replayed>, Error> {
     let all = kept(configs)?;
     let dead = all.iter().filter(|it| it.1.is_dead(&Paper)).map(|(path, ..)| {
         Case::skipped(&printable(&path.to_string_lossy()), Skip::NothingToCheck, DEAD)
     });
     let dead: Vec<Case> = dead.collect();
-    let number = counted((all.len() - dead.len()) as u64, "kept counterexample");
-    if let Some(regression) = first_failing(all) {
-        return regression.print(out).map(|()| None);
-    }
-    writeln!(out, "Regression tests: replayed {number}, and none fails.\n");
-    Ok(Some(dead))
+    let passed = all.len() - dead.len();
+    let Some(regression) = first_failing(all) else { return Ok(Some(Replayed { passed, dead })) };
+    regression.print(out)?;
+    out.print(&paragraph(&format!(
+        "VIOLATED: the kept counterexample {} fails again.",
+        regression.path.display()
+    )));
+    Ok(None)
 }
 
 fn read(path: &Path) -> Result<(Counterexample, Subject), Error> {

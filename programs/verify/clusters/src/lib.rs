@@ -6,7 +6,7 @@
 //! # The life of a run
 //!
 //! `cargo verify figure-3` takes the shortest path through the code. `command` dispatches to `figure_3`, which passes
-//! one configuration to raft-checker's `check`, and prints the report with `overview` and `verdict`.
+//! one configuration to raft-checker's `check`, and prints the report with `findings` and `ending`.
 //!
 //! `cargo verify FILE` goes to `own_configs`, which does the same for the user's configurations.
 //!
@@ -17,7 +17,7 @@
 //! 3. `baseline_comparison` model-checks each configuration, and compares the results and the outputs of the steps with
 //!    `specs/baseline.toml`. Meanwhile `watch` shows progress and enforces the limits.
 //! 4. `counterexample` saves and prints any violation.
-//! 5. `verdict` combines the reports into one verdict and an exit code.
+//! 5. `verdict` combines the reports into one verdict and an exit code, and `ending` puts them into words.
 //!
 //! # The other modules
 //!
@@ -27,7 +27,7 @@
 //! | observing behaviour, and showing how it has changed | `explored`, `baseline_changes`, `step_changes`, `blessed_core` |
 //! | limiting and scheduling searches | `growth_limit`, `fair_runs`, `memory`, `side_by_side` |
 //! | saving runs | `stored_runs` |
-//! | formatting results and errors | `table`, `queries`, `liveness`, `recovery`, `error` |
+//! | formatting results and errors | `scope`, `table`, `queries`, `liveness`, `error` |
 //!
 //! The modules are public only so that `raftcheck` can use them. They are hidden from the documentation because they
 //! are not a stable API.
@@ -46,10 +46,14 @@ pub mod command;
 #[doc(hidden)]
 pub mod counterexample;
 #[doc(hidden)]
+pub mod ending;
+#[doc(hidden)]
 pub mod error;
 mod explored;
 mod fair_runs;
 mod figure_3;
+#[doc(hidden)]
+pub mod findings;
 #[doc(hidden)]
 pub mod growth_limit;
 #[doc(hidden)]
@@ -60,14 +64,11 @@ pub mod keep;
 pub mod liveness;
 #[doc(hidden)]
 pub mod memory;
-#[doc(hidden)]
-pub mod overview;
 mod own_configs;
 #[doc(hidden)]
 pub mod queries;
-#[doc(hidden)]
-pub mod recovery;
 mod regenerate;
+mod scope;
 #[doc(hidden)]
 pub mod side_by_side;
 mod step_changes;

@@ -18,7 +18,7 @@ use raft_view::verdict::{Incomplete, Verdict};
 
 /// The fairness assumptions that an output already contains, each with the first property that it was printed for.
 #[derive(Default)]
-pub struct Assumptions(Vec<(String, String)>);
+pub(crate) struct Assumptions(Vec<(String, String)>);
 
 impl Assumptions {
     /// Prints the assumption of the answer for `property`, or a reference if it has been printed before.

@@ -58,7 +58,7 @@ fn lasso(report: &QueryReport) -> Option<&Lasso> {
 
 /// Prints each query with its verdict. A counterexample or a lasso is printed step by step; for an example of a
 /// reachable state, only the final values and the replay command are printed.
-pub fn print<'a>(
+pub(crate) fn print<'a>(
     out: &mut Output,
     reports: impl Iterator<Item = &'a QueryReport>,
     mutant: Option<&Mutant>,
@@ -90,9 +90,9 @@ pub fn print<'a>(
         } else {
             continue;
         }
-        out.print(&traces.how_to_replay(report.trace.as_deref()));
-        if let Some(path) = report.trace.as_ref().filter(|_| report.verdict == Verdict::Violated) {
-            out.print(&traces.how_to_keep(path));
+        // The ending says what to do with the trace of a violation.
+        if report.verdict != Verdict::Violated {
+            out.print(&traces.how_to_replay(report.trace.as_deref()));
         }
     }
     Ok(())
@@ -131,7 +131,7 @@ pub fn headline(report: &QueryReport) -> String {
 }
 
 /// Returns the name of a query, or its text if it has no name.
-pub(crate) fn name(query: &Query) -> String {
+pub fn name(query: &Query) -> String {
     query.name.clone().unwrap_or_else(|| format!("`{}`", query.text))
 }
 

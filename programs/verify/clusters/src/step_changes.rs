@@ -3,7 +3,6 @@
 //! The baseline has only hashes, one for each shard of each slice. To find a step, the first shard that differs is
 //! enumerated again, and each of its steps is also taken by the version of raft-core that produced the baseline.
 
-use std::fmt::Write as _;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -57,11 +56,20 @@ impl StepChanges {
     }
 
     pub(crate) fn show(&self) -> String {
-        let mut out = String::from("single steps\n");
-        if let Some(example) = &self.example {
-            let _ = write!(out, "  a step that differs\n{example}");
+        match &self.example {
+            Some(example) => format!(
+                "A single step differs, in a state that no configuration reaches:\n{example}"
+            ),
+            None => {
+                wrap(
+                    &format!(
+                        "Single steps differ, in {} slices of `raftcheck steps`.",
+                        self.slices.len()
+                    ),
+                    "",
+                ) + "\n"
+            }
         }
-        out + "  slices that differ\n" + &wrap(&self.slices.join(", "), "    ") + "\n\n"
     }
 }
 

@@ -1,4 +1,4 @@
-//! Combines the reports of several configurations into one verdict, an exit code, a text summary and a JSON report.
+//! Combines the reports of several configurations into one verdict, an exit code and a JSON report.
 //!
 //! The verdict and the exit code follow from a [`Checklist`], which has a case for each configuration and for each skip.
 
@@ -16,14 +16,15 @@ use raft_support::text_width::wrap;
 use raft_view::checklist::{Case, Checklist, Skip};
 use raft_view::exit_code::Exit;
 use raft_view::properties::{Property, PropertySet, Witness};
-use raft_view::verdict::{Incomplete, Network, Summary, Verdict};
+use raft_view::verdict::{Network, Summary, Verdict};
 use serde::Serialize;
 
-use crate::{cases, overview, queries, table};
+use crate::{cases, queries};
 
 /// The combined result of all configurations in a run.
 pub struct Total<'a> {
     pub reports: &'a [Report],
+    configs: &'a [BoundedConfig],
     /// The configurations that never started because the run ended early, for example after Ctrl-C.
     pub not_begun: Vec<&'a str>,
     tested: PropertySet,
@@ -32,11 +33,8 @@ pub struct Total<'a> {
     pub changes: &'a [Changes],
     /// Further cases of the command, such as its regression tests.
     other_cases: Vec<Case>,
-    /// Whether the user supplied queries or overrode the configuration. If so, the summary mentions the built-in
-    /// properties only briefly.
-    is_brief: bool,
-    /// Whether to list every property, instead of only the five properties of the paper's Figure 3.
-    is_verbose: bool,
+    /// Whether to list every query.
+    pub(crate) is_verbose: bool,
     /// The time of all searches, if they ran side by side, so that it is less than the sum of theirs.
     elapsed: Option<Duration>,
 }
@@ -99,17 +97,18 @@ impl<'a> Total<'a> {
             elapsed: None,
             other_cases: Vec::new(),
             reports,
+            configs,
             not_begun: configs[reports.len()..].iter().map(|c| c.name.as_str()).collect(),
             tested: all(|report| &report.properties_tested),
             missed: all(|report| &report.properties_missed),
             changes,
-            is_brief: reports.iter().any(|it| !it.queries.is_empty()),
-            is_verbose: true,
+            is_verbose: false,
         }
     }
 
-    pub fn with_overrides(self, has_overrides: bool) -> Total<'a> {
-        Total { is_brief: self.is_brief || has_overrides, ..self }
+    /// Returns each configuration that was begun, with its report.
+    pub(crate) fn checked(&self) -> Vec<(&'a BoundedConfig, &'a Report)> {
+        self.configs.iter().zip(self.reports).collect()
     }
 
     pub fn summaries(&self) -> impl Iterator<Item = &'a Summary> + use<'a> {
@@ -168,16 +167,6 @@ impl<'a> Total<'a> {
         self.reports.iter().flat_map(of).into_group_map().into_iter().collect()
     }
 
-    /// Returns a line about the faults that the configurations exclude, or nothing.
-    pub(crate) fn describe_excluded_faults(&self) -> String {
-        let describe = |(absence, configs): (&str, Vec<&str>)| match self.reports.len() {
-            1 => absence.to_owned(),
-            all => format!("{absence} in {} of {all} configurations", configs.len()),
-        };
-        let all = self.excluded_faults().into_iter().map(describe).join("; ");
-        if all.is_empty() { all } else { wrap(&format!("The bounds allow {all}."), "") + "\n" }
-    }
-
     fn not_tested(&self) -> PropertySet {
         PropertySet::all().without(self.tested)
     }
@@ -185,25 +174,6 @@ impl<'a> Total<'a> {
     /// Returns the properties that some configuration leaves out.
     fn excepted(&self) -> PropertySet {
         self.reports.iter().flat_map(|it| it.except.iter()).collect()
-    }
-
-    /// Returns the properties that apply, but that the layered search could not check, and that no other search has tested.
-    fn unchecked(&self) -> PropertySet {
-        let of_cells: PropertySet = self.cells().flat_map(|it| &it.unchecked).copied().collect();
-        of_cells.without(self.tested)
-    }
-
-    /// Returns a line about the properties that only the other configurations check, if some used the layered search.
-    pub(crate) fn layered_note(&self) -> String {
-        let cells = self.cells().filter(|it| !it.unchecked.is_empty()).collect_vec();
-        if cells.is_empty() {
-            return String::new();
-        }
-        let unchecked = names(cells.iter().flat_map(|it| &it.unchecked).copied().collect());
-        wrap(
-            &format!("{} with the layered search, which does not check {unchecked}.", cells.len()),
-            "",
-        ) + "\n"
     }
 
     pub fn json(&self) -> Json<'_> {
@@ -226,66 +196,9 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Formats the table of properties and their witnesses (the situations that test them non-vacuously), or returns an
-    /// empty string if the table would not help to explain the verdict. `next` is a suggested next command, appended if
-    /// the verdict is HOLDS.
-    pub fn properties(&self, next: &str) -> String {
-        let all = || table::witnesses(self.reports) + "\n";
-        match self.verdict() {
-            Verdict::Holds if self.is_brief => String::new(),
-            Verdict::Holds if self.is_verbose => format!("\n{}{next}\n", all()),
-            Verdict::Holds => format!("\n{}{next}\n", overview::properties(self.tested)),
-            Verdict::Vacuous if !self.missed.is_empty() => format!("\n{}", all()),
-            _ => String::new(),
-        }
-    }
-
-    /// Returns the verdict as text.
-    pub fn conclusion(&self) -> String {
-        let mut out = String::new();
-        match self.verdict() {
-            Verdict::Violated => out += "VIOLATED: see above.\n",
-            Verdict::Incomplete => out += &self.incomplete(),
-            Verdict::Vacuous if self.summaries().all(|it| it.verdict != Verdict::Vacuous) => {
-                self.checklist().gaps().for_each(|it| out += &(wrap(&it, "") + "\n"));
-                out += "VACUOUS: nothing is violated, but not everything could be checked.\n";
-            }
-            Verdict::Vacuous if self.missed.is_empty() => {
-                let has_query = self.queries().any(|it| it.verdict == Verdict::Vacuous);
-                let what = if has_query { "a query" } else { "an action" };
-                let _ = writeln!(
-                    out,
-                    "VACUOUS: {what} was never exercised within these bounds; see above."
-                );
-            }
-            Verdict::Holds if self.is_brief => {
-                let own = if self.queries().next().is_none() { "" } else { "your queries, and " };
-                let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
-                out += &self.holds(&format!(
-                    "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested"
-                ));
-            }
-            Verdict::Vacuous => out += &self.vacuous(),
-            Verdict::Holds => out += &self.holds(&format!("HOLDS: {}", self.what_was_tested())),
-        }
-        out
-    }
-
-    /// Completes the sentence of the verdict HOLDS with the properties that hold only with probability 1, or were not checked.
-    fn holds(&self, claim: &str) -> String {
-        let probable = self.only_with_probability_one().into_iter();
-        let probable = probable.map(|(_, property)| property).unique().join(", ");
-        let limit = if probable.is_empty() { "" } else { "; only with probability 1: " };
-        let unchecked = self.unchecked().iter().map(Property::name).join(", ");
-        let gap = if unchecked.is_empty() { "" } else { "; not checked in every state: " };
-        let excepted = self.excepted().iter().map(Property::name).join(", ");
-        let choice = if excepted.is_empty() { "" } else { "; left out by `except`: " };
-        wrap(&format!("{claim}{limit}{probable}{gap}{unchecked}{choice}{excepted}."), "") + "\n"
-    }
-
     /// Returns the liveness properties that hold with probability 1 but not in every fair run, each after the name of its
     /// configuration.
-    pub fn only_with_probability_one(&self) -> Vec<(&'a str, String)> {
+    fn only_with_probability_one(&self) -> Vec<(&'a str, String)> {
         let of_recovery = self.reports.iter().filter_map(recovery_verdict);
         let of_recovery = of_recovery.filter(|it| it.1 == Verdict::Holds);
         let of_recovery = of_recovery.map(|it| (it.0, Property::CanRecover.name().to_owned()));
@@ -302,16 +215,21 @@ impl<'a> Total<'a> {
         Total { elapsed: Some(elapsed), ..self }
     }
 
+    /// Returns the time that all searches have taken.
+    pub(crate) fn seconds(&self) -> f64 {
+        // An empty `sum` of floats would print as -0.0.
+        let sum = self.summaries().fold(0.0, |total, report| total + report.seconds);
+        self.elapsed.map_or(sum, |it| it.as_secs_f64())
+    }
+
     /// Returns the statistics of the searches.
-    pub fn numbers(&self) -> String {
+    pub(crate) fn numbers(&self) -> String {
         let reports = self.summaries().collect_vec();
         let sum = |field: fn(&Summary) -> u64| self.summaries().map(field).sum::<u64>();
         let states = count(sum(|report| report.distinct_states));
         let unfolded = count(sum(|report| report.orbit_states));
         let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
-        // An empty `sum` of floats would print as -0.0.
-        let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
-        let seconds = self.elapsed.map_or(seconds, |it| it.as_secs_f64());
+        let seconds = self.seconds();
         if self.reports.iter().any(|it| it.strategy == Strategy::Simulation) {
             return format!(
                 "\n{states} random steps in {seconds:.1} s, at most {peak} of memory.\n"
@@ -354,7 +272,7 @@ impl<'a> Total<'a> {
                  missed\nstate: {odds:.0e}."
             );
         }
-        out + &self.describe_excluded_faults()
+        out
     }
 
     /// Returns the total numbers of states and of cells, as text.
@@ -368,86 +286,4 @@ impl<'a> Total<'a> {
         let size = [(false, "states"), (true, "cells")].into_iter().filter_map(part).join(" and ");
         if size.is_empty() { "0 states".to_owned() } else { size }
     }
-
-    fn what_was_tested(&self) -> String {
-        let bounds = match self.reports {
-            [only] => format!("in every state within the bounds of {}", only.summary.name),
-            _ => "in every state within the bounds of these configurations".to_owned(),
-        };
-        let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
-        if tested == all {
-            return format!("all {all} properties were tested, {bounds}");
-        }
-        let counts = format!("{tested} of {all} properties were tested, {bounds}");
-        if !self.is_verbose {
-            return counts;
-        }
-        format!(
-            "{counts}: {}; not tested here (their witness did not occur): {}",
-            names(self.tested),
-            names(self.not_tested().without(self.unchecked()).without(self.excepted())),
-        )
-    }
-
-    fn incomplete(&self) -> String {
-        let mut reasons = self.summaries().flat_map(|it| &it.incomplete_because);
-        let mut out = if self.not_begun.is_empty() && reasons.all(Incomplete::is_about_liveness) {
-            "INCOMPLETE: a liveness property could not be decided.\n".to_owned()
-        } else {
-            "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned()
-        };
-        for Report { summary: report, cells, .. } in self.reports {
-            if let Some(reason) = &report.incomplete_because {
-                let is_suspected = cells.as_ref().is_some_and(|it| it.suspicion.is_some());
-                let open =
-                    if is_suspected { ", and the suspicion above is still open" } else { "" };
-                let _ =
-                    writeln!(out, "{}", wrap(&format!("{}: {reason}{open}", report.name), "    "));
-            }
-        }
-        if !self.not_begun.is_empty() {
-            let not_begun = format!("not started: {}", self.not_begun.join(", "));
-            let _ = writeln!(out, "{}", wrap(&not_begun, "    "));
-        }
-        out
-    }
-
-    fn vacuous(&self) -> String {
-        let mut out = String::new();
-        for report in self.summaries().filter(|report| !report.properties_missed.is_empty()) {
-            let missed = || report.properties_missed.iter();
-            let names = missed().map(|property| property.name()).join(", ");
-            let witnesses = missed().map(|property| property.witness().name()).join(", ");
-            let line = format!(
-                "VACUOUS: {} must test {names}, but these witnesses were never reached: {witnesses}.",
-                report.name,
-            );
-            let _ = writeln!(out, "{}", wrap(&line, ""));
-        }
-        out
-    }
-}
-
-/// Formats the final line of `cargo verify`: the worse of the verdicts on single-server transitions (`steps`) and on
-/// whole clusters (`clusters`), followed by the outcome of each check. `clusters` is `None` if the cluster check was
-/// skipped.
-pub fn overall(steps: Exit, clusters: Option<Verdict>) -> String {
-    let clusters = clusters.map(Verdict::exit);
-    let result = |exit: Exit| match exit {
-        Exit::Fine => "passed",
-        Exit::Incomplete => "did not finish",
-        Exit::Vacuous => "was vacuous",
-        _ => "failed",
-    };
-    format!(
-        "{}: the single-step check {}, and the cluster check {}; see above.",
-        clusters.map_or(steps, |it| it.min(steps)).verdict(),
-        result(steps),
-        clusters.map_or("was skipped", result)
-    )
-}
-
-fn names(properties: PropertySet) -> String {
-    let names: Vec<&str> = properties.iter().map(Property::name).collect();
-    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }

@@ -8,16 +8,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
+use itertools::Itertools as _;
 use raft_checker::any_network::SearchError;
 use raft_checker::check::{Options, Report, Verdict, check};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::{Control, Phase, StopReason};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::options::{ThreadsArgs, positive_duration};
+use raft_cli::output::complain;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::{bytes, count};
 use raft_core::{Paper, Variant};
 use raft_support::watchdog::watched;
+use raft_view::properties::Property;
 use serde::{Deserialize, Serialize};
 
 use crate::growth_limit::GrowthLimit;
@@ -249,6 +252,11 @@ impl<'a> Watch<'a> {
         report: &mut Report,
     ) -> Result<(), SearchError> {
         if report.violates_only_auxiliary() && options.scale.is_plain() && !self.is_interrupted() {
+            let violated = report.violated().iter().map(Property::name).join(", ");
+            complain(format_args!(
+                "{}: {violated} is violated. Searching on, for harm to Figure 3 or to a client.",
+                config.name
+            ));
             let second = self.check_again(name, &config.without_auxiliary(), options)?;
             report.add_second_check(second, options.mutant.as_deref().map_or(&Paper, |it| it));
         }

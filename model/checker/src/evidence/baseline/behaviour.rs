@@ -236,38 +236,41 @@ impl Behaviour {
     }
 }
 
-/// Finds the simplest local transition on which `other`, another version of raft-core, differs from this version.
-/// Returns the other version's transition, then this version's.
+/// Finds the simplest local transition of each of these [kinds](kind_of) on which `other`, another version of raft-core, differs
+/// from this version. Returns the kind, the other version's transition, and this version's.
 ///
-/// Only the inputs of the `changed` classes are tried. `has_answered` is called after each input, and the input is
-/// skipped if the other version did not understand it.
+/// `has_answered` is called after each input, and the input is skipped if the other version did not understand it.
 #[doc(hidden)]
-pub fn first_difference(
+pub fn simplest_differences(
     config: &BoundedConfig,
     transitions: &[(Server, Action)],
-    changed: &[&str],
+    kinds: &[&str],
     other: &dyn Protocol,
     has_answered: &dyn Fn() -> bool,
-) -> Option<(Example, Example)> {
-    let inputs = changed
-        .iter()
-        .filter_map(|it| it.trim_start_matches(SIGNALS).split(':').next())
-        .collect_vec();
+) -> Vec<(String, Example, Example)> {
     let mut all = transitions.iter().map(|(server, action)| (server, action.clone())).collect_vec();
     let probes = Probes::of(config, &all, message_kind);
-    if changed.iter().any(|class| is_of_signals(class)) {
-        let of = |server| probes.actions(server).into_iter().map(move |action| (server, action));
-        all.extend(probes.servers.iter().flat_map(of));
-    }
-    all.retain(|(server, action)| inputs.contains(&input_name(server, action).as_str()));
-    let renamings = config.renamings();
-    let mut all = all.iter().map(|it| canonical(&renamings, it.0, &it.1)).collect_vec();
-    all.sort_by(|a, b| (a.texts.0.len(), &a.texts).cmp(&(b.texts.0.len(), &b.texts)));
-    all.iter().find_map(|transition| {
-        let [before, now] =
-            [other, &Paper].map(|protocol| Example::by(protocol, config, transition));
-        (has_answered() && before != now).then_some((before, now))
-    })
+    let of = |server| probes.actions(server).into_iter().map(move |action| (server, action));
+    all.extend(probes.servers.iter().flat_map(of));
+    let (renamings, by_kind) =
+        (config.renamings(), all.iter().into_group_map_by(|it| input_name(it.0, &it.1)));
+    let simplest = |kind: &&str| {
+        let all = by_kind.get(*kind)?.iter().map(|it| canonical(&renamings, it.0, &it.1));
+        all.sorted_by(|a, b| (a.texts.0.len(), &a.texts).cmp(&(b.texts.0.len(), &b.texts)))
+            .find_map(|transition| {
+                let [before, now] =
+                    [other, &Paper].map(|protocol| Example::by(protocol, config, &transition));
+                (has_answered() && before != now).then(|| ((*kind).to_owned(), before, now))
+            })
+    };
+    kinds.iter().filter_map(simplest).collect()
+}
+
+/// Returns the role and the kind of input that the transitions of a class have.
+#[doc(hidden)]
+pub fn kind_of(class: &str) -> &str {
+    let name = class.trim_start_matches(SIGNALS);
+    name.split_once(':').map_or(name, |it| it.0)
 }
 
 pub(super) fn is_of_signals(class: &str) -> bool {

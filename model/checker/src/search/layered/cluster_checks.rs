@@ -62,7 +62,7 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
         matches,
         commit,
         // Only a witness reads this field.
-        commands_applied: _,
+        entries_applied: _,
     } = UnfoldedServer::of(server);
     let feature = |kind, link: Link, view| Feature { kind, link: ghost.map(|_| link), view };
     let (mut all, blank) = (Vec::new(), || UnfoldedServer::blank(id(0)));

@@ -9,6 +9,7 @@
 mod archive;
 mod guidance;
 pub(super) mod guided_test;
+pub(crate) mod stages;
 mod walk;
 
 use std::convert::Infallible;
@@ -190,7 +191,7 @@ impl Simulation<'_> {
 
     /// Shrinks a run by delta debugging. The result stays within the bounds, violates the same property or query, and
     /// has no removable action.
-    pub(crate) fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
+    fn shrunk(&self, mut actions: Vec<Action>, bit: u64) -> Vec<Action> {
         let (start, _) = Walk::start(self.system);
         loop {
             let before = actions.len();

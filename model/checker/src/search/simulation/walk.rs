@@ -40,6 +40,8 @@ pub(super) struct Walk {
     actor: Option<Rc<ViewedServer>>,
     /// The network partition in effect during the run's most recent stretch of random steps.
     partition: Partition,
+    /// The invariants of the whole cluster that the last state breaks, as bits.
+    pub(super) broken_in_state: u64,
     /// In a property test: its history variable, and what its condition has made of the last step.
     pub(super) variable: Variable,
     pub(super) marks: Marks,
@@ -71,6 +73,7 @@ impl Walk {
             last: None,
             actor: None,
             partition: Partition::default(),
+            broken_in_state: 0,
             variable: None,
             marks: Marks::default(),
         };
@@ -233,9 +236,11 @@ impl Walk {
         if facts.is_empty() && before == self.servers[at] {
             return findings;
         }
-        let (now, history) = (self.servers().collect_vec(), &*self.history);
+        let (now, history) = (self.servers.iter().map(Rc::as_ref).collect_vec(), &*self.history);
         if !facts.is_empty() || system.affects_check(&before, now[at]) {
-            findings.extend(system.check(&now, history));
+            let of_state = system.check(&now, history);
+            self.broken_in_state = of_state.broken;
+            findings.extend(of_state);
         }
         if system.examines() {
             let copies = self.network.iter().flat_map(|(it, n)| std::iter::repeat_n(&**it, *n));

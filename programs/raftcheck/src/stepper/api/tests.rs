@@ -1,7 +1,6 @@
 //! The answers to the requests of the page, and to requests that are not of the page.
 
 use raft_checker::config::Catalog;
-use raft_checker::scenario::catalog;
 use raft_checker::scenario::stepper::MAX_STEPS;
 
 use super::*;
@@ -9,8 +8,7 @@ use super::*;
 const PAGE_OF_ADDRESS: &str = "http://127.0.0.1:3000";
 
 fn api() -> Api {
-    let scenarios = catalog::all().expect("they are valid");
-    Api::new(Catalog::embedded().expect("they are valid").all().to_vec(), scenarios)
+    Api::new(Offer::built_in())
 }
 
 fn request<'a>(method: &'a str, path: &'a str, body: &'a [u8]) -> Request<'a> {
@@ -28,8 +26,42 @@ fn post(path: &str, body: &Value) -> (u16, Value) {
     (answer.status, serde_json::from_str(&answer.body).expect("JSON"))
 }
 
-fn view(start: &Value, actions: &Value) -> (u16, Value) {
-    post("/api/view", &json!({ "start": start, "actions": actions }))
+fn open(name: &str, text: &str) -> (u16, Value) {
+    post("/api/open", &json!({ "name": name, "text": text }))
+}
+
+/// Returns the answer to a request that must succeed.
+#[track_caller]
+fn fine((status, answer): (u16, Value)) -> Value {
+    assert_eq!(status, 200, "{answer}");
+    answer
+}
+
+fn with_actions(run: &Value, actions: Value) -> Value {
+    let mut run = run.clone();
+    run["actions"] = actions;
+    run
+}
+
+/// Returns the first choice after a run whose words begin like this.
+fn choice(run: &Value, words: &str) -> Value {
+    let all = fine(post("/api/choices", run));
+    let is_meant = |it: &&Value| it["words"].as_str().is_some_and(|it| it.starts_with(words));
+    all.as_array().and_then(|it| it.iter().find(is_meant)).expect(words).clone()
+}
+
+/// Takes these choices, which must be possible.
+fn after(mut run: Value, choices: &[&str]) -> Value {
+    for words in choices {
+        let chosen = choice(&run, words);
+        assert_eq!(chosen["obstacle"], Value::Null, "{words}");
+        run["actions"].as_array_mut().expect("a list").push(chosen["action"].clone());
+    }
+    run
+}
+
+fn start(label: &str) -> Value {
+    json!(Offer::built_in().into_iter().find(|it| it.label.starts_with(label)).expect(label).run)
 }
 
 /// Checks that a request is refused, and returns the reason.
@@ -43,129 +75,152 @@ fn corpus(name: &str) -> String {
     std::fs::read_to_string(format!("{folder}/{name}.jsonl")).expect("it is there")
 }
 
-fn election() -> Value {
-    json!({ "configuration": "election-2" })
+fn configuration(name: &str) -> Value {
+    json!(Run::of_configuration(&Catalog::embedded().unwrap().find(name).unwrap()))
 }
 
+fn scenario(name: &str) -> Value {
+    json!(Run::of_scenario(&raft_checker::scenario::catalog::open(name).expect(name)))
+}
+
+const ELECTION: [&str; 3] =
+    ["n1: Time out", "Deliver \u{201c}n1 to n2", "Deliver \u{201c}n2 to n1"];
+
 #[test]
-fn the_page_and_the_configurations_are_there() {
+fn the_page_is_there_and_each_of_its_starts_opens() {
     let page = get("/");
     assert_eq!((page.status, page.content_type), (200, "text/html; charset=utf-8"));
-    assert!(page.body.starts_with("<!DOCTYPE html>"));
     let listed: Value = serde_json::from_str(&get("/api/starts").body).expect("JSON");
-    assert_eq!(listed["start"]["configuration"], FIRST);
-    let all = listed["configurations"].as_array().expect("a list");
-    assert!(all.iter().any(|config| config["name"] == "election-2"));
+    for offer in listed.as_array().expect("a list") {
+        assert_eq!(fine(post("/api/run", &offer["run"]))["page"]["is_violated"], false);
+    }
 }
 
 #[test]
-fn the_file_of_the_user_comes_first() {
-    let catalog = Catalog::embedded().expect("they are valid");
-    let mut own = catalog.all().to_vec().remove(1);
-    own.about = "Mine.".to_owned();
-    let mut api = api();
-    api.begin_with_configuration(own);
-    let count = api.configs.len();
-    assert_eq!((count, api.configs[0].about.as_str()), (catalog.all().len(), "Mine."));
+fn the_first_start_takes_a_command_a_snapshot_and_a_crash() {
+    let commit = ["Deliver \u{201c}n1 to n2", "Deliver \u{201c}n2 to n1"];
+    let requests = ["n1: Client command", "n1: Snapshot", "n1: Crash", "n1: Restart"];
+    fine(post("/api/run", &after(start("three"), &[&ELECTION[..], &commit, &requests].concat())));
+}
+
+#[test]
+fn an_action_that_is_not_possible_says_why() {
+    let elected = after(start("three"), &ELECTION);
+    for (run, words, reason) in [
+        (start("three"), "n1: Client command", "Only a leader"),
+        (elected.clone(), "n1: Time out", "n1 leads"),
+        (elected.clone(), "n1: Snapshot", "has applied no entry"),
+        (after(elected, &["n2: Crash"]), "Deliver \u{201c}n1 to n2", "n2 is down"),
+        (after(configuration("election-3"), &ELECTION), "n1: Client command", "The bounds"),
+        (
+            after(configuration("election-3"), &["n1: Time out"; 2]),
+            "n1: Time out",
+            "term 2, the last",
+        ),
+        (with_actions(&configuration("figure-8-end-3"), json!([])), "n1: Time out", "are fixed"),
+        (scenario("figure-8-c"), "n5: Restart", "rules that out"),
+    ] {
+        let obstacle = choice(&run, words)["obstacle"].to_string();
+        assert!(obstacle.contains(reason), "{words}: {obstacle}");
+    }
+}
+
+#[test]
+fn the_start_with_a_bug_elects_two_leaders_as_its_text_says() {
+    let second = ["n3: Time out", "Deliver \u{201c}n3 to n2", "Deliver \u{201c}n2 to n3"];
+    let page =
+        &fine(post("/api/run", &after(start("a bug"), &[ELECTION, second].concat())))["page"];
+    assert_eq!(page["details"]["properties"][0]["violated_at"], 6);
+}
+
+#[test]
+fn figure_8_has_an_uncommitted_entry_on_a_majority() {
+    let page = &fine(post("/api/run", &start("Figure 8")))["page"];
+    let servers =
+        page["states"].as_array().and_then(|it| it.last()?.as_array()).expect("the last state");
+    let holders = servers.iter().filter(|it| it["entries"][1]["is_command"] == true).count();
+    assert_eq!((holders, &servers[0]["role"]), (3, &json!("leader")));
+    assert!(servers.iter().all(|it| it["commit_index"].as_u64() < Some(2)));
+}
+
+#[test]
+fn a_run_carries_its_configuration_and_not_only_the_name() {
+    let run = fine(open("replication-3.toml", "servers = 5\nexcept = ['vote-once']"));
+    let page = &fine(post("/api/run", &run))["page"];
+    assert_eq!(page["states"][0].as_array().map(Vec::len), Some(5));
+    assert_eq!(page["details"]["properties"][Property::VoteOnce as usize]["is_left_out"], true);
 }
 
 #[test]
 fn the_invariants_of_a_configuration_are_judged_from_the_first_step_of_its_script() {
-    let file = "script = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\ninvariants = ['not n1 at 1', 'n2 term < 2']";
-    let mut api = api();
-    api.begin_with_configuration(
-        BoundedConfig::parse("own.toml".as_ref(), file).expect("it is valid"),
-    );
-    let body = json!({ "start": { "configuration": "own" }, "actions": [] }).to_string();
-    let answer = api.answer(&request("POST", "/api/view", body.as_bytes()));
-    let queries = &serde_json::from_str::<Value>(&answer.body).expect("JSON")["queries"];
-    let shown = json!([queries[0]["decided_at"], queries[0]["entries"], queries[1]["decided_at"]]);
-    assert_eq!(shown, json!([3, [[1, 1]], null]));
+    let file = "script = ['n1 election timeout', 'n2 <- n1', 'n1 <- n2']\ninvariants = ['n2 term < 2', 'not n1 at 1']";
+    let answer = fine(post("/api/run", &fine(open("own.toml", file))));
+    let Value::Array(queries) = &answer["queries"] else { panic!("{answer}") };
+    let shown =
+        json!([queries[0]["decided_at"], queries[1]["decided_at"], answer["page"]["violating"]]);
+    assert_eq!(shown, json!([null, 3, [[1, 1]]]));
+    assert!(answer["trace"].as_str().is_some_and(|it| it.contains(r#""invariant":"not n1 at 1""#)));
 }
 
 #[test]
-fn a_run_starts_from_a_scenario_and_keeps_its_conditions() {
-    let start = json!({ "scenario": "figure-8-c" });
-    let possible = |actions: &Value| {
-        let (status, seen) = view(&start, actions);
-        assert_eq!(status, 200, "{seen}");
-        let texts = seen["possible"].as_array().expect("a list").iter();
-        texts.map(|choice| choice["text"].as_str().expect("text").to_owned()).collect::<Vec<_>>()
-    };
-    let timeout = |server: u64| json!({ "election_timeout": { "server": server } });
-    let first = possible(&json!([]));
-    assert!(first.contains(&"n1 election timeout".to_owned()), "{first:?}");
-    assert!(!first.iter().any(|text| text.starts_with("n5")), "n5 never starts again");
-    let third = possible(&json!([timeout(1), timeout(3)]));
-    assert!(!third.iter().any(|text| text.contains("election timeout")), "{third:?}");
-    refused(view(&json!({ "scenario": "figure-77" }), &json!([])), 400);
+fn a_scenario_has_a_trace_only_if_it_begins_with_empty_disks() {
+    assert_eq!(fine(post("/api/run", &scenario("figure-7")))["trace"], Value::Null);
+    assert!(fine(post("/api/run", &scenario("figure-10")))["trace"].is_string());
+}
+
+#[test]
+fn no_scenario_raises_an_alarm_in_a_random_run() {
+    let mut rng = fastrand::Rng::with_seed(0);
+    for scenario in raft_checker::scenario::catalog::all().unwrap() {
+        let mut run = Run::of_scenario(&scenario);
+        let stepper = run.open().unwrap().stepper;
+        for _ in 0..40 {
+            let mut possible = stepper.choices(&run.actions, &Paper).unwrap();
+            possible.retain(|it| it.obstacle.is_none() && !matches!(it.action, Action::Drop(_)));
+            run.actions.extend(rng.choice(possible).map(|it| it.action));
+        }
+        let page = &fine(post("/api/run", &json!(run)))["page"];
+        assert_eq!(page["is_violated"], false, "{}: {}", scenario.name(), page["explanation"]);
+    }
 }
 
 #[test]
 fn a_question_of_a_scenario_is_answered_with_a_run() {
+    let run = scenario("figure-8-c");
     let ask = |question: usize| {
-        post("/api/answer", &json!({ "scenario": "figure-8-c", "question": question }))
+        post("/api/answer", &json!({ "start": run["start"], "question": question }))
     };
     assert_eq!(ask(0).1, json!({ "answer": "yes", "runs": [] }), "no run decides a never");
-    let (status, answered) = ask(1);
-    assert_eq!((status, &answered["answer"]), (200, &json!("yes")), "{answered}");
-    let run = &answered["runs"][0];
-    assert!(run.as_array().is_some_and(|run| !run.is_empty()), "{answered}");
-    assert_eq!(view(&json!({ "scenario": "figure-8-c" }), run).0, 200);
+    let found = fine(ask(1))["runs"][0].clone();
+    assert!(found.as_array().is_some_and(|it| !it.is_empty()), "{found}");
+    fine(post("/api/run", &with_actions(&run, found)));
     refused(ask(99), 400);
 }
 
 #[test]
-fn a_run_goes_on_with_the_actions_that_are_possible() {
-    let (status, mut seen) = view(&election(), &json!([]));
-    assert_eq!(status, 200, "{seen}");
-    let mut actions = Vec::new();
-    for _ in 0..6 {
-        actions.push(seen["possible"][0]["action"].clone());
-        let next = view(&election(), &json!(actions));
-        assert_eq!(next.0, 200, "{}", next.1);
-        seen = next.1;
+fn a_witness_is_a_run_whose_last_step_puts_the_property_at_risk() {
+    for (name, property) in
+        [("election-2", Property::VoteOnce), ("figure-8-end-3", Property::LeaderCompleteness)]
+    {
+        let run = configuration(name);
+        let found = fine(post(
+            "/api/witness",
+            &json!({ "start": run["start"], "property": property }),
+        ))["actions"]
+            .clone();
+        let steps = found.as_array().map(Vec::len);
+        let page = &fine(post("/api/run", &with_actions(&run, found)))["page"];
+        assert_eq!(page["details"]["properties"][property as usize]["at_risk_at"], json!(steps));
     }
-    assert_eq!((&seen["at"], &seen["script"]), (&6.into(), &0.into()));
-    assert_eq!(seen["steps"].as_array().map(Vec::len), Some(6));
-    assert_eq!(seen["steps"][0]["action"], "n1 election timeout");
-    assert!(seen["svg"].as_str().is_some_and(|svg| svg.starts_with("<svg")));
-    let body = json!({ "start": election(), "actions": actions, "at": 1 });
-    let earlier = post("/api/view", &body).1;
-    assert_eq!(earlier["messages"][0]["text"], "n1->n2 vote? t1 log start");
-    assert_eq!(earlier["steps"], seen["steps"]);
 }
 
 #[test]
-fn nothing_is_chosen_within_a_script() {
-    let start = json!({ "configuration": "figure-8-end-3" });
-    let at = |at| post("/api/view", &json!({ "start": start, "actions": [], "at": at })).1;
-    let end = at(None::<usize>);
-    assert!(end["script"].as_u64() > Some(0) && end["at"] == end["script"]);
-    assert!(end["possible"].as_array().is_some_and(|possible| !possible.is_empty()));
-    assert_eq!(at(Some(0))["possible"], json!([]));
-}
-
-#[test]
-fn a_witness_is_a_shortest_run() {
-    let (status, found) =
-        post("/api/witness", &json!({ "start": election(), "property": "vote-once" }));
-    assert_eq!(status, 200, "{found}");
-    let reached = view(&election(), &found["actions"]).1;
-    let properties = reached["properties"].as_array().expect("a list");
-    let vote = properties.iter().find(|p| p["name"] == "vote-once").expect("it is listed");
-    assert_eq!(vote["witnessed_at"], json!(found["actions"].as_array().map(Vec::len)));
-    let none = post("/api/witness", &json!({ "start": election(), "property": "reads" })).1;
-    assert_eq!(none["because"], "No run within the bounds of election-2 reaches read-served.");
-}
-
-#[test]
-fn a_witness_after_a_script_is_a_run_from_its_end() {
-    let start = json!({ "configuration": "figure-8-end-3" });
-    let body = json!({ "start": start, "property": "leader-completeness" });
-    let (status, found) = post("/api/witness", &body);
-    assert_eq!(status, 200, "{found}");
-    assert_eq!(view(&start, &found["actions"]).0, 200, "{found}");
+fn a_witness_beyond_the_bounds_is_said_to_be_so() {
+    let body = json!({ "start": configuration("election-2")["start"], "property": "reads" });
+    assert_eq!(
+        fine(post("/api/witness", &body))["because"],
+        "No run within these bounds puts reads at risk."
+    );
 }
 
 #[test]
@@ -180,39 +235,37 @@ fn a_search_ends_in_time() {
 }
 
 #[test]
-fn every_trace_of_the_corpus_can_be_pasted() {
-    let mut count = 0;
-    for path in raft_testing::corpus() {
-        let (name, text) = (path.display(), std::fs::read_to_string(&path).expect("it is there"));
-        let (status, trace) = post("/api/trace", &json!({ "text": text }));
-        assert_eq!(status, 200, "{name}: {trace}");
-        assert_eq!(view(&trace["start"], &trace["actions"]).0, 200, "{name}");
-        count += 1;
+fn every_trace_of_the_corpus_opens() {
+    let mut paths = raft_testing::corpus();
+    paths.push(raft_testing::repository(
+        "specs/corpus/counterexamples/two-leaders-in-one-term.jsonl",
+    ));
+    assert!(paths.len() > 5);
+    for path in paths {
+        fine(post(
+            "/api/run",
+            &fine(open("pasted", &std::fs::read_to_string(&path).expect("it is there"))),
+        ));
     }
-    assert!(count > 5);
 }
 
 #[test]
 fn a_trace_may_be_pasted_with_what_stands_around_it() {
     let whole = corpus("vote-survives-a-crash");
-    let expected = post("/api/trace", &json!({ "text": whole }));
-    assert_eq!(expected.0, 200, "{}", expected.1);
+    let expected = fine(open("pasted", &whole));
     for text in [
         format!("\n  \n{whole}\n \n"),
         format!("\u{feff}{}", whole.replace('\n', "\r\n")),
         format!("```json\n{whole}```"),
     ] {
-        assert_eq!(post("/api/trace", &json!({ "text": text })), expected, "{text}");
+        assert_eq!(fine(open("pasted", &text)), expected, "{text}");
     }
-    let scenario = json!({ "text": "[[question]]\nask = \"can n1 leads\"\n" });
-    assert!(refused(post("/api/trace", &scenario), 400).contains("for `raftcheck ask`"));
 }
 
 #[test]
-fn text_that_is_no_trace_is_refused_with_its_line() {
-    let trace = |text: &str| refused(post("/api/trace", &json!({ "text": text })), 400);
+fn a_damaged_trace_is_refused_with_its_line() {
+    let trace = |text: &str| refused(open("pasted", text), 400);
     let whole = corpus("vote-survives-a-crash");
-    assert!(trace("nonsense").contains("not a cluster trace"));
     assert!(trace(&whole[..whole.len() - 5]).contains("truncated"));
     assert!(trace(&whole.replace("\"step\":2,", "\"step\":7,")).starts_with("line 3"));
     let impossible = whole.replace("{\"election_timeout\":{\"server\":1}}", "\"x\"");
@@ -221,18 +274,20 @@ fn text_that_is_no_trace_is_refused_with_its_line() {
 
 #[test]
 fn clusters_beyond_all_bounds_are_refused() {
-    let text = corpus("vote-survives-a-crash");
-    for servers in ["0", "6", "18446744073709551615"] {
-        let text = text.replace("\"servers\":3", &format!("\"servers\":{servers}"));
-        let reason = refused(post("/api/trace", &json!({ "text": text })), 400);
-        assert!(reason.starts_with("a cluster needs 1 to 5 servers"), "{reason}");
+    let run = with_actions(&fine(open("pasted", &corpus("vote-survives-a-crash"))), json!([]));
+    let with = |key: &str, value| {
+        let mut run = run.clone();
+        run["start"]["trace"]["settings"][key] = value;
+        post("/api/run", &run)
+    };
+    for servers in [0, 8, u64::MAX] {
+        assert!(
+            refused(with("servers", json!(servers)), 400)
+                .starts_with("a cluster needs 1 to 7 servers")
+        );
     }
-    let (_, trace) = post("/api/trace", &json!({ "text": text }));
-    let mut start = trace["start"].clone();
-    start["trace"]["limits"] = json!({ "batch": u64::MAX, "window": u64::MAX, "reads": 0 });
-    assert_eq!(view(&start, &json!([])).0, 200);
-    start["trace"]["limits"]["batch"] = json!(0);
-    refused(view(&start, &trace["actions"]), 400);
+    fine(with("limits", json!({ "batch": u64::MAX, "window": u64::MAX, "reads": 0 })));
+    refused(with("limits", json!({ "batch": 0, "window": 1, "reads": 0 })), 400);
 }
 
 #[test]
@@ -245,37 +300,30 @@ fn actions_that_are_not_possible_are_refused() {
         json!({ "deliver": { "from": 1, "to": 2, "message": { "request_vote":
             { "term": u64::MAX, "last_log": { "term": 0, "index": 0 } } } } }),
     ];
-    for action in impossible {
-        let reason = refused(view(&election(), &json!([action])), 400);
-        assert!(reason.starts_with("step 1 is not possible"), "{reason}");
+    for path in ["/api/run", "/api/choices"] {
+        let reason = |actions| {
+            refused(post(path, &with_actions(&configuration("election-2"), actions)), 400)
+        };
+        for action in &impossible {
+            assert!(reason(json!([action])).starts_with("step 1 is not possible"));
+        }
+        let long = json!({ "propose": { "server": 1, "command": "a".repeat(65) } });
+        assert_eq!(reason(json!([long])), "the command of step 1 is longer than 64 bytes");
+        let timeouts = vec![json!({ "election_timeout": { "server": 1 } }); MAX_STEPS + 1];
+        assert_eq!(reason(json!(timeouts)), "the run has 2001 steps, but the limit is 2000");
     }
-    let long = json!({ "propose": { "server": 1, "command": "a".repeat(65) } });
-    let reason = refused(view(&election(), &json!([long])), 400);
-    assert_eq!(reason, "the command of step 1 is longer than 64 bytes");
-    let timeouts = vec![json!({ "election_timeout": { "server": 1 } }); MAX_STEPS + 1];
-    let reason = refused(view(&election(), &json!(timeouts)), 400);
-    assert_eq!(reason, "the run has 201 steps, but the limit is 200");
 }
 
-/// A name of a file is no configuration, so the page cannot read files.
 #[test]
-fn unknown_names_are_refused() {
-    let named = |name: &str| view(&json!({ "configuration": name }), &json!([]));
-    let reason = refused(named("election-22"), 400);
-    assert!(reason.contains("did you mean election-2"), "{reason}");
+fn the_name_of_a_file_is_never_read_as_a_path() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/configs/election-2.toml");
-    assert!(refused(named(path), 400).contains("unknown configuration"));
-    let property = json!({ "start": election(), "property": "x" });
-    refused(post("/api/witness", &property), 400);
-    let settings = post("/api/trace", &json!({ "text": corpus("vote-survives-a-crash") })).1;
-    let of_trace = json!({ "start": settings["start"], "property": "vote-once" });
-    refused(post("/api/witness", &of_trace), 400);
+    assert!(refused(open(path, ""), 400).contains("empty"));
 }
 
 #[test]
 fn bodies_that_are_no_request_are_refused() {
     let deep = "[".repeat(100_000);
-    for path in ["/api/view", "/api/witness", "/api/answer", "/api/trace"] {
+    for path in ["/api/open", "/api/run", "/api/choices", "/api/witness", "/api/answer"] {
         for body in ["", "{", "[]", "null", "{\"x\":1}", "\u{0}", deep.as_str()] {
             let answer = api().answer(&request("POST", path, body.as_bytes()));
             assert_eq!((answer.status, answer.content_type), (400, "application/json"));
@@ -291,7 +339,7 @@ fn other_paths_and_methods_are_refused() {
     assert_eq!(get("/nothing").status, 404);
     assert_eq!(get("//").status, 404);
     assert_eq!(get("/?step=1").status, 200);
-    assert_eq!(get("/api/view").status, 405);
+    assert_eq!(get("/api/run").status, 405);
     for method in ["POST", "OPTIONS", "PUT", "x"] {
         assert_eq!(api().answer(&request(method, "/", b"")).status, 405);
     }

@@ -1,11 +1,15 @@
 //! Builds the clusters in which a wrong step may do harm, from the step itself.
+//!
+//! The first clusters have only what the step needs, so their runs are easy to read. The harm may need more, and nothing tells
+//! what. So each later cluster gets a random half of the other features (swarm testing, Groce et al. 2012).
 
 use std::collections::BTreeSet;
 
+use fastrand::Rng;
 use itertools::Itertools as _;
 use raft_checker::cluster::budget::{ANY, Bounds, Members};
 use raft_checker::config::{BoundedConfig, Network};
-use raft_core::{Input, LeaderStability, Limits, Membership, Message, Node, NodeId, Payload, Role};
+use raft_core::{Input, LeaderStability, Limits, Membership, Message, Node, NodeId, Role};
 use raft_steps::{Case, Failure as WrongStep, Fault, Stimulus};
 use raft_trace::{ApplyMode, DiskMode, Settings};
 use raft_view::obligations::Obligation;
@@ -17,27 +21,42 @@ const SMALL_LIMITS: Limits = Limits { batch: 1, window: 2, reads: 1024 };
 
 const MAX_SERVERS: u64 = 5;
 
-/// What a cluster needs to take a wrong step, besides elections.
+/// The number of clusters for one wrong step.
+const CLUSTERS: usize = 24;
+
+/// Returns the clusters to search, the simplest first.
+pub(super) fn of(wrong: &WrongStep, protocol: &dyn Protocol) -> Vec<BoundedConfig> {
+    let (needs, rng) = (Needs::of(wrong, protocol), &mut Rng::with_seed(0));
+    let origins = needs.origins();
+    let mut all =
+        origins.iter().map(|(voters, size)| needs.cluster(voters, *size, Vec::new())).collect_vec();
+    while all.len() < CLUSTERS {
+        let (voters, size) = &origins[rng.usize(..origins.len())];
+        let size = [*size, *size, 3, 3, 4, 5][rng.usize(..6)];
+        let servers = (size + rng.u64(..3)).min(MAX_SERVERS);
+        let changes = (0..3 * rng.u8(..2)).map(|_| any_members(servers, rng)).collect();
+        all.push(needs.with_more(rng).cluster(voters, size, changes));
+    }
+    all
+}
+
+/// What a cluster needs besides elections and crashes.
 #[derive(Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "the features are independent")]
-pub(super) struct Needs {
+struct Needs {
     /// The settings, but for the number of servers.
     settings: Settings,
-    founders: BTreeSet<NodeId>,
+    initial_voters: BTreeSet<NodeId>,
     /// The memberships in the step's logs and in its request, in that order.
     memberships: Vec<Members>,
     commands: bool,
-    pub(super) reads: u8,
-    pub(super) crashes: bool,
+    reads: bool,
     snapshots: bool,
     transfers: bool,
 }
 
 impl Needs {
-    pub(super) fn of(
-        wrong @ WrongStep { case, fault, .. }: &WrongStep,
-        protocol: &dyn Protocol,
-    ) -> Needs {
+    fn of(wrong @ WrongStep { case, fault, .. }: &WrongStep, protocol: &dyn Protocol) -> Needs {
         let node = &case.server.node;
         let (input, offered) = match &case.stimulus {
             Stimulus::Input(input, offered) => (Some(input), &offered[..]),
@@ -53,25 +72,19 @@ impl Needs {
             memberships.push(Members { voters: voters.clone(), learners: learners.clone() });
         }
         memberships.retain(|it| !it.voters.is_empty() && it.voters.is_disjoint(&it.learners));
-        // A server that joins knows no founders.
-        let founders =
-            [&node.config.voters].into_iter().chain(memberships.iter().map(|it| &it.voters));
-        let founders =
-            { founders }.find(|it| !it.is_empty()).cloned().unwrap_or_else(|| [NodeId(2)].into());
         let is_about_reads = matches!(
             fault,
             Fault::Broken(Obligation::ReadNotesCommit | Obligation::ReadWaitsForMajority, _)
         );
-        let reads = leads.map_or(0, |it| it.reads.len())
-            + usize::from(matches!(input, Some(Input::Read { .. })));
-        let settings = settings(wrong, protocol);
         Needs {
-            founders,
+            settings: settings(wrong, protocol),
+            initial_voters: node.config.voters.clone(),
             memberships,
-            commands: matches!(input, Some(Input::Propose { .. }))
-                || logs.into_iter().flatten().any(|it| matches!(it.payload, Payload::Command(_))),
-            reads: if reads > 1 { 2 } else { u8::from(reads > 0 || is_about_reads) },
-            crashes: input.is_none() || settings.disk == DiskMode::Queued,
+            // The logs of a step have commands even if its fault does not depend on them.
+            commands: matches!(input, Some(Input::Propose { .. })),
+            reads: is_about_reads
+                || matches!(input, Some(Input::Read { .. }))
+                || leads.is_some_and(|it| !it.reads.is_empty()),
             snapshots: node.log.base().index.0 > 0
                 || matches!(input, Some(Input::SnapshotTaken { .. }))
                 || matches!(
@@ -82,142 +95,122 @@ impl Needs {
                 || matches!(message, Some(Message::TimeoutNow(_)))
                 || matches!(message, Some(Message::RequestVote(it)) if it.leadership_transfer)
                 || leads.is_some_and(|it| it.transfer.is_some()),
-            settings,
         }
     }
 
-    /// Returns the numbers of founders that are worth trying: that of the step, and three.
-    pub(super) fn sizes(&self) -> Vec<u64> {
-        [(self.founders.len() as u64).min(MAX_SERVERS), 3].into_iter().unique().collect()
-    }
-
-    /// Returns a small cluster over any network with only what the step needs, and with this many founders.
-    pub(super) fn small_cluster(&self, founders: u64, max_term: u64) -> BoundedConfig {
-        let members = self.requests(founders);
-        let named = members.iter().flat_map(|it| it.voters.union(&it.learners));
-        let servers = named.map(|it| it.0).fold(founders, u64::max);
-        let bounds = Bounds {
-            max_term,
-            proposals: self.commands.into(),
-            heartbeats: 1,
-            reads: self.reads,
-            crashes: any_if(self.crashes),
-            duplicates: 0,
-            snapshots: any_if(self.snapshots),
-            transfers: self.transfers.into(),
-            changes: if members.len() > 1 { 2 } else { u8::from(!members.is_empty()) },
-            members,
-            pending_writes: None,
-            in_flight: usize::try_from(servers - 1).unwrap_or(0).max(2),
+    /// Returns each set of voters of the step, with its own size and with three. The step's log need not be reachable from
+    /// its initial voters, so a cluster may begin with any of them.
+    fn origins(&self) -> Vec<(BTreeSet<NodeId>, u64)> {
+        let all = std::iter::once(&self.initial_voters)
+            .chain(self.memberships.iter().map(|it| &it.voters));
+        // A server that joins knows no initial voters.
+        let all = all.filter(|it| !it.is_empty()).cloned().pad_using(1, |_| [NodeId(2)].into());
+        let sizes = |it: BTreeSet<NodeId>| {
+            [(it.len() as u64).min(MAX_SERVERS), 3].map(|size| (it.clone(), size))
         };
-        self.cluster(servers, founders, bounds)
+        all.flat_map(sizes).unique().collect()
     }
 
-    /// Returns a cluster for random runs: it has the features of the step, crashes, commands, and wide bounds.
-    pub(super) fn wide_cluster(&self, founders: u64) -> BoundedConfig {
-        let has_changes = !self.memberships.is_empty();
-        let servers = founders + u64::from(has_changes && founders < MAX_SERVERS);
+    fn with_more(&self, rng: &mut Rng) -> Needs {
+        let mut more = self.clone();
+        for feature in
+            [&mut more.commands, &mut more.reads, &mut more.snapshots, &mut more.transfers]
+        {
+            *feature |= rng.bool();
+        }
+        // These make every run longer, so they are rarer.
+        let settings = &mut more.settings;
+        if rng.u8(..3) == 0 {
+            settings.disk = DiskMode::Queued;
+        }
+        if rng.u8(..4) == 0 {
+            settings.apply = ApplyMode::Separate;
+        }
+        if rng.u8(..4) == 0 {
+            settings.stability = LeaderStability::default();
+        }
+        more
+    }
+
+    /// Returns a cluster with wide bounds, which begins with `size` voters in the place of the step's `origin`. Operators ask for
+    /// the step's memberships, and for the `others`.
+    fn cluster(&self, origin: &BTreeSet<NodeId>, size: u64, others: Vec<Members>) -> BoundedConfig {
+        let members = requests(size, [self.renamed_memberships(origin, size), others].concat());
+        let named = members.iter().flat_map(|it| it.voters.union(&it.learners));
+        let servers = named.map(|it| it.0).fold(size, u64::max);
+        let any_if = |is_on| if is_on { ANY } else { 0 };
         let bounds = Bounds {
-            max_term: 5,
-            proposals: 3,
+            max_term: 6,
+            proposals: 3 * u8::from(self.commands),
             heartbeats: u8::MAX,
-            reads: if self.reads > 0 { 3 } else { 0 },
+            reads: 3 * u8::from(self.reads),
             crashes: ANY,
             duplicates: u8::MAX,
             snapshots: any_if(self.snapshots),
             transfers: any_if(self.transfers),
-            changes: 3 * u8::from(has_changes),
-            members: if has_changes { usual_requests(servers, founders) } else { Vec::new() },
+            changes: if members.is_empty() { 0 } else { 4 },
+            members,
             pending_writes: None,
             in_flight: usize::MAX,
         };
-        self.cluster(servers, founders, bounds)
-    }
-
-    /// Returns a wide cluster in which operators ask only for the step's own memberships.
-    pub(super) fn wide_cluster_of_step(&self, founders: u64) -> BoundedConfig {
-        let (wide, small) = (self.wide_cluster(founders).bounds, self.small_cluster(founders, 1));
-        let bounds =
-            Bounds { changes: small.bounds.changes, members: small.bounds.members.clone(), ..wide };
-        BoundedConfig { bounds, ..small }
-    }
-
-    /// Returns these needs without commands. The logs of a step have some even if its fault does not depend on them.
-    pub(super) fn without_commands(&self) -> Needs {
-        Needs { commands: false, ..self.clone() }
-    }
-
-    /// Returns these needs with crashes, because the harm may need more than the step does.
-    pub(super) fn with_crashes(&self) -> Needs {
-        Needs { crashes: true, ..self.clone() }
-    }
-
-    /// Returns these needs with crashes that lose writes.
-    pub(super) fn with_slow_disk(&self) -> Needs {
-        let settings = Settings { disk: DiskMode::Queued, ..self.settings.clone() };
-        Needs { settings, ..self.with_crashes() }
-    }
-
-    /// Returns these needs with pre-vote and check quorum. Without them, the next election ends many a stall.
-    pub(super) fn with_stable_leader(&self) -> Needs {
-        let settings = Settings { stability: LeaderStability::default(), ..self.settings.clone() };
-        Needs { settings, ..self.clone() }
-    }
-
-    pub(super) fn with_every_feature(&self) -> Needs {
-        let mut all = Needs {
-            memberships: usual_requests(3, 3),
-            reads: 2,
-            snapshots: true,
-            transfers: true,
-            ..self.with_slow_disk()
-        };
-        all.settings.apply = ApplyMode::Separate;
-        all
-    }
-
-    fn cluster(&self, servers: u64, founders: u64, bounds: Bounds) -> BoundedConfig {
         BoundedConfig {
-            settings: Settings { servers, spares: servers - founders, ..self.settings.clone() },
+            settings: Settings { servers, spares: servers - size, ..self.settings.clone() },
             network: Network::Any,
             bounds,
             ..BoundedConfig::named(&format!("{servers} servers"))
         }
     }
 
-    /// Returns the requests that lead to the step's memberships. Their servers are renamed, so that the founders come first.
-    fn requests(&self, founders: u64) -> Vec<Members> {
+    /// Returns the step's memberships. Their servers are renamed, so that those of `origin` come first. If the cluster has more
+    /// initial voters than `origin`, each membership comes with and without them.
+    fn renamed_memberships(&self, origin: &BTreeSet<NodeId>, size: u64) -> Vec<Members> {
         let members = self.memberships.iter().flat_map(|it| it.voters.union(&it.learners));
-        let spares = members.filter(|it| !self.founders.contains(it)).unique();
-        let names = self
-            .founders
-            .iter()
-            .zip(1..=founders)
-            .chain(spares.zip(founders + 1..=MAX_SERVERS))
-            .collect_vec();
+        let spares = members.filter(|it| !origin.contains(it)).unique();
+        let names =
+            origin.iter().zip(1..=size).chain(spares.zip(size + 1..=MAX_SERVERS)).collect_vec();
         let renamed = |ids: &BTreeSet<NodeId>| {
             names.iter().filter(|it| ids.contains(it.0)).map(|it| NodeId(it.1)).collect()
         };
-        let initial =
-            Members { voters: (1..=founders).map(NodeId).collect(), learners: BTreeSet::new() };
-        let mut all = Vec::new();
-        for Members { voters, learners } in &self.memberships {
-            let wanted = Members { voters: renamed(voters), learners: renamed(learners) };
-            // A new voter has to be a learner first.
-            let with_learners =
-                Members { learners: &wanted.voters - &initial.voters, ..initial.clone() };
-            for it in [with_learners, wanted] {
-                if it != initial && !it.voters.is_empty() && !all.contains(&it) {
-                    all.push(it);
-                }
-            }
-        }
-        all
+        let added: BTreeSet<NodeId> = (origin.len() as u64 + 1..=size).map(NodeId).collect();
+        let members = |it: &Members| {
+            let (voters, learners): (BTreeSet<_>, BTreeSet<_>) =
+                (renamed(&it.voters), renamed(&it.learners));
+            [
+                Members { voters: &voters | &added, learners: learners.clone() },
+                Members { voters, learners },
+            ]
+        };
+        self.memberships.iter().flat_map(members).collect()
     }
 }
 
-fn any_if(is_on: bool) -> u8 {
-    if is_on { ANY } else { 0 }
+fn any_members(servers: u64, rng: &mut Rng) -> Members {
+    let mut members = Members::default();
+    for id in (1..=servers).map(NodeId) {
+        match rng.u8(..6) {
+            0..3 => members.voters.insert(id),
+            3 => members.learners.insert(id),
+            _ => false,
+        };
+    }
+    members
+}
+
+/// Returns the requests that lead from `size` initial voters to each of the wanted memberships.
+fn requests(size: u64, wanted: Vec<Members>) -> Vec<Members> {
+    let initial = Members { voters: (1..=size).map(NodeId).collect(), learners: BTreeSet::new() };
+    let mut all = Vec::new();
+    for wanted in wanted {
+        // A new voter has to be a learner first.
+        let with_learners =
+            Members { learners: &wanted.voters - &initial.voters, ..initial.clone() };
+        for it in [with_learners, wanted] {
+            if it != initial && !it.voters.is_empty() && !all.contains(&it) {
+                all.push(it);
+            }
+        }
+    }
+    all
 }
 
 /// Returns the requests that lead to a membership: for a joint one, first that for its old voters.
@@ -264,19 +257,61 @@ fn is_batch(case: &Case) -> bool {
     matches!(message, Message::AppendEntries(it) if it.entries.len() > 1)
 }
 
-/// Returns targets of membership changes: the first server alone, each founder removed, the last founder demoted, and the last
-/// server added as a voter, as a learner, and in place of the first.
-fn usual_requests(servers: u64, founders: u64) -> Vec<Members> {
-    let of = |ids: &mut dyn Iterator<Item = u64>| Members {
-        voters: ids.map(NodeId).collect(),
-        ..Members::default()
-    };
-    let mut all = vec![of(&mut (1..=1)), of(&mut (1..=servers)), of(&mut (2..=servers))];
-    all.extend((1..=founders).map(|removed| of(&mut (1..=founders).filter(|it| *it != removed))));
-    all.extend(
-        [founders, servers]
-            .map(|last| Members { learners: [NodeId(last)].into(), ..of(&mut (1..last)) }),
-    );
-    all.retain(|it| !it.voters.is_empty());
-    all
+#[cfg(test)]
+mod tests {
+    use raft_core::{Config, Effect, HaltReason, Index, Paper, PersistentState};
+    use raft_steps::{Scale, Watch, enumerate, slices};
+    use raft_view::protocol::Memory;
+
+    use super::*;
+
+    /// A leader that sends no heartbeats if its settings meet a condition.
+    struct Silent(fn(&Config) -> bool);
+
+    impl Protocol for Silent {
+        fn step(
+            &self,
+            node: &mut Node,
+            memory: &mut Memory,
+            input: Input,
+            effects: &mut Vec<Effect>,
+        ) {
+            if input != Input::Heartbeat || !self.0(&node.config) {
+                Paper.step(node, memory, input, effects);
+            }
+        }
+
+        fn restart(
+            &self,
+            config: Config,
+            disk: PersistentState,
+            applied: Index,
+        ) -> Result<Node, HaltReason> {
+            Paper.restart(config, disk, applied)
+        }
+    }
+
+    fn settings_of_clusters(protocol: &Silent) -> Vec<Settings> {
+        let slice =
+            slices(Scale::DEFAULT).into_iter().find(|it| it.name == "stable-probes").unwrap();
+        let wrong = enumerate(&slice.size, protocol, 1, &Watch::default()).stall.unwrap();
+        let all = of(&wrong, protocol);
+        assert!(!all.is_empty());
+        all.into_iter().map(|it| it.settings).collect()
+    }
+
+    #[test]
+    fn every_cluster_has_check_quorum_if_the_wrong_step_needs_it() {
+        let all = settings_of_clusters(&Silent(|it| it.stability.check_quorum));
+        assert!(all.iter().all(|it| it.stability.check_quorum));
+    }
+
+    #[test]
+    fn every_cluster_has_batches_if_the_wrong_step_needs_them() {
+        assert!(
+            settings_of_clusters(&Silent(|it| it.limits.batch > 1))
+                .iter()
+                .all(|it| it.limits.batch > 1)
+        );
+    }
 }

@@ -1,40 +1,40 @@
 //! Searches for a run of a whole cluster in which a wrong step does harm, and prints it.
 //!
 //! The check of single steps also covers unreachable states, so a step that violates an obligation is not necessarily a
-//! bug. A run from empty disks that ends in harm confirms the bug. `clusters` builds clusters from the step, and `plan` lists the
-//! searches in them.
+//! bug. A run from empty disks that ends in harm confirms the bug. `clusters` builds clusters from the step, and raft-checker's
+//! [`damage::search`] searches each of them.
 
 mod clusters;
-mod plan;
 mod short_table;
 
 use itertools::Itertools as _;
-use raft_checker::evidence::damage::{self, Harm};
+use raft_checker::evidence::damage::{self, Damage, Harm};
 use raft_checker::evidence::mutants::Mutant;
-use raft_checker::evidence::symptoms::Symptom;
 use raft_cli::output::Output;
-use raft_core::NodeId;
 use raft_steps::{Failure as WrongStep, Fault};
 use raft_support::quantity::counted;
-use raft_support::text_width::{terminal_width, wrap};
-use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
+use raft_support::text_width::terminal_width;
+use raft_trace::{ApplyMode, DiskMode, Settings};
 use raft_verify::claims::paragraph;
+use raft_verify::steps::Steps;
 use raft_verify::wrong_step;
-use raft_view::notation::describe_action;
+use raft_view::ending::title;
 use raft_view::protocol::Protocol;
-use raft_view::run::Run;
 use raft_view::verdict::Summary;
 
-use self::plan::{Found, Plan};
 use self::short_table::short_table;
 use crate::counterexample::{ExplainedRun, Traces};
 use crate::error::Error;
+use crate::queries;
 use crate::watch::Watch;
 
-/// The lines for the wrong step and its run. Three more lines remain for the verdict and a kept counterexample, and
-/// two for the result of an earlier search, so a report has at most 60.
-const MAX_REPORT_LINES: usize = 55;
+/// The lines for the wrong step, its run and the ending. One more may name a kept counterexample, and two the result of an
+/// earlier search, so a report has at most 60.
+const MAX_REPORT_LINES: usize = 57;
 const MIN_TABLE_LINES: usize = 12;
+
+/// An unsafe step may do no more than stall a cluster. Only this many clusters are searched for worse harm.
+const ATTEMPTS_BEYOND_STALL: u64 = 7;
 
 /// The inputs of a search for harm. The servers run `mutant` (raft-core with an injected bug) if given, and otherwise
 /// raft-core.
@@ -42,21 +42,31 @@ pub struct HarmSearch<'a> {
     pub wrong: &'a WrongStep,
     pub traces: &'a Traces,
     pub mutant: Option<&'a Mutant>,
+    /// Whether the report on the step, which shares the screen, has listed its rules.
+    pub lists_rules: bool,
 }
 
 /// The result of a search for harm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    Harm,
+    /// A run was printed. The caller ends the report with this text.
+    Harm(String),
     /// None was found, but other searches of clusters may find some.
     NotFound,
     /// No search of clusters can help, or the user has interrupted it.
     GivenUp,
 }
 
+impl Outcome {
+    /// Returns the last lines of the report on these steps.
+    pub fn ending(self, steps: &Steps) -> String {
+        if let Outcome::Harm(ending) = self { ending } else { paragraph(&steps.sentence()) }
+    }
+}
+
 /// Formats the report on a wrong step. The server runs `mutant` if given, and otherwise raft-core.
-pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>) -> String {
-    wrong_step::explain(wrong, mutant.map(|it| it as &dyn Protocol))
+pub fn explain(wrong: &WrongStep, mutant: Option<&Mutant>, lists_rules: bool) -> String {
+    wrong_step::explain(wrong, mutant.map(|it| it as &dyn Protocol), lists_rules)
 }
 
 /// Formats the advice for a wrong step, for the case that every other check has passed.
@@ -87,18 +97,8 @@ impl HarmSearch<'_> {
         if self.wrong.fault.is_panic() {
             return Ok(Outcome::GivenUp);
         }
-        let (plan, mut found) = (Plan::new(self.wrong, self.mutant), None);
-        watch.run_each(
-            &plan.attempts(),
-            |_| "searching for harm",
-            |attempt, _, control| plan.run(attempt, control),
-            |_, result| {
-                found = found.take().or(result);
-                found.is_none()
-            },
-        );
-        if let Some(found) = found {
-            return self.show(out, &found).map(|()| Outcome::Harm);
+        if let Some(found) = self.search(watch) {
+            return self.show(out, &found).map(Outcome::Harm);
         }
         let (outcome, result) = if watch.is_interrupted() {
             (Outcome::GivenUp, "was interrupted")
@@ -110,90 +110,83 @@ impl HarmSearch<'_> {
     }
 
     /// Prints the counterexample of a configuration, if it has one, as the run of the wrong step.
-    pub(crate) fn show_violation(&self, out: &mut Output, report: &Summary) -> Result<(), Error> {
-        let Some(violation) = &report.violation else { return Ok(()) };
-        self.show(out, &Found::Violation(Harm::Any, violation.trace.clone()))
-    }
-
-    fn protocol(&self) -> &dyn Protocol {
-        damage::protocol(self.mutant)
-    }
-
-    /// Returns the wrong step of a run, counted from 0, and a sentence about it. A fair run omits a timer that changes
-    /// nothing, so such a step has no number.
-    fn cause(&self, run: &ClusterTrace) -> Option<(Option<usize>, String)> {
-        let (name, faults) = (self.wrong.fault.name(), damage::faults(run, self.protocol()));
-        if let Some((place, it)) = faults.iter().min_by_key(|(_, it)| it.name() != name) {
-            let how = if it.name() == name { String::new() } else { format!(": {}", it.wrong()) };
-            let step = place + 1;
-            let sentence = format!("The cause is step {step}, which violates {}{how}.", it.name());
-            return Some((Some(*place), sentence));
-        }
-        let timers = (1..=run.settings.servers).map(NodeId).flat_map(|server| {
-            [
-                Action::EndTransfer { server },
-                Action::CheckQuorum { server },
-                Action::Heartbeat { server },
-                Action::ElectionTimeout { server },
-            ]
-        });
-        let timer = timers.into_iter().find(|timer| {
-            let mut longer = run.clone();
-            longer.actions.push(timer.clone());
-            damage::faults(&longer, self.protocol()).iter().any(|(_, it)| it.name() == name)
-        })?;
-        let timer = describe_action(&timer);
-        Some((None, format!("The cause is step \"{timer}\", which violates {name} from then on.")))
-    }
-
-    fn show(&self, out: &mut Output, found: &Found) -> Result<(), Error> {
-        let (wrong, name) = (self.wrong, self.wrong.fault.name());
-        let (harm, trace) = match found {
-            Found::Violation(harm, trace) => (*harm, trace),
-            Found::Symptom(symptom) => (Harm::Stall, &symptom.trace),
+    pub(crate) fn show_violation(
+        &self,
+        out: &mut Output,
+        report: &Summary,
+    ) -> Result<Outcome, Error> {
+        let Some((property, violation)) = report.property.zip(report.violation.as_ref()) else {
+            return Ok(Outcome::NotFound);
         };
+        self.show(
+            out,
+            &Damage { harm: Harm::of(property), trace: violation.trace.clone(), symptom: None },
+        )
+        .map(Outcome::Harm)
+    }
+
+    /// Returns the first run with the worst harm. The search ends at the harm that the fault suggests, and after a few clusters
+    /// also at a stall.
+    fn search(&self, watch: &mut Watch<'_>) -> Option<Damage> {
+        let clusters =
+            (0..).zip(clusters::of(self.wrong, damage::protocol(self.mutant))).collect_vec();
+        let (mut worst, mut goes_on) = (None::<Damage>, true);
+        watch.run_each(
+            &clusters,
+            |_| "searching for harm",
+            |(attempt, cluster), _, control| {
+                damage::search(self.wrong, self.mutant, cluster, *attempt, control)
+            },
+            |(attempt, _), found| {
+                // Later results are those of cancelled searches.
+                if goes_on {
+                    worst = worst.take().into_iter().chain(found).min_by_key(|it| it.harm);
+                    let is_late = *attempt >= ATTEMPTS_BEYOND_STALL;
+                    goes_on = !worst.as_ref().is_some_and(|it| {
+                        it.is_expected_of(self.wrong.fault) || is_late && it.harm == Harm::Stall
+                    });
+                }
+                goes_on
+            },
+        );
+        worst
+    }
+
+    /// Prints a run, and returns the ending.
+    fn show(
+        &self,
+        out: &mut Output,
+        Damage { harm, trace, symptom }: &Damage,
+    ) -> Result<String, Error> {
+        let (wrong, name, width) = (self.wrong, self.wrong.fault.name(), terminal_width());
         let replay =
-            damage::replay(harm, trace, self.mutant).map_err(|it| Error::unusable(name, &it))?;
-        let is_auxiliary = replay.violation().is_some_and(|(_, it)| it == it.auxiliary());
-        let heading = match found {
-            Found::Violation(..) if is_auxiliary => "A run that breaks an auxiliary invariant",
-            _ => "A run with the harm",
+            queries::replay(trace, self.mutant).map_err(|it| Error::unusable(name, &it))?;
+        let explained = ExplainedRun::new(trace, &replay, damage::protocol(self.mutant), None);
+        let explained = symptom.iter().fold(explained, ExplainedRun::with_symptom);
+        let heading = match harm {
+            Harm::Auxiliary => "A run that breaks an auxiliary invariant",
+            Harm::Unsafe | Harm::Stall => "A run with the harm",
         };
-        let (explained, width) =
-            (ExplainedRun::new(trace, &replay, self.protocol(), None), terminal_width());
-        let (mut run, explanation, whole) = match found {
-            Found::Violation(..) => (
-                explained.run(),
-                explained.explanation(width),
-                explained.lasso().map_or(trace, |it| &it.trace),
-            ),
-            Found::Symptom(Symptom { loop_start, description, .. }) => {
-                let mut run = Run::from(&replay);
-                (run.violation, run.loop_start) = (None, *loop_start);
-                let repeats = loop_start
-                    .map(|it| format!("Steps {} to {} repeat for ever. ", it + 1, run.steps.len()));
-                (
-                    run,
-                    wrap(&format!("X {}{description}", repeats.unwrap_or_default()), "") + "\n",
-                    trace,
-                )
-            }
-        };
-        let cause = self.cause(whole);
-        run.also_wrong.extend(cause.iter().filter_map(|it| it.0));
-        let cause = cause.map(|(_, sentence)| wrap(&format!("> {sentence}"), "") + "\n");
         let advice = self.traces.store_and_advise(name, &explained, self.mutant)?;
         let above =
             paragraph(&format!("{heading}, from empty disks ({}):", describe(&trace.settings)))
                 + "\n";
-        let below = format!("\n{explanation}{}\n{advice}", cause.unwrap_or_default());
-        let taken: usize = [&explain(wrong, self.mutant), &above, &below]
-            .map(|it| it.lines().count())
-            .iter()
-            .sum();
+        let violated = explained
+            .violated()
+            .map_or("a client or a leader is disturbed".to_owned(), |it| title(it).to_owned());
+        let ending =
+            paragraph(&format!("VIOLATED: {violated}, after a step that violates {name}."))
+                + &advice;
+        let below = format!("\n{}", explained.explanation(width));
+        let texts = [&explain(wrong, self.mutant, self.lists_rules), &above, &below, &ending];
+        let taken: usize = texts.iter().map(|it| it.lines().count()).sum();
         let room = MAX_REPORT_LINES.saturating_sub(taken).max(MIN_TABLE_LINES);
-        write!(out, "{above}{}{below}", short_table(&run, room, width, out.has_colours()));
-        Ok(())
+        write!(
+            out,
+            "{above}{}{below}",
+            short_table(&explained.run(), room, width, out.has_colours())
+        );
+        Ok(ending)
     }
 }
 

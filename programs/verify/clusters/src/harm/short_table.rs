@@ -3,8 +3,9 @@
 use raft_view::run::{Fate, Run};
 use raft_view::table::{Row, rows, table_of_rows};
 
-/// Returns the table of a run. If it has more than `max_lines` lines, lost messages are left out, and then the first steps
-/// are folded into one row with the state after them.
+/// Returns the table of a run. If it has more than `max_lines` lines, lost messages are left out, and then the earliest steps are
+/// folded into rows with the state after them, or at last without it. A marked step is never folded, unless it is only a part of
+/// the loop.
 pub(super) fn short_table(run: &Run, max_lines: usize, width: usize, colours: bool) -> String {
     let names: Vec<String> = run.start.iter().map(|server| server.id.to_string()).collect();
     let mut rows = rows(run, colours);
@@ -16,16 +17,25 @@ pub(super) fn short_table(run: &Run, max_lines: usize, width: usize, colours: bo
         };
         rows.retain(|row| row.mark.is_some() || !is_lost(row));
     }
-    while !fits(&rows) && rows.len() > 2 {
-        let first = rows.remove(0);
-        let folded = &mut rows[0];
+    let can_fold =
+        |pair: &[Row]| pair[0].mark == pair[1].mark && matches!(pair[0].mark, None | Some('|'));
+    while !fits(&rows)
+        && let Some(at) = rows.windows(2).position(can_fold)
+    {
+        let first = at.checked_sub(1).map_or(1, |before| rows[before].number + 1);
+        let earlier = rows.remove(at);
+        let folded = &mut rows[at];
         for (state, earlier) in
-            folded.servers.iter_mut().zip(first.servers).filter(|it| it.0.is_empty())
+            folded.servers.iter_mut().zip(earlier.servers).filter(|it| it.0.is_empty())
         {
             *state = earlier;
         }
-        (folded.mark, folded.action) =
-            (None, format!("(the state after steps 1 to {})", folded.number));
+        folded.action = format!("(after steps {first} to {})", folded.number);
+    }
+    for at in (0..rows.len()).rev() {
+        if rows[at].action.starts_with('(') && !fits(&rows) {
+            rows[at].servers.fill(String::new());
+        }
     }
     table(&rows)
 }
@@ -61,7 +71,17 @@ mod tests {
         };
         assert_eq!((short.lines().count(), number(&short)), (6, number(&whole)));
         let folded = short.lines().nth(1).unwrap();
-        assert!(folded.contains("(the state after steps 1 to "), "{short}");
+        assert!(folded.contains("(after steps 1 to "), "{short}");
         assert!(folded.split('|').all(|cell| !cell.trim().is_empty()), "{short}");
+    }
+
+    #[test]
+    fn a_wrong_step_is_never_folded() {
+        let mut run = run();
+        run.also_wrong = vec![2, 7];
+        let short = short_table(&run, 6, 200, false);
+        let marked: Vec<_> = short.lines().filter(|it| it.starts_with('>')).collect();
+        assert!(marked.len() == 2 && !marked.concat().contains("(after"), "{short}");
+        assert!(short.contains("(after steps 4 to "), "{short}");
     }
 }
