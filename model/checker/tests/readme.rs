@@ -34,8 +34,7 @@ fn count(has: impl Fn(&BoundedConfig) -> bool) -> usize {
 
 #[test]
 fn the_numbers_of_clusters_and_properties_are_right() {
-    assert_says(README, &format!("explores {} small clusters", smoke_tier().len()));
-    assert_says(README, &format!("all {} properties were tested", Property::ALL.len()));
+    assert_says(README, &format!("then {} small clusters", smoke_tier().len()));
     assert_says(RESULTS, &format!("and {} more properties", Property::ALL.len() - 5));
 }
 

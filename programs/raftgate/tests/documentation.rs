@@ -227,7 +227,7 @@ fn the_search_times_of_the_readme_are_the_measured_ones() {
     };
     let section = measurements.split("\n## ").find(|it| it.starts_with("The layered search"));
     let measured: Vec<_> = section.unwrap().lines().filter_map(summary).collect();
-    let shown: Vec<_> = readme.lines().filter(|row| row.starts_with("| `raftcheck`")).collect();
+    let shown: Vec<_> = readme.lines().filter(|row| row.ends_with(" one core |")).collect();
     assert!(!shown.is_empty());
     for row in shown {
         assert!(measured.iter().any(|it| row.ends_with(it)), "{row} is not among {measured:#?}");

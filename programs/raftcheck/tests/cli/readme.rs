@@ -66,7 +66,10 @@ fn shown_in_readme(command: &str) -> Vec<String> {
     let readme = std::fs::read_to_string(repository("README.md")).unwrap();
     let is_command = |line: &&str| line.split('#').next().map(str::trim) == Some(command);
     let below = readme.lines().skip_while(|it| !is_command(it)).skip(1);
-    let shown = below.take_while(|it| !it.starts_with(['$', '`'])).map(str::to_owned).collect_vec();
+    let shown = below
+        .take_while(|it| !it.is_empty() && !it.starts_with(['$', '`']))
+        .map(str::to_owned)
+        .collect_vec();
     assert!(!shown.is_empty(), "the README shows no output of {command}");
     shown
 }
@@ -82,9 +85,9 @@ fn the_readme_shows_what_its_first_command_prints() {
 #[test]
 #[ignore = "merge: five servers and four terms"]
 fn the_readme_shows_what_the_check_of_figure_8_prints() {
-    let output = cargo_verify(&["figure-8-5"]);
+    let output = raftcheck(&["check", "figure-8-5"], tempfile::tempdir().unwrap().path());
     assert_exit(&output, 0);
-    let shown = shown_in_readme("$ cargo verify figure-8-5");
+    let shown = shown_in_readme("$ raftcheck check figure-8-5");
     assert_prints("README.md", &stdout(&output), shown.iter());
 }
 
@@ -108,14 +111,17 @@ fn the_tutorials_show_what_their_checks_print() {
 
 #[test]
 #[ignore = "nightly: all steps and all default configurations"]
-fn cargo_verify_ends_with_the_verdict_that_the_readme_shows() {
-    let (shown, verify) = (shown_in_readme("$ cargo verify"), cargo_verify(&[]));
+fn cargo_verify_prints_what_the_readme_shows_in_at_most_25_lines() {
+    let (shown, verify) =
+        (shown_in_readme("$ git restore model/core && cargo verify"), cargo_verify(&[]));
     let of_raftcheck = raftcheck(&[], tempfile::tempdir().unwrap().path());
     for output in [&verify, &of_raftcheck] {
         assert_exit(output, 0);
         let text = stdout(output);
-        assert_eq!(text.lines().next_back(), shown.last().map(String::as_str), "{text}");
-        assert!(text.contains("\nProved at any size: "), "{text}");
+        assert!(
+            text.lines().count() <= 25 && text.contains("\n Proof                 applies "),
+            "{text}"
+        );
     }
-    assert!(shown.iter().all(|line| stdout(&verify).contains(line)), "{}", stdout(&verify));
+    assert_prints("README.md", &stdout(&verify), shown.iter());
 }
