@@ -1,7 +1,7 @@
 //! The lines in which every check ends: a row for each result, the verdict, and labelled details below it.
 //!
 //! ```text
-//!  Election Safety       HOLDS      at risk: two servers lead at once, in different terms
+//!  Election Safety       HOLDS      even when two servers lead at once, in different terms
 //!
 //! HOLDS: ..
 //!   Bounds: ..
@@ -24,7 +24,7 @@ const FIGURE_3: [(Property, &str, &str, &str); 5] = [
         Property::LeaderAppendOnly,
         "Leader Append-Only",
         "a leader appends a command after an older entry",
-        "no leader appends a command after an older entry",
+        "no leader appends a command to older entries",
     ),
     (
         Property::LogMatching,
@@ -75,8 +75,8 @@ pub fn title(property: Property) -> &'static str {
 /// Formats a row for each property of Figure 3.
 pub fn figure_3_rows(standing: impl Fn(Property) -> Standing) -> String {
     let of = |(property, name, witness, absence)| match standing(property) {
-        Standing::AtRisk => row(name, "HOLDS", &format!("at risk: {witness}")),
-        Standing::NeverAtRisk => row(name, "HOLDS", &format!("never at risk: {absence}")),
+        Standing::AtRisk => row(name, "HOLDS", &format!("even when {witness}")),
+        Standing::NeverAtRisk => row(name, "HOLDS", &format!("but never at risk: {absence}")),
         Standing::NotChecked | Standing::DoesNotApply => row(name, "unchecked", ""),
     };
     FIGURE_3.map(of).concat()

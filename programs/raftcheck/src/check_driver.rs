@@ -120,8 +120,11 @@ fn ending(report: &Report, except: &[Property]) -> String {
     let (tested, untested): (Vec<_>, Vec<_>) = others.partition(is_tested);
     let names = untested.iter().map(|it| it.name()).collect::<Vec<_>>().join(", ");
     let notes: String = report.notes.iter().map(|it| wrap(it, "") + "\n").collect();
-    rows + &row(&format!("{} other properties", tested.len()), "HOLDS", "all at risk")
-        + &notes
+    rows + &row(
+        &format!("{} other properties", tested.len()),
+        "HOLDS",
+        "even where they could fail",
+    ) + &notes
         + &paragraph(&format!("HOLDS: {}.", report.claim()))
         + &detail("Left out, or never at risk", &names)
         + &detail(

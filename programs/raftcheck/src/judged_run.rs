@@ -4,6 +4,7 @@ use raft_checker::evidence::damage::protocol;
 use raft_checker::evidence::mutants::Mutant;
 use raft_checker::fair_runs::Fairness;
 use raft_checker::query::{Kind, Query};
+use raft_checker::runs::cause::Cause;
 use raft_checker::runs::explanation;
 use raft_checker::runs::lasso::Lasso;
 use raft_checker::runs::replay::{Replay, ReplayError};
@@ -16,6 +17,7 @@ use raft_verify_clusters::counterexample::ExplainedRun;
 use raft_verify_clusters::{liveness, queries};
 use raft_view::ending::title;
 use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::Protocol;
 use raft_view::run::Run;
 
 /// A run with its verdict.
@@ -57,14 +59,24 @@ impl JudgedRun {
         }
     }
 
+    /// A run may show harm that no property names, such as a needless step-down. Its wrong steps must not look healthy.
+    fn mark_wrong_steps(&mut self, protocol: &dyn Protocol) {
+        if self.violated.is_none()
+            && let Some(cause) = Cause::of(&self.trace, protocol)
+            && let Some(sentence) = cause.sentence_without_failure()
+        {
+            self.run.also_wrong = cause.wrong_steps;
+            self.explanation += &line(&format!("> {sentence}"));
+        }
+    }
+
     /// Returns the verdict in one sentence.
     pub(crate) fn verdict(&self) -> String {
+        let steps = counted(self.replay.steps.len() as u64, "step");
         match &self.violated {
             Some(name) => format!("VIOLATED: {name}."),
-            None => format!(
-                "{}, and nothing is violated.",
-                counted(self.replay.steps.len() as u64, "step")
-            ),
+            None if self.run.also_wrong.is_empty() => format!("{steps}, and nothing is violated."),
+            None => format!("{steps}: no property is violated so far, but a step is wrong."),
         }
     }
 }
@@ -119,10 +131,9 @@ impl Judge<'_> {
             if let Some(lasso) = explained.lasso() {
                 return self.of_lasso(lasso, None);
             }
-            return Ok(JudgedRun {
-                subject: first_subject,
-                ..self.of_built_in(&explained, trace, &replay, replay.clone())
-            });
+            let mut judged = self.of_built_in(&explained, trace, &replay, replay.clone());
+            judged.mark_wrong_steps(protocol);
+            return Ok(JudgedRun { subject: first_subject, ..judged });
         };
         let is_liveness = query.kind == Kind::Liveness;
         let stem =

@@ -64,6 +64,12 @@ impl Cause {
         Some(Cause { wrong_steps: faults.into_iter().map(|it| it.0).collect(), step, fault })
     }
 
+    /// Names the wrong step of a run that violates no property, if it is among those taken.
+    pub fn sentence_without_failure(&self) -> Option<String> {
+        let Step::Taken(place) = self.step else { return None };
+        Some(format!("Step {} violates {}: {}.", place + 1, self.fault.name(), self.fault.wrong()))
+    }
+
     /// Names the step and what it does wrong, and then the other wrong steps.
     pub fn sentences(&self) -> String {
         let (name, wrong) = (self.fault.name(), self.fault.wrong());

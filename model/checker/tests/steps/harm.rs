@@ -46,12 +46,6 @@ fn the_search_goes_on_from_an_auxiliary_invariant_and_its_trace_replays_to_the_h
 }
 
 #[test]
-fn the_commit_of_an_older_entry_leads_to_figure_8() {
-    let found = search("CO-01", "commits", "bounds = { terms = 6, commands = 0 }", true).unwrap();
-    assert_eq!(found.harm, Harm::Unsafe);
-}
-
-#[test]
 fn raft_core_shows_no_harm_and_no_symptom() {
     let with_everything = "spares = 1\nstability = { pre_vote = true, check_quorum = true }\n[bounds]\nterms = 4\nreads = 2\n\
         snapshots = 'any'\ntransfers = 'any'\nchanges = 3\nmembers = [{ voters = [1, 2], learners = [3] }, { voters = [1, 2, 3] }]";

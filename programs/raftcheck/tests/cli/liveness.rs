@@ -203,7 +203,11 @@ fn options_for_fairness_keep_the_properties_of_a_built_in_configuration() {
 #[test]
 fn the_recovery_of_several_configurations_is_summed_up() {
     let output = Folder::new().run("check sole-voter-1 recover-2-snapshot election-2");
-    assert_says(&output, 0, &["can-recover HOLDS in every fair run, in 2 of the 3", "Fairness: "]);
+    assert_says(
+        &output,
+        0,
+        &["can-recover HOLDS in every fair run, in 2 of the 2 configurations", "Fairness: "],
+    );
 }
 
 #[test]

@@ -141,6 +141,14 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
     assert_says(&says("-- The five", "-- All five"), 2, &["no-such-lake cannot be started"]);
 }
 
+#[test]
+#[ignore = "merge: a search for harm that needs five terms"]
+fn the_commit_of_an_older_entry_leads_to_figure_8() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = raftcheck(&["steps", "commits", "--mutant", "CO-01"], folder.path());
+    assert_says(&output, 1, &["VIOLATED: Leader Completeness, after a step that violates"]);
+}
+
 const LIVENESS_SLICES: [&str; 5] =
     ["roles", "stability", "stable-probes", "elections", "read-majorities"];
 

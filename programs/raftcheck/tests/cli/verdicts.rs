@@ -156,9 +156,9 @@ fn each_property_is_at_risk_never_at_risk_not_checked_or_does_not_apply() {
         tempfile::tempdir().unwrap().path(),
     ));
     for part in [
-        "Election Safety HOLDS never at risk: no two servers lead at once",
+        "Election Safety HOLDS but never at risk: no two servers lead at once",
         "Log Matching unchecked",
-        "State Machine Safety HOLDS at risk: every server applies an entry",
+        "State Machine Safety HOLDS even when every server applies an entry",
         "9 more do not apply",
         "Not checked: can-recover (the built-in liveness property), log-matching (in `except`).",
     ] {

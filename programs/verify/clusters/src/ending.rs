@@ -102,9 +102,9 @@ impl<'a> Ending<'a> {
             (count(Standing::NeverAtRisk), count(Standing::AtRisk) + count(Standing::NeverAtRisk));
         let parts = [
             Some(if never == 0 {
-                "all at risk".to_owned()
+                "even where they could fail".to_owned()
             } else {
-                format!("{never} of them never at risk")
+                format!("but {never} of them never at risk")
             }),
             Some(count(Standing::DoesNotApply))
                 .filter(|it| *it > 0)
@@ -184,12 +184,16 @@ impl<'a> Ending<'a> {
             .filter(|it| it.1 != Verdict::Violated);
         let answers =
             answers.map(|(it, verdict)| (liveness::result(it, verdict), it)).into_group_map();
+        let asked = self.total.reports.iter().filter_map(recovery_verdict).count();
         let sentence = |(result, reports): (String, Vec<&_>)| match reports[..] {
             [only @ LivenessReport { config, .. }] => [format!("{config}: can-recover {result}.")]
                 .into_iter()
                 .chain(example(only.trace.as_ref()))
                 .join(" "),
-            _ => format!("can-recover {result}, in {} of the {}.", reports.len(), self.subject()),
+            _ => format!(
+                "can-recover {result}, in {} of the {asked} configurations that check liveness.",
+                reports.len()
+            ),
         };
         answers.into_iter().sorted_by_key(|it| it.0.clone()).map(sentence).collect()
     }

@@ -23,7 +23,7 @@ use crate::watch::Watch;
 use crate::{fair_runs, keep};
 
 pub(crate) const NEXT: &str =
-    "`cargo verify` puts every property at risk, and says whether the proof applies.";
+    "`cargo verify` tests every property where it could fail, in many clusters.";
 
 const NEXT_FOR_VARIANT: &str =
     "try other bounds. The proof covers only the variant's default settings.";

@@ -169,18 +169,35 @@ fn a_scenario_has_a_trace_only_if_it_begins_with_empty_disks() {
 }
 
 #[test]
-fn no_scenario_raises_an_alarm_in_a_random_run() {
+fn a_wrong_step_is_marked_before_it_violates_a_property() {
+    let second_vote = ["n3: Time out", "Deliver \u{201c}n3 to n2"];
+    let run = after(start("a bug"), &[&ELECTION[..], &second_vote].concat());
+    let page = &fine(post("/api/run", &run))["page"];
+    assert_eq!(page["verdict"], "5 steps: no property is violated so far, but a step is wrong.");
+    assert_eq!((&page["is_violated"], &page["rows"][4]["mark"]), (&json!(false), &json!(">")));
+}
+
+#[test]
+fn raft_core_raises_no_alarm_in_random_runs_of_any_start_or_scenario() {
     let mut rng = fastrand::Rng::with_seed(0);
-    for scenario in raft_checker::scenario::catalog::all().unwrap() {
-        let mut run = Run::of_scenario(&scenario);
+    let scenarios = raft_checker::scenario::catalog::all().unwrap();
+    let starts = Offer::built_in().into_iter().map(|it| it.run);
+    let starts = starts.filter(|it| it.subject.mutant.is_none());
+    for mut run in starts.chain(scenarios.iter().map(Run::of_scenario)) {
         let stepper = run.open().unwrap().stepper;
-        for _ in 0..40 {
+        for _ in 0..80 {
             let mut possible = stepper.choices(&run.actions, &Paper).unwrap();
             possible.retain(|it| it.obstacle.is_none() && !matches!(it.action, Action::Drop(_)));
             run.actions.extend(rng.choice(possible).map(|it| it.action));
         }
         let page = &fine(post("/api/run", &json!(run)))["page"];
-        assert_eq!(page["is_violated"], false, "{}: {}", scenario.name(), page["explanation"]);
+        let verdict = page["verdict"].as_str().unwrap();
+        assert!(
+            verdict.ends_with("nothing is violated."),
+            "{}: {}",
+            page["about"],
+            page["explanation"]
+        );
     }
 }
 
