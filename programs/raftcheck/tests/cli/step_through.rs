@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Child;
 
 use itertools::Itertools as _;
+use raft_checker::runs::corpus;
 use raft_testing::{assert_exit, parse_json, stderr, stdout};
 use serde_json::Value;
 
@@ -119,7 +120,24 @@ fn the_terminal_the_page_and_the_stepper_show_the_same_states_and_verdict() {
     }
 }
 
-/// A variant's trace has its settings and its exceptions in the same place. This build has no variant, so only the latter can be set.
+/// In a clone with a variant, these are the traces with its settings.
+#[test]
+fn all_three_agree_on_the_kept_counterexamples() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut kept = corpus::paths(&raft_testing::repository(corpus::FOLDER)).unwrap();
+    // The fix of a bug may have made its run impossible.
+    kept.retain(|it| {
+        let output = raftcheck(&["replay", it.to_str().unwrap()], folder.path());
+        !stderr(&output).contains("is not possible")
+    });
+    assert!(!kept.is_empty());
+    for path in kept {
+        let trace = path.to_str().unwrap();
+        let (_, terminal, _) = replay(trace, folder.path());
+        assert_shown_alike(trace, folder.path(), terminal.lines().next_back().unwrap());
+    }
+}
+
 #[test]
 fn all_three_pass_over_the_exceptions_of_a_trace() {
     let folder = tempfile::tempdir().unwrap();
