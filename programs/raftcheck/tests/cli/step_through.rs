@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Child;
 
 use itertools::Itertools as _;
-use raft_checker::runs::corpus;
+use raft_checker::runs::replay::Replay;
+use raft_checker::runs::{corpus, trace_file};
 use raft_testing::{assert_exit, parse_json, stderr, stdout};
 use serde_json::Value;
 
@@ -126,9 +127,11 @@ fn all_three_agree_on_the_kept_counterexamples() {
     let folder = tempfile::tempdir().unwrap();
     let mut kept = corpus::paths(&raft_testing::repository(corpus::FOLDER)).unwrap();
     // The fix of a bug may have made its run impossible.
-    kept.retain(|it| {
-        let output = raftcheck(&["replay", it.to_str().unwrap()], folder.path());
-        !stderr(&output).contains("is not possible")
+    kept.retain(|path| {
+        let text = std::fs::read_to_string(path).unwrap();
+        let trace = trace_file::parse(&text).unwrap();
+        let has_mutant = corpus::Counterexample::parse(&text).unwrap().mutant().is_some();
+        has_mutant || Replay::run(&trace.settings, &trace.actions).is_ok()
     });
     assert!(!kept.is_empty());
     for path in kept {
