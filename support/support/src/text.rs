@@ -122,12 +122,23 @@ fn decode(source: impl Read + Send + 'static) -> io::Result<Text> {
     let (mut source, mut head) = (ShortLines { source, max: LINE_BYTES, length: 0 }, Vec::new());
     source.by_ref().take(8).read_to_end(&mut head)?;
     // Zeros are valid UTF-8, so a parser would blame something else. Later ones are damage, which the reader of a log reports.
-    if head.contains(&0) {
+    if head.contains(&0) || is_compressed(&head) {
         return Err(unusable(
             "the file does not begin with text; unpack it if it is compressed, or save it as UTF-8",
         ));
     }
     Ok(Box::new(BufReader::with_capacity(BUFFER, Cursor::new(head).chain(source))))
+}
+
+/// Recognises gzip, zstd, lz4 and bzip2, whose first bytes need not have a zero. Those of xz and zip have one.
+fn is_compressed(head: &[u8]) -> bool {
+    matches!(
+        head,
+        [0x1f, 0x8b, ..]
+            | [0x28, 0xb5, 0x2f, 0xfd, ..]
+            | [0x04, 0x22, 0x4d, 0x18, ..]
+            | [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..]
+    )
 }
 
 /// Fails at a line that does not end, before its reader runs out of memory.
@@ -211,8 +222,17 @@ mod tests {
 
     #[test]
     fn a_compressed_file_and_utf_16_without_its_mark_are_refused_with_advice() {
-        let gzip = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03".to_vec();
-        for bytes in [gzip, utf16(TEXT, u16::to_le_bytes), utf16(TEXT, u16::to_be_bytes)] {
+        let compressed: [&[u8]; 7] = [
+            b"\x1f\x8b\x08\x00\x00\x00\x00\x00", // gzip in a pipe
+            b"\x1f\x8b\x08\x08\x01\xd2\x49\x6b", // gzip, with the file's name and time
+            b"\x28\xb5\x2f\xfd\x24\x3e\xa5\x01", // zstd
+            b"\x04\x22\x4d\x18\x64\x40\xa7\x3e", // lz4
+            b"BZh91AY&SY",                       // bzip2
+            b"\xfd7zXZ\x00\x00\x04",             // xz
+            b"PK\x03\x04\x14\x00\x00\x00",       // zip
+        ];
+        let unmarked = [utf16(TEXT, u16::to_le_bytes), utf16(TEXT, u16::to_be_bytes)];
+        for bytes in compressed.map(<[u8]>::to_vec).into_iter().chain(unmarked) {
             let refused = saved("a", &bytes).expect_err("no text");
             assert!(refused.contains("unpack it") && refused.contains("UTF-8"), "{refused}");
         }

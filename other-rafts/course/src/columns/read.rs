@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::io::{self, BufRead};
 
-/// The maximum length of a line, in bytes. A longer line is split.
-const LONGEST_LINE: usize = 1 << 16;
+/// The most bytes of a line that are shown. Otherwise a line without an end would flood the terminal.
+const MAX_LINE: usize = 1 << 16;
 
 /// The lines of a log. They end with LF, CRLF or CR. Bytes that are not UTF-8 are shown as `\xNN`.
 pub struct Lines<R> {
@@ -26,21 +26,32 @@ impl<R: BufRead> Lines<R> {
     ///
     /// If the source cannot be read.
     pub fn read(&mut self) -> io::Result<Option<String>> {
-        let mut line = Vec::new();
-        while let Some(&byte) = self.source.fill_buf()?.first() {
-            // Allow up to three continuation bytes beyond the limit, so that a UTF-8 character is not split.
-            let room = if byte & 0xc0 == 0x80 { 3 } else { 0 };
-            if line.len() >= LONGEST_LINE + room {
-                break;
-            }
-            self.source.consume(1);
-            match (byte, std::mem::replace(&mut self.after_cr, byte == b'\r')) {
-                (b'\n', true) => {}
-                (b'\n' | b'\r', _) => return Ok(Some(self.decode(line))),
-                _ => line.push(byte),
+        let (mut line, mut omitted) = (Vec::new(), 0);
+        loop {
+            let buffer = self.source.fill_buf()?;
+            let Some(&first) = buffer.first() else {
+                return Ok((!line.is_empty()).then(|| self.show(line, omitted)));
+            };
+            let length = buffer.iter().take_while(|it| !matches!(it, b'\n' | b'\r')).count();
+            let shown = length.min(MAX_LINE - line.len());
+            line.extend_from_slice(&buffer[..shown]);
+            omitted += length - shown;
+            self.source.consume(length.max(1));
+            let after_cr = std::mem::replace(&mut self.after_cr, first == b'\r');
+            if length == 0 && !(after_cr && first == b'\n') {
+                return Ok(Some(self.show(line, omitted)));
             }
         }
-        Ok((!line.is_empty()).then(|| self.decode(line)))
+    }
+
+    fn show(&mut self, mut line: Vec<u8>, omitted: usize) -> String {
+        if omitted == 0 {
+            return self.decode(line);
+        }
+        // The cut may have divided a character.
+        let divided = line.utf8_chunks().last().map_or(0, |it| it.invalid().len());
+        line.truncate(line.len() - divided);
+        format!("{} [and {} more bytes]", self.decode(line), omitted + divided)
     }
 
     fn decode(&mut self, line: Vec<u8>) -> String {
@@ -70,7 +81,7 @@ impl<R: BufRead> Lines<R> {
 
 #[cfg(test)]
 mod tests {
-    use super::{LONGEST_LINE, Lines};
+    use super::{Lines, MAX_LINE};
 
     fn read(bytes: &[u8]) -> (Vec<String>, String) {
         let mut lines = Lines::new(bytes);
@@ -92,8 +103,8 @@ mod tests {
 
     #[test]
     fn a_long_line_is_cut_between_letters() {
-        let text = "赢".repeat(LONGEST_LINE / 2);
-        let (lines, summary) = read(text.as_bytes());
-        assert_eq!((lines.len(), lines.concat(), summary), (2, text, String::new()));
+        let (lines, summary) = read(("赢".repeat(MAX_LINE / 3 + 10) + "\nnext").as_bytes());
+        let shown = "赢".repeat(MAX_LINE / 3) + " [and 30 more bytes]";
+        assert_eq!((lines, summary), (vec![shown, "next".to_owned()], String::new()));
     }
 }
