@@ -13,7 +13,7 @@ use super::shards::ShardArgs;
 
 const STEPS_EXAMPLES: &str = "\
 Examples:
-  raftcheck steps                         All slices: 13 s on two cores
+  raftcheck steps                         All slices
   raftcheck steps follower --entries 5    One slice, with longer logs
   raftcheck steps --mutant CO-01          Show a violated obligation: the bug of Figure 8
 
