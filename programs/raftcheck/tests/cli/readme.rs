@@ -13,7 +13,7 @@ fn words(line: &str) -> String {
     line.split_whitespace().dropping_back(time).join(" ")
 }
 
-/// Runs the checks of a page in order, and looks for each line that the page shows below them.
+/// Runs the checks of a page in order, and compares their exit codes and the lines that the page shows below them.
 fn assert_shows_what_is_printed(page: &str) {
     let (text, folder) =
         (std::fs::read_to_string(repository(page)).unwrap(), tempfile::tempdir().unwrap());
@@ -21,6 +21,7 @@ fn assert_shows_what_is_printed(page: &str) {
     assert!(!examples.is_empty());
     for example in examples {
         let (command, shown) = example.split_once('\n').unwrap();
+        let (command, code) = command.split_once("# exits with ").unwrap_or((command, "0"));
         let parts = command.split('\'').zip([false, true].into_iter().cycle());
         let arguments =
             parts.flat_map(
@@ -38,8 +39,13 @@ fn assert_shows_what_is_printed(page: &str) {
         let arguments =
             ["check", "--threads", "1"].into_iter().chain(arguments).map(in_clone).collect_vec();
         let arguments = arguments.iter().map(String::as_str).collect_vec();
-        let printed = stdout(&raftcheck(&arguments, folder.path()));
-        assert_prints(page, &printed, shown.lines().take_while(|it| !it.starts_with("```")));
+        let output = raftcheck(&arguments, folder.path());
+        assert_exit(&output, code.parse().unwrap());
+        assert_prints(
+            page,
+            &stdout(&output),
+            shown.lines().take_while(|it| !it.starts_with("```")),
+        );
     }
 }
 
