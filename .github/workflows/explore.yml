@@ -15,16 +15,16 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: 1.100.1
           cache: false
-          rustflags: ""
-      - uses: actions/setup-python@v6
+          build-warnings: ""
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: Let `raftgate chaos` mount small disks in a user namespace

@@ -33,22 +33,22 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cargo/registry
             target
           key: build-${{ hashFiles('Cargo.toml', 'Cargo.lock') }}
           restore-keys: build-
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           cache: false
-          rustflags: ""
+          build-warnings: ""
       - run: .ci/build
       # The archive includes the sources with their exact modification times. After a new checkout, Cargo would
       # consider the build out of date.
@@ -85,7 +85,7 @@ jobs:
       - name: Unpack the built tree
         run: tar --extract --file "$RUNNER_TEMP/tree.tar"
       # Tools, and the results of checks that passed. A check runs again if one of its inputs has changed.
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cargo/registry
@@ -95,14 +95,14 @@ jobs:
             !target/lean
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
           restore-keys: gate-${{ env.TIER }}-${{ matrix.shard }}-
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           components: clippy, rustfmt
           target: x86_64-pc-windows-msvc
           cache: false
-          rustflags: ""
-      - uses: actions/setup-python@v6
+          build-warnings: ""
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: Let `raftgate chaos` mount small disks in a user namespace
@@ -152,16 +152,16 @@ jobs:
       CARGO_TARGET_DIR: /tmp/other target
       CARGO_BUILD_BUILD_DIR: /tmp/other build
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: stable
           components: clippy
           cache: false
-          rustflags: ""
-      - uses: actions/setup-python@v6
+          build-warnings: ""
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - run: cargo verify figure-3
@@ -174,14 +174,14 @@ jobs:
     runs-on: macos-latest
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
-          rustflags: ""
-      - uses: actions/setup-python@v6
+          build-warnings: ""
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - run: cargo verify
@@ -193,15 +193,15 @@ jobs:
     timeout-minutes: 120
     if: ${{ github.event_name == 'schedule' }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           cache: false
-          rustflags: ""
-      - uses: actions/setup-go@v6
+          build-warnings: ""
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
@@ -221,15 +221,15 @@ jobs:
       SHARD: ${{ matrix.shard }}
       SHARDS: ${{ strategy.job-total }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           cache: false
-          rustflags: ""
-      - uses: actions/setup-go@v6
+          build-warnings: ""
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
@@ -246,18 +246,18 @@ jobs:
     timeout-minutes: 20
     needs: benchmark
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/download-artifact@v8
         with:
           pattern: benchmark-*
           merge-multiple: true
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           cache: false
-          rustflags: ""
+          build-warnings: ""
       - name: Page
         working-directory: other-rafts/adapters
         run: cargo run --locked --bin bug-benchmark -- --merge ../../shard-*.json
@@ -281,19 +281,19 @@ jobs:
     env:
       LIBRARY: ${{ matrix.library }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: ${{ env.RUST }}
           cache: false
-          rustflags: ""
-      - uses: actions/setup-go@v6
+          build-warnings: ""
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "25"
@@ -323,7 +323,7 @@ jobs:
           path: ${{ runner.temp }}
       - name: Unpack the built tree
         run: tar --extract --file "$RUNNER_TEMP/tree.tar"
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: Playwright
