@@ -3,68 +3,80 @@
 /// The reason why the search has proved nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alarm {
-    /// These properties or invariants, as bits, are violated in a cell. No run need reach that violation.
+    /// A cell violates these properties or invariants, given as bits. The violation may be unreachable in real runs.
     Broken(u64),
-    /// A step breaks a condition of the search.
+    /// A step breaks a condition that the soundness of the search depends on.
     Unsortable(Condition),
     /// A limit or a signal has ended the search.
     Stopped,
 }
 
-/// A condition under which every run can be sorted by term. Each is checked on every step, also if properties are skipped.
+/// A condition that the soundness of the search depends on, mostly so that every run can be sorted by term. The
+/// conditions are checked on every step, even if the user skips properties.
+///
+/// With a queued disk, a *lost write* is a write that will never reach the disk, and a server is in a *lost term* if
+/// only a lost write holds its current term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Condition {
-    /// After a step, a server's term is on its disk or in a lost write, and in each message that it has sent.
+    /// After a step, the server's term is on its disk or in a lost write, and each message that the step sends carries
+    /// that term.
     #[error("a server's term differs from that on its disk, or in a message that it sends")]
     CarriesTerm,
-    /// A message of a later term makes its receiver enter that term, unless it is ignored or only answered. No term falls.
+    /// A message of a later term makes its receiver enter that term, unless the receiver ignores it, or only replies to
+    /// a request for a vote or pre-vote. A server's term never decreases.
     #[error("a server acts in an earlier term than it has seen")]
     AdoptsTerm,
-    /// An action that raises the term is not counted by a bound.
+    /// An action that raises a server's term uses no budget, such as the budget of crashes or proposals.
     #[error("an action that a bound counts raises a term")]
     RaisesTermFreely,
-    /// A term has one winner.
+    /// At most one server wins the election of a term, and it does so only once.
     #[error("a term is won twice")]
     OneWinner,
-    /// Only a commit extends the decided entries.
+    /// Only a leader's commit adds to the history's list of decided entries. Applying an entry never does.
     #[error("an entry is applied before a leader has committed it")]
     DecidesByCommit,
-    /// No index is decided twice, or before the one below it. Otherwise the history would depend on the order of the steps.
+    /// No index is decided with two different entries, or before the preceding index. Otherwise the history would
+    /// depend on the order of the steps, which sorting changes.
     #[error("two entries are decided at one index, or one is decided beyond a gap")]
     DecidesOnce,
     /// A read is served in the term in which it began.
     #[error("a read is served in a later term than it began in")]
     ServesInTerm,
-    /// A server has finitely many states.
+    /// A server's terms, logs and counters stay within the bounds, so that it has finitely many states.
     #[error("a term, a log or a counter grows beyond the bounds")]
     Bounded,
-    /// If a query asks about reads, none is stale. That would depend on the order of the steps.
+    /// If a query asks about reads, no read is stale. The history cannot tell the query about a stale read, because
+    /// staleness depends on the order of the steps, which sorting changes.
     #[error("a query asks about reads, and one may be stale")]
     ReadsAreFresh,
-    /// A node numbers its writes consecutively, and takes just those for durable that it has heard of.
+    /// A node numbers its writes consecutively, and considers a write durable exactly when it has been told so.
     #[error("a server loses count of its writes")]
     NumbersWrites,
     /// A message waits only for a write that has been issued.
     #[error("a message waits for a write that is not issued yet")]
     WaitsForIssuedWrite,
-    /// While its term is not going to be durable, a server only asks for pre-votes. So a crash undoes all that it did.
+    /// In a lost term, a server sends nothing but requests for pre-votes, and does not vote, lead or commit. So a crash
+    /// undoes everything that it did in that term.
     #[error("a server acts in a term that is not on its disk")]
     LostTermIsSilent,
-    /// Nor does it give a task to a state machine that can outlast a crash.
+    /// In a lost term, a server gives no entry or snapshot to a state machine that can survive a crash.
     #[error("a server applies or restores in a term that is not on its disk")]
     LostTermAppliesNothing,
-    /// With a queued disk, a request for a pre-vote is among those that every state gets.
+    /// With a queued disk, the search delivers a fixed list of all pre-vote requests within the bounds to every state.
+    /// Each pre-vote request that a server sends is in that list.
     #[error("a request for a pre-vote names a log beyond the bounds")]
     KnownPreVote,
-    /// A `next_index` is above the match index and at most one beyond the log, and each guess is about another server.
+    /// A leader's `next_index` for a follower is above that follower's match index, and at most one beyond the end of
+    /// the log. Each of the leader's guesses is about another server of the cluster.
     #[error("a leader's next index leaves its range")]
     GuessInRange,
-    /// No guess is moved or copied to another follower or another field.
+    /// No guess of a leader, such as a `next_index`, is moved or copied to another follower or another field, where the
+    /// search would not try all its values.
     #[error("a leader's guess about a follower is kept in another place")]
     GuessStaysInPlace,
 }
 
-/// Raises an alarm if any bit is set.
+/// Raises an alarm if `broken`, a set of violated properties as bits, is not empty.
 pub(super) fn unless_broken(broken: u64) -> Result<(), Alarm> {
     if broken == 0 { Ok(()) } else { Err(Alarm::Broken(broken)) }
 }

@@ -1,5 +1,10 @@
-//! Symmetry reduction. A *block* is a set of servers that no membership or query tells apart. A state stands for all its
-//! renamings within the blocks, so a set of states never has to be renamed.
+//! Symmetry reduction for the layered search.
+//!
+//! A *block* is a set of interchangeable servers: no membership or query tells them apart. Often all servers form one
+//! block. A *renaming* permutes the servers' ids within each block.
+//!
+//! The search stores each server state in one canonical form, which stands for all its renamings. So the same set of
+//! states can serve for any server of a block, and a set never has to be renamed.
 
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
@@ -12,12 +17,13 @@ use crate::cluster::rename::{ALL_APART, Alike, Renaming};
 use crate::cluster::server::Server;
 use crate::cluster::{id, place};
 
-/// The first place of a block.
+/// A block, identified by the lowest place among its servers.
 pub(super) type Block = u8;
 
-/// The new place of each place.
+/// A permutation of the places: for each place, the place that its server moves to.
 type Places = [usize; MAX_SERVERS];
 
+/// The partition of the servers into blocks.
 pub(super) struct Blocks {
     /// The number of servers.
     pub(super) size: usize,
@@ -27,14 +33,18 @@ pub(super) struct Blocks {
     pub(super) places: Places,
     /// All renamings within the blocks. The first is the identity.
     pub(super) renamings: Vec<Renaming>,
+    /// The position in `renamings` of each permutation.
     by_places: FxHashMap<Places, usize>,
 }
 
-/// What the steps of a state have found out about it.
+/// Facts about one state that are computed along with its first steps, and cached for its later steps.
 #[derive(Default)]
 pub(super) struct Memo {
+    /// The result of `Blocks::alike` for the state.
     pub(super) alike: OnceLock<Alike>,
-    /// Whether a step that left the node as it is has passed all checks, and left the server as it is too.
+    /// Whether some step from this state has passed all checks, and changed neither the node nor the rest of the
+    /// server. The checks that depend only on the state have then passed, and further steps that change nothing can
+    /// skip them.
     pub(super) is_settled: AtomicBool,
 }
 
@@ -61,7 +71,8 @@ impl Blocks {
         &self.renamings[self.by_places[places]]
     }
 
-    /// Renames a state so that the server has the first place of its block, and its peers are sorted.
+    /// Returns the canonical form of a state: the renaming in which the server has the first place of its block, and
+    /// the peers of each block are sorted by what the state records about them.
     pub(super) fn canonical(&self, state: State) -> State {
         let State { server, ghost } = &state;
         let mut order = [Default::default(); MAX_SERVERS];
@@ -79,7 +90,7 @@ impl Blocks {
         State { server: self.renaming(&places).server(server), ghost: moved }
     }
 
-    /// Returns the places of the peers, without those that the state cannot tell from an earlier one.
+    /// Returns the place of one peer from each class of interchangeable peers in `alike`.
     pub(super) fn distinct_peers(
         &self,
         server: &Server,
@@ -89,7 +100,8 @@ impl Blocks {
         (0..self.size).filter(move |at| *at != own && alike[*at] == *at)
     }
 
-    /// Returns the peers that the state cannot tell apart.
+    /// Finds the peers that are interchangeable in a state, because swapping their ids leaves the state unchanged. The
+    /// result maps each peer's place to the lowest place of its class.
     pub(super) fn alike(&self, server: &Server, ghost: &Ghost) -> Alike {
         let describe = |at: usize| -> (Block, Link, _) {
             (self.of[at], ghost[at], Relation::of(server, id(at)))
@@ -108,11 +120,16 @@ impl Blocks {
     }
 }
 
-/// What a server knows about a peer. If this leaves something out, some states are stored twice, and none is lost.
+/// What a server's state records about one peer, as a key for sorting the peers. It need not be complete: if a field is
+/// missing here, two renamings of one state may both be stored, but no state is lost.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Relation {
     progress: Option<(Index, Index, bool, ReadRound)>,
-    /// Whether the peer is named by the role, as a transfer's target, and by the votes: in memory, on disk and released.
+    /// Where the server's state mentions the peer:
+    ///
+    /// - in its role: as the known leader, as a voter for this candidate, or as a follower that has answered;
+    /// - as the target of a leadership transfer;
+    /// - as the candidate of its vote: in memory, on disk, and in the vote that it last released to the network.
     is_named: (bool, bool, [bool; 3]),
     memory: Option<Index>,
 }

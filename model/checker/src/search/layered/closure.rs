@@ -1,5 +1,10 @@
-//! Operations on the set of one server: closing it under the steps that keep the key, and cutting it down to the elements
-//! that a quorum has relied on.
+//! The two operations on one server's set of elements.
+//!
+//! - The *closure* of a set adds every element that the server can reach with a given inbox, by steps that keep the
+//!   cell's key. The steps that change the key are not followed, but collected as *departures*.
+//! - A *filter* keeps only the elements that have sent the vote or the acknowledgement that another server has counted.
+//!
+//! Many cells have the same sets, so the results of both operations are cached.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -14,7 +19,7 @@ use super::graph::{Edge, Graph, Outputs};
 use super::sets::{Bits, EMPTY, Id, SetId, Sets};
 use crate::cluster::budget::Used;
 
-/// All that a closure depends on.
+/// The inputs that determine a closure, and so the key under which it is cached.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Start {
     pub(super) elements: SetId,
@@ -24,34 +29,40 @@ pub(super) struct Start {
     pub(super) winner: Option<Block>,
 }
 
-/// All that one server can do with a set of letters.
+/// Everything that one server can do from a `Start`: the elements that it reaches and the letters that it sends without
+/// changing the key, and the steps by which it can change the key.
 pub(super) struct Closure {
     pub(super) elements: SetId,
     pub(super) sent: SetId,
-    /// The facts of the steps that keep the key.
+    /// The facts that the steps which keep the key report to the history, as ids in `Graph::facts`.
     pub(super) facts: Vec<Id>,
     pub(super) departures: Vec<Departure>,
 }
 
-/// The steps of a closure that change the key in the same way.
+/// The steps from a closure's elements that have the same exit and the same facts, and so change the key in the same
+/// way.
 pub(super) struct Departure {
     pub(super) exit: Id,
     pub(super) facts: Id,
-    /// The elements after those steps.
+    /// The elements that these steps lead to.
     pub(super) elements: SetId,
     pub(super) sent: SetId,
 }
 
-/// What a server of `block` has relied on from the servers of a set.
+/// The criterion of a filter: the messages that a candidate or leader has counted from the server whose set is
+/// filtered.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Reliance {
-    /// Its `is_winner` says whether that server has won before this step.
+    /// The counted vote or acknowledgement. Here, `is_winner` says whether the counting server had won the term before
+    /// this step.
     pub(super) link: Link,
+    /// The block of the counting server.
     pub(super) block: Block,
-    /// Whether that server wins with this step.
+    /// Whether the counting server wins the term with this step.
     pub(super) wins: bool,
 }
 
+/// The graph of steps and the sets of elements of one term, with a cache for each operation on them.
 pub(super) struct Closures<'a> {
     pub(super) graph: Graph<'a>,
     pub(super) sets: Sets,
@@ -130,7 +141,9 @@ impl<'a> Closures<'a> {
         by_exit.into_iter().map(departure).collect()
     }
 
-    /// For a state whose ghost variables name no winner, returns one for each peer that the winner can be.
+    /// Marks the term's winner in a state whose ghost variables do not say yet which peer has won. The key gives only
+    /// the winner's block, so this returns a copy of the state for each distinguishable peer of that block. Returns
+    /// `None` for a group, and for a state that has a winner marked.
     fn naming_winner(&mut self, element: Id, winner: Block) -> Option<Vec<Id>> {
         let state = self.graph.state(element).filter(|it| !it.knows_winner())?;
         let blocks = self.graph.context.sorter.blocks;
@@ -144,6 +157,7 @@ impl<'a> Closures<'a> {
         Some(peers.map(|it| self.with_winner(element, it)).collect())
     }
 
+    /// Returns the element that is like `element`, but has `peer` marked as the term's winner.
     fn with_winner(&mut self, element: Id, peer: usize) -> Id {
         let graph = &mut self.graph;
         *self.with_winner.entry((element, peer)).or_insert_with(|| {
@@ -153,7 +167,8 @@ impl<'a> Closures<'a> {
         })
     }
 
-    /// Keeps the elements that have sent what another server has relied on. A group has sent nothing in this term.
+    /// Returns the elements of `set` that have sent the vote or acknowledgement that `reliance` describes, or the whole
+    /// set if nothing was counted. A group never qualifies, because its states have not entered this term.
     pub(super) fn filter(&mut self, set: SetId, reliance: Reliance) -> SetId {
         let Reliance { link: need, block, wins } = reliance;
         if !need.counted && need.credited == 0 {
@@ -179,8 +194,11 @@ impl<'a> Closures<'a> {
         kept
     }
 
-    /// Adds to some letters what servers of earlier terms answer to them without entering this term. A real server may
-    /// have answered before its last step in its own term, so all groups answer, and not only those of a cell.
+    /// Returns `letters` together with the replies that servers of earlier terms give to the questions among them. A
+    /// question is a request that a server may answer without entering the request's term (`Sorter::is_question`).
+    ///
+    /// All groups reply, not only the groups of one cell. In the unsorted run, a server may have replied and then taken
+    /// more steps in its old term, so the state that replied need not be in the cell.
     pub(super) fn with_answers(&mut self, letters: SetId) -> Result<SetId, Alarm> {
         if let Some(known) = self.with_answers.get(&letters) {
             return Ok(*known);

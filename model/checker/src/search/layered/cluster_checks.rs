@@ -1,11 +1,21 @@
-//! Checks the built-in properties that span servers, by calling [`check_cluster`] on a few small clusters for each cell.
+//! Checks the built-in properties that span several servers, such as Log Matching, in a cell.
 //!
-//! **Trusted:** that each clause reads only one *feature* of one server with the history, one feature each of two servers, the
-//! disks of all servers, or the votes of all servers for the winner. A view is taken apart exhaustively, so a new field does
-//! not compile until it is in a feature.
+//! A cell can stand for millions of combinations of states, too many to check one by one. But each clause of a property
+//! reads only a small part of a server, a *feature*, and a cell has few distinct features. So this module builds small
+//! artificial clusters from the features, and calls the exact search's [`check_cluster`] on them.
 //!
-//! Two states of earlier terms are not compared again, and neither are the votes for an earlier leader: both were checked
-//! when the later term was current, and a server that enters a term only makes those clauses true.
+//! **Trusted:** each clause reads no more than one of the following:
+//!
+//! - one feature of one server, and the history;
+//! - one feature each of two servers;
+//! - the disks of all servers;
+//! - the votes of all servers for the winner.
+//!
+//! `features` destructures a server's view exhaustively, so a new field does not compile until it is handled there.
+//!
+//! Two checks are not repeated in later terms: the comparison of two states that are both from earlier terms, and the
+//! count of the votes for a leader of an earlier term. Both were made when the newest of those states was in the
+//! current term, and a server that moves on to a later term cannot make these clauses false.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
@@ -27,27 +37,34 @@ use crate::cluster::unfolded_server::{UnfoldedLog, UnfoldedServer};
 use crate::cluster::{id, place};
 use crate::node_properties::property_checks::check_cluster;
 
+/// The part of a server that a feature holds. A `Single` feature is checked by itself, and a feature of another kind is
+/// paired with the features of the same kind of another server.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Kind {
-    /// The logs, the leadership and the commit index, and whether the disk has a vote for this term's winner.
+    /// The logs in memory and on disk, the term that the server leads, and its commit index. `backs_winner` says
+    /// whether its disk has a vote for this term's winner.
     Single { backs_winner: bool },
-    /// The log and the leadership, which are compared with those of any peer.
+    /// The log, and the term that the server leads.
     Log,
-    /// The disk, and a leader's log and its match index for a peer of this block.
+    /// The log and the term on disk. For a leader, also its log and its match index for one peer of this block.
     Match(Block),
-    /// The terms, and the votes for and from a peer of this block.
+    /// The terms in memory and on disk, and the votes that the server has given to or counted from itself and one peer
+    /// of this block.
     Votes(Block),
 }
 
-/// A view in which the server is n1, the peer is n2, and all else is blank.
+/// A part of a server's state, as a view whose other fields are blank. In the view, the server is renamed to n1 and the
+/// peer that the feature is about to n2, so that features do not differ by ids alone.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Feature {
     kind: Kind,
-    /// `None` for a state of an earlier term.
+    /// The relevant fields of the server's link to the peer, which rule out impossible pairs of features. `None` for a
+    /// state of an earlier term.
     link: Option<Link>,
     view: UnfoldedServer,
 }
 
+/// Returns all features of a server. `ghost` is `None` for a state of an earlier term.
 fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feature> {
     let UnfoldedServer {
         id: own,
@@ -61,12 +78,13 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
         elected_in,
         matches,
         commit,
-        // Only a witness reads this field.
+        // No property reads this field. Only a witness does, and witnesses are left to real runs.
         entries_applied: _,
     } = UnfoldedServer::of(server);
     let feature = |kind, link: Link, view| Feature { kind, link: ghost.map(|_| link), view };
     let (mut all, blank) = (Vec::new(), || UnfoldedServer::blank(id(0)));
-    // The disk of a server in a lost term was checked in its state before that term.
+    // A server in a lost term has the disk of its state before that term, where the disk was checked. So the features
+    // about peers are needed in a lost term only if the server has counted votes.
     let has_disk = !is_in_lost_term(server) || !votes.is_empty();
     for peer in (0..blocks.size).filter(|it| id(*it) != own && has_disk) {
         let (block, link) = (blocks.of[peer], ghost.map_or_else(Link::default, |it| it[peer]));
@@ -103,13 +121,14 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
     all
 }
 
-/// The checks of one term, with what they have seen.
+/// The checker for the cells of one term. It caches the features of each element and set, and remembers which
+/// combinations it has checked.
 #[derive(Default)]
 pub(super) struct ClusterChecks {
     features: Interner<Feature>,
     sets: Sets,
     of_elements: FxHashMap<Id, SetId>,
-    /// For a set of elements: its single features, and the others.
+    /// For each set of elements: its features of the kind `Single`, and its other features.
     of_sets: FxHashMap<SetId, (SetId, SetId)>,
     facing: FxHashMap<(SetId, Block, bool), SetId>,
     checked_singles: FxHashSet<([SetId; MAX_SERVERS], Id)>,
@@ -162,7 +181,8 @@ impl ClusterChecks {
         })
     }
 
-    /// Returns the features that can be about a peer of this block, which is or is not the winner.
+    /// Returns the features in `set` that can be paired with a particular peer, given that peer's block and whether it
+    /// is the winner.
     fn facing(&mut self, set: SetId, block: Block, is_winner: bool) -> SetId {
         let ClusterChecks { features, sets, facing, .. } = self;
         *facing.entry((set, block, is_winner)).or_insert_with(|| {
@@ -176,6 +196,8 @@ impl ClusterChecks {
         })
     }
 
+    /// Checks each pair of features of the same kind from two servers, unless both are from earlier terms, or their
+    /// links show that one server has relied on a message that the other has not sent.
     fn check_pairs(
         &mut self,
         context: Context<'_>,
@@ -206,7 +228,12 @@ fn check(
     unless_broken(context.system().reported(check_cluster(servers, history).0.bits()))
 }
 
-/// Checks each single feature among servers that have every decided entry, and then the worst disks for each such entry.
+/// Checks the clauses that read one server, or the disks or votes of all servers. `singles` has the `Single` features
+/// of each place.
+///
+/// First, each feature is checked in a cluster in which every disk has all decided entries, so that the clauses about
+/// disks hold. Then each decided entry is checked against the worst case for it: every server has a disk that lacks the
+/// entry, if its set has such a disk.
 fn check_singles(
     context: Context<'_>,
     singles: &[Vec<&Feature>],

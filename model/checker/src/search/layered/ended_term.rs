@@ -1,7 +1,12 @@
-//! The passage from one term to the next: states join groups, letters become old messages, and cells become seeds.
+//! Carries the result of one term over to the next.
 //!
-//! Every later cell has every old message of Raft, which makes no difference because Raft refuses them. A variant may act on
-//! its old messages, so those stay with the cells whose runs can have sent them.
+//! - Each server state of the ended term joins a group (see `past`).
+//! - Each of Raft's letters becomes an *old message*, which all cells of all later terms share.
+//! - Each cell becomes a *seed*: one of the cells with which the next term begins.
+//!
+//! Sharing the old messages gives a cell messages that its own runs never sent. That costs no precision, because Raft
+//! refuses messages of earlier terms. A variant may act on its old messages, so these remain letters, and stay with the
+//! cells whose runs can have sent them.
 
 use itertools::Itertools as _;
 use raft_core::Message;
@@ -16,20 +21,22 @@ use super::sets::{Bits, Id, SetId};
 use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 
-/// A cell with which a term begins: its key, the groups of each server, and the old messages of a variant.
+/// A cell with which a term begins: its key, the set of groups for each server, and a variant's old messages.
 pub(super) type Seed = (Key, Vec<Vec<Id>>, Vec<Letter>);
 
-/// What the next term needs of one that has ended.
+/// The data that the next term needs from a layer that has ended.
 pub(super) struct EndedTerm {
-    /// The keys as the next term has them.
+    /// The cells, each with the key that it has in the next term.
     cells: Vec<(Key, Cell)>,
+    /// The elements of each set that a cell uses.
     sets: FxHashMap<SetId, Vec<Id>>,
-    /// The number of groups, and the states that some cell has, by element.
+    /// The number of groups when the term began. Elements with lower ids are groups, and the others are states.
     groups: Id,
+    /// The states that are in some cell, each with its id as an element.
     states: Vec<(Id, Server)>,
     postponed: Interner<(Id, Taken)>,
     messages: FxHashSet<OldMessage>,
-    /// For each set of letters, those that stay letters.
+    /// For each cell's set of letters, the variant's letters in that set. They remain letters in the next term.
     of_variant: FxHashMap<SetId, Vec<Letter>>,
 }
 
@@ -66,7 +73,7 @@ impl EndedTerm {
         }
     }
 
-    /// Adds the states and messages to the past, and returns the seeds of the next term.
+    /// Adds the ended term's states and messages to `past`, and returns the seeds of the next term.
     pub(super) fn add_to(self, blocks: &Blocks, past: &mut Past) -> Vec<Seed> {
         let EndedTerm { cells, mut sets, groups, states, postponed, messages, of_variant } = self;
         let of_states =

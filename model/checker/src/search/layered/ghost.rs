@@ -1,7 +1,13 @@
-//! Ghost variables: what a server has sent to each peer in the current term, and what it has received and relied on.
+//! Ghost variables: bookkeeping that the search adds to a server's state, and that raft-core never sees.
 //!
-//! In a real run, a server never relies on more than its peer has sent. The search uses that to discard combinations of
-//! states. So it is always sound to lower a received value or to raise a sent one: that only discards less.
+//! A cell combines the servers' states freely, so it may pair a leader that has counted a vote with a peer that never
+//! voted. To rule out such pairs, a state has a *link* for each peer. The link records the votes, vote requests and
+//! acknowledgements that the server has sent to that peer in the current term, and those that it has *relied on*: the
+//! peer's messages that changed the server, or made it grant its vote.
+//!
+//! In a real run, a server never relies on more than its peer has sent, so the search discards the combinations in
+//! which it does. It is always sound to record less as relied on, or more as sent, because fewer combinations are then
+//! discarded.
 
 use raft_core::{AppendOutcome, InstallOutcome, Message, Role};
 use raft_trace::Envelope;
@@ -10,40 +16,49 @@ use crate::cluster::place;
 use crate::cluster::server::Server;
 pub(super) use crate::config::MAX_LAYERED_SERVERS as MAX_SERVERS;
 
-/// A server's ghost variables for one peer.
+/// A server's ghost variables for one peer. A server also has a link to itself, in which some fields describe the
+/// server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Link {
-    /// Whether the peer has won this term. In the server's link to itself: whether it has.
+    /// Whether the peer has won this term. In the link to itself: whether the server has won it.
     pub(super) is_winner: bool,
-    /// The [`rank`] of the request for a vote that was sent to the peer, and of the one that was granted to it.
+    /// The highest [`rank`] of a vote request that the server has sent to the peer, or 0 if it has sent none.
     pub(super) asked: u16,
+    /// The highest [`rank`] of a vote request from the peer that the server has granted, or 0 if it has granted none.
     pub(super) heard: u16,
-    /// Whether a vote was sent to the peer, and whether its vote was counted.
+    /// Whether the server has sent its vote to the peer.
     pub(super) granted: bool,
+    /// Whether the server has counted the peer's vote.
     pub(super) counted: bool,
-    /// The highest index that was acknowledged to the peer, and the highest that it has acknowledged.
+    /// The highest log index that the server has acknowledged to the peer.
     pub(super) acked: u8,
+    /// The highest log index that the peer has acknowledged, in a reply that changed the server.
     pub(super) credited: u8,
-    /// The latest read after whose start the peer has sent a message. In a leader's link to itself: its latest read.
+    /// The latest read that the peer has confirmed: the server has relied on a message that the peer sent after this
+    /// read began. In a leader's link to itself: the latest read that the leader has accepted.
     pub(super) confirmed: u8,
-    /// In a candidate's link to itself: of how many writes it has to hear before its requests for votes really leave. No vote
-    /// reaches it before that.
+    /// Used only in a candidate's link to itself, with a queued disk: how many more writes must be reported durable
+    /// before the real server would send its vote requests. The search sends them early (see `prophecy`), so it
+    /// delivers no vote to the candidate until this count is 0.
     pub(super) waits: u8,
 }
 
 impl Link {
-    /// Returns whether the other end has sent all that this end has relied on.
+    /// Returns whether the peer, whose link to this server is `other`, has sent everything that this server has relied
+    /// on.
     pub(super) fn is_backed_by(self, other: Link) -> bool {
         self.heard <= other.asked && self.counted <= other.granted && self.credited <= other.acked
     }
 
+    /// Records a message that the server sends to the peer.
     pub(super) fn send(&mut self, message: &Message) {
         self.asked = self.asked.max(rank(message));
         self.granted |= is_grant(message);
         self.acked = self.acked.max(acknowledged(message));
     }
 
-    /// Records a message of the current term from the peer, which was sent after the start of the read `after_read`.
+    /// Records that the server has received a message of the current term from the peer. `after_read` is the latest
+    /// read that began before the message was sent.
     pub(super) fn receive(&mut self, message: &Message, after_read: u8, response: Response) {
         if response.grants_vote {
             self.heard = self.heard.max(rank(message));
@@ -56,7 +71,7 @@ impl Link {
     }
 }
 
-/// What a server has done with a message. If it is neither, the server has not relied on the message.
+/// How a server has reacted to a message. If both fields are false, the server has not relied on the message.
 #[derive(Clone, Copy)]
 pub(super) struct Response {
     pub(super) grants_vote: bool,
@@ -78,8 +93,11 @@ impl State {
         self.ghost.iter().any(|it| it.is_winner)
     }
 
-    /// Forgets the ghost variables that no longer discard anything, so that fewer states differ. With membership changes,
-    /// only the ranks of the requests rule out a second winner, so they are kept among the other servers.
+    /// Resets the ghost variables that can no longer rule out a combination, so that fewer states differ.
+    ///
+    /// Once the winner is known, the ranks of vote requests are reduced to whether there was a request. The exception
+    /// is a configuration with membership changes (`has_changes`). There, only the ranks rule out a second winner, so
+    /// they are kept in the links between two servers that have not won.
     pub(super) fn forget(&mut self, has_changes: bool) {
         let (server, knows_winner) = (&self.server, self.knows_winner());
         let has_won = self.ghost[place(server.id)].is_winner;
@@ -98,7 +116,8 @@ impl State {
     }
 }
 
-/// Orders requests for a vote by how up-to-date their logs are. It is 0 for other messages.
+/// Returns the *rank* of a vote request: a positive number that is higher if the candidate's log is more up to date.
+/// Returns 0 for any other message.
 fn rank(message: &Message) -> u16 {
     let Message::RequestVote(request) = message else { return 0 };
     let rank = request.last_log.term.0.saturating_mul(64).saturating_add(request.last_log.index.0);
@@ -113,6 +132,7 @@ pub(super) fn grants_vote(sent: &[Envelope], to: usize) -> bool {
     sent.iter().any(|it| place(it.to) == to && is_grant(&it.message))
 }
 
+/// Returns the log index up to which a message acknowledges entries, or 0 if it acknowledges none.
 pub(super) fn acknowledged(message: &Message) -> u8 {
     let index = match message {
         Message::AppendEntriesReply(reply) => match reply.outcome {

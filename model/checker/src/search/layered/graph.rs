@@ -1,8 +1,18 @@
-//! The steps of single servers in the current term, stored as a graph.
+//! The steps of single servers in the current term, stored as a graph so that all cells can share them.
 //!
-//! A vertex is an *element*: a state of this term, or a [group](super::past::Group) of states of an earlier one. The groups
-//! have the lowest ids. The threads take the real steps, and one thread numbers their results in a fixed order. So nothing
-//! depends on the number of threads.
+//! A vertex is an *element*: either one server's state in the current term, or a [group](super::past::Group) of states
+//! of an earlier term. The sets of a cell consist of elements. The groups have the lowest ids, and the states follow.
+//!
+//! An edge is a step, with a label that holds its outputs. There are three kinds, by what a cell must have to allow
+//! them:
+//!
+//! - A *free* step is possible in every cell: an action that no bound counts, or the delivery of one of Raft's messages
+//!   from an earlier term.
+//! - A *counted* step is an action that counts towards a bound, so it depends on the cell's budgets.
+//! - The delivery of a letter is possible in the cells that have that letter.
+//!
+//! Edges are computed on demand. The threads run the steps in parallel, and then one thread assigns ids to the results
+//! in a fixed order. So the graph does not depend on the number of threads.
 
 use raft_explore::System as _;
 use raft_explore::control::Control;
@@ -23,7 +33,8 @@ use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 use crate::search::bounded_cluster::BoundedCluster;
 
-/// The number of states whose steps the threads take at once. Limits are checked in between.
+/// The number of states whose steps are computed in one parallel batch. Between two batches, the search checks whether
+/// it has been stopped.
 const BATCH: usize = 512;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,18 +43,22 @@ pub(super) struct Edge {
     pub(super) label: Id,
 }
 
+/// The outgoing edges of an element, as far as they have been computed.
 #[derive(Default)]
 struct Element {
-    /// The edges that every cell has, once they are known: free actions, and messages of earlier terms.
+    /// The free steps, or `None` until they are computed. For a group, they are its postponed steps that enter this
+    /// term.
     free: Option<Vec<Edge>>,
+    /// The counted steps, for each value of the budgets that has been explored.
     counted: Vec<(Used, Vec<Edge>)>,
-    /// The letters that were delivered, and the edges of those that do something.
+    /// The letters whose delivery has been tried.
     tried: Bits,
+    /// The deliveries that have an effect, each with the id of its letter.
     by_letter: Vec<(Id, Edge)>,
     memo: Memo,
 }
 
-/// A [`Label`] whose parts are numbered.
+/// A [`Label`] in which each part is replaced by its id.
 #[derive(Clone, Copy)]
 pub(super) struct Outputs {
     pub(super) sent: SetId,
@@ -51,7 +66,7 @@ pub(super) struct Outputs {
     pub(super) exit: Option<Id>,
 }
 
-/// What does not change during a term.
+/// The parts of the search that stay constant during a term.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) method: Method<'a>,
@@ -68,25 +83,27 @@ impl<'a> Context<'a> {
 
 pub(super) struct Graph<'a> {
     pub(super) context: Context<'a>,
-    /// The number of groups, and so the id of the first state.
+    /// The number of groups. Groups have the lowest ids, so this is also the id of the first state.
     pub(super) groups: Id,
     states: Interner<State>,
     elements: Vec<Element>,
     labels: Interner<Label>,
+    /// The outputs of each label, indexed by the label's id.
     pub(super) outputs: Vec<Outputs>,
     pub(super) letters: Interner<Letter>,
     pub(super) letter_sets: Sets,
     pub(super) facts: Interner<Vec<Fact>>,
     pub(super) exits: Interner<Exit>,
-    /// The steps that enter a later term, each with its element.
+    /// The steps that take a server into a later term, each with the element that it starts from. They become edges
+    /// when the search reaches that term.
     pub(super) postponed: Interner<(Id, Taken)>,
-    /// The servers before and after each step, if a query asks about steps.
+    /// The server before and after each step. They are recorded only if a query is about steps, by using `old`.
     pub(super) steps: Interner<[Server; 2]>,
     /// The number of steps that were tried.
     pub(super) tried: u64,
 }
 
-/// The steps that an element lacks.
+/// The steps of an element that still have to be computed.
 struct Wanted {
     element: Id,
     free: bool,
@@ -114,7 +131,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Returns `None` for a group.
+    /// Returns the state that an element is, or `None` if the element is a group.
     pub(super) fn state(&self, element: Id) -> Option<&State> {
         Some(&self.states[element.checked_sub(self.groups)?])
     }
@@ -123,7 +140,7 @@ impl<'a> Graph<'a> {
         &self.elements[element as usize].memo
     }
 
-    /// Returns the servers that an element stands for.
+    /// Returns the server states that an element stands for: its one state, or all members of its group.
     pub(super) fn servers(&self, element: Id) -> Vec<&Server> {
         match self.state(element) {
             Some(state) => vec![&state.server],
@@ -135,7 +152,7 @@ impl<'a> Graph<'a> {
         (self.states.into_values(), self.postponed)
     }
 
-    /// Returns the element of a state, which must be in normal form.
+    /// Returns the element of a state, and adds it if it is new. The state must be a result of `Sorter::normal_form`.
     pub(super) fn add_state(&mut self, state: State) -> Id {
         let element = self.groups + self.states.add(state);
         if element as usize == self.elements.len() {
@@ -169,7 +186,8 @@ impl<'a> Graph<'a> {
         free.iter().flatten().chain(counted).chain(received).copied()
     }
 
-    /// Takes the steps of these elements that are possible with an inbox and budgets, and not stored yet.
+    /// Computes and stores the steps that `elements` can take with this inbox and these budgets, unless they are stored
+    /// already.
     pub(super) fn explore(
         &mut self,
         elements: &[Id],
@@ -188,7 +206,8 @@ impl<'a> Graph<'a> {
                 wanted.push(Wanted { element, free: free && is_state, counted, letters });
             }
         }
-        // A group can have thousands of members, so each is a request of its own.
+        // A group can have thousands of members. Each member becomes a separate request, so that the threads can share
+        // them.
         let members = |it: &Wanted| match self.context.past.groups.get(it.element as usize) {
             Some(group) => group.members.iter().copied().map(Some).collect(),
             None => vec![None],
@@ -208,7 +227,8 @@ impl<'a> Graph<'a> {
         require(!self.context.system().is_endless(), Condition::Bounded)
     }
 
-    /// Returns a member of a group, or else the state of an element.
+    /// Returns the server that takes a request's steps, with its ghost variables and its memo. It is `member` if the
+    /// element is a group, and otherwise the element's own state. A member has no ghost variables.
     fn origin(&self, element: Id, member: Option<Id>) -> (&Server, Option<&Ghost>, &Memo) {
         let past = self.context.past;
         if let Some(member) = member {
@@ -218,6 +238,7 @@ impl<'a> Graph<'a> {
         (server, Some(ghost), self.memo(element))
     }
 
+    /// Computes the steps of a batch of requests, in parallel.
     fn answers(&self, batch: &[(&Wanted, Option<Id>)]) -> Result<Vec<Answer>, Alarm> {
         let Context { method, control, sorter, past } = self.context;
         if control.stopped().is_some() {
@@ -233,6 +254,7 @@ impl<'a> Graph<'a> {
         parallel::map(batch, answer).into_iter().collect()
     }
 
+    /// Assigns ids to the new states and labels of an answer, and adds its steps to the element's edges.
     fn store(&mut self, (wanted, member): (&Wanted, Option<Id>), answer: Answer) {
         let Wanted { element, free, counted, .. } = *wanted;
         for after in answer.successors {
@@ -270,7 +292,7 @@ impl<'a> Graph<'a> {
         self.context.control.progress.add(0, answer.tried);
     }
 
-    /// Stores the steps of a group that have waited for this term.
+    /// Makes edges of a group's postponed steps that enter the current term.
     fn enter_term(&mut self, group: Id) -> Result<(), Alarm> {
         let (Context { sorter, past, .. }, mut edges) = (self.context, Vec::new());
         let postponed = past.groups[group as usize].postponed.values();

@@ -1,7 +1,19 @@
-//! The key of a cell. It has no disk.
+//! Cells and their keys.
 //!
-//! Soundness needs the history, the budgets, the winner and the barred servers. The rest only keeps runs apart whose mixture
-//! would raise a false alarm.
+//! All runs that arrive at the same key share one cell, in which their servers' states combine freely. So a key with
+//! more detail is more precise, and a key with less detail needs fewer cells. The servers' terms, votes and disks are
+//! not in the key, but in the states of the sets.
+//!
+//! For soundness, the key needs only the history, the budgets, the winner and the barred servers. Its other fields
+//! separate runs whose states would raise a false alarm if they were combined.
+//!
+//! # Stale reads
+//!
+//! A read is stale if it misses an entry that was committed before the read began. Sorting by term hides this: it moves
+//! a deposed leader's read before the commit of the later term. So each served read also starts a *read branch* of
+//! cells. In that branch, the leader and the peers that confirmed the read are *barred*: they take no further step.
+//! They were still in the read's term after the read began, so a later term's commit that needs one of them cannot
+//! precede the read. A commit without them can, and raises an alarm.
 
 use raft_core::Entry;
 use raft_view::history::History;
@@ -12,47 +24,55 @@ use super::sets::{Id, SetId};
 use crate::cluster::budget::Used;
 use crate::cluster::interner::Interner;
 
-/// What the key says about one server. The servers of a block that agree on it share one set.
+/// The part of the key that describes one server. Servers of one block that have equal slots are interchangeable, and
+/// share one set of states.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Slot {
-    /// Whether it has won this term, and whether the winner has counted its vote.
+    /// Whether the server has won the election of this term.
     pub(super) is_winner: bool,
+    /// Whether the winner has counted this server's vote.
     pub(super) has_voted: bool,
-    /// Its share of the latest commit in each epoch of the voters, modulo their number.
+    /// How much of the latest commit the server has acknowledged, for each *epoch*. An epoch is a stretch of the log
+    /// with the same voters, and a joint configuration has an odd epoch. The index is the epoch modulo the array's
+    /// length.
     shares: [Share; 8],
-    /// Whether it takes no further step, because it was in the term of a served read after that read began. All its steps
-    /// in later terms follow the start of the read. So if the others can commit without it, the read can be stale.
+    /// Whether the server takes no further step, because it has served or confirmed the read of this read branch.
     pub(super) is_barred: bool,
 }
 
 impl Slot {
+    /// Records how much of a commit in `epoch` the server has acknowledged.
     pub(super) fn note_commit(&mut self, epoch: u8, share: Share) {
         let epoch = usize::from(epoch) % self.shares.len();
         self.shares[epoch] = share;
-        // A joint quorum includes a quorum of the voters before it.
+        // A quorum of a joint configuration includes a quorum of the old voters, so this commit supersedes the latest
+        // commit of their epoch.
         if epoch % 2 == 1 {
             self.shares[epoch - 1] = Share::Nothing;
         }
     }
 }
 
+/// The facts that all combinations of states in a cell share.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     pub(super) history: Id,
     pub(super) used: Used,
-    /// The log of this term's winner, and the logs of the winners of all earlier terms.
+    /// The log of this term's winner, as an id in `Values::logs`. `None` while the term has no winner.
     pub(super) log: Option<Id>,
+    /// The logs of the winners of all earlier terms, as an id in `Values::earlier_logs`.
     earlier_logs: Option<Id>,
     /// The reads that this term's winner has accepted, as bits.
     pub(super) accepted: u8,
     pub(super) slots: [Slot; MAX_SERVERS],
 }
 
-/// The values that keys refer to. They outlast the terms.
+/// The interned values that keys refer to by id. They are kept from one term to the next.
 #[derive(Default)]
 pub(super) struct Values {
     pub(super) histories: Interner<History>,
     pub(super) logs: Interner<Vec<Entry>>,
+    /// Linked lists of the winners' logs. Each node has the list of the terms before a term, and that term's log.
     earlier_logs: Interner<(Option<Id>, Option<Id>)>,
 }
 
@@ -65,12 +85,13 @@ impl Key {
         self.slots.iter().position(|it| it.is_winner)
     }
 
-    /// Returns whether the cell only asks whether a served read can be stale.
+    /// Returns whether the cell is in a read branch, whose purpose is to find out whether a served read can be stale.
     pub(super) fn follows_read(&self) -> bool {
         self.slots.iter().any(|it| it.is_barred)
     }
 
-    /// Returns the key with which the next term begins. It forgets the election, and the pending reads.
+    /// Returns the key that this cell has when the next term begins. That key has no winner, no counted votes and no
+    /// pending reads.
     pub(super) fn in_next_term(self, values: &mut Values) -> Key {
         let mut history = values.histories[self.history].clone();
         history.reads.clear();
@@ -84,7 +105,8 @@ impl Key {
         }
     }
 
-    /// Orders the keys of a term so that a step rarely leads to an earlier one, and few cells are expanded twice.
+    /// Returns the cell's position in the order of expansion. A step rarely lowers this rank, so a cell seldom grows
+    /// after its expansion, which would make the search expand it again.
     pub(super) fn rank(&self, values: &Values) -> [usize; 4] {
         let Used { proposals, reads, crashes, snapshots, transfers, changes, .. } = self.used;
         [
@@ -99,9 +121,11 @@ impl Key {
     }
 }
 
-/// Every combination of one element for each server, with all of these letters and all older messages in flight.
+/// The content of a cell. It stands for every combination of one element from each server's set, with all of the cell's
+/// letters and Raft's messages of all earlier terms in flight.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Cell {
+    /// The set of elements of each server, by place.
     pub(super) sets: [SetId; MAX_SERVERS],
     pub(super) letters: SetId,
 }

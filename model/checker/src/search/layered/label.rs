@@ -1,4 +1,11 @@
-//! The result of a step, and what it means for the other servers and for the key of its cell. No label names a server.
+//! The outputs of a step, in two forms.
+//!
+//! `Taken` is the result as the model's runtime gives it, with the real ids of the servers. A *label* is the form that
+//! the search stores on an edge of its graph. It holds the messages that the step sends, the facts that it reports to
+//! the history, and its *exit*: how it changes the key of its cell, if it does.
+//!
+//! A stored state stands for all its renamings, so a label names no server. Its messages are *letters*, which give only
+//! the blocks of their sender and receiver.
 
 use raft_core::{Entry, Message};
 use raft_trace::Envelope;
@@ -9,22 +16,25 @@ use super::ghost::Link;
 use crate::cluster::budget::Used;
 use crate::cluster::server::Server;
 
-/// The result of a real step.
+/// The result of one step of a server, before it is assigned to a term and turned into a label.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Taken {
-    /// `None` if the server stays as it is. Most do, and then the box keeps this small.
+    /// The server after the step, or `None` if it is unchanged. Most steps change nothing, and the box keeps their
+    /// results small.
     pub(super) after: Option<Box<Server>>,
     pub(super) sent: Vec<Envelope>,
     pub(super) facts: Vec<Fact>,
     pub(super) broken: u64,
-    /// The number of writes that the node has heard of.
+    /// The number of writes that this step reports to the node as durable.
     pub(super) notices: u8,
-    /// If the step asks for votes: of how many writes the node has to hear before the requests really leave.
+    /// If the step requests votes: how many writes must be reported durable before the real server would send the
+    /// requests.
     pub(super) asks_after: Option<u8>,
 }
 
 impl Taken {
-    /// Returns whether the step does no more than send what changes no ghost variable.
+    /// Returns whether the step at most sends messages that the ghost variables do not record: no vote request, granted
+    /// vote or acknowledgement.
     pub(super) fn only_sends(&self) -> bool {
         let is_plain = |it: &Envelope| {
             let mut link = Link::default();
@@ -38,22 +48,28 @@ impl Taken {
     }
 }
 
-/// A message. Of its sender and its receiver, it has only the block, and whether they are known to have won the term.
+/// A message between two blocks. Any server of the block `to` can receive it from any peer of the block `from`, as far
+/// as the other fields allow.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Letter {
     pub(super) from: Block,
     pub(super) to: Block,
+    /// Whether the sender is known to be the term's winner.
     pub(super) from_winner: bool,
+    /// Whether the receiver is known to be the term's winner.
     pub(super) to_winner: bool,
-    /// For a vote, the rank of the request that it grants. It reaches only a server that has sent such a request.
+    /// For a granted vote, the rank of the request that it answers, and otherwise 0. The vote is delivered only to a
+    /// server that has sent a request of at least this rank.
     pub(super) heard: u16,
-    /// The latest read whose start precedes the message causally.
+    /// The latest read that is known to have begun before the message was sent, because a chain of steps and messages
+    /// leads from the read's start to this message.
     pub(super) after_read: u8,
     pub(super) message: Message,
 }
 
 impl Letter {
-    /// Returns it as a letter of a later term, without what it knows of its own.
+    /// Returns the letter as later terms keep it: without the winner, the rank and the read, which refer to its own
+    /// term.
     pub(super) fn aged(&self) -> Letter {
         Letter { from_winner: false, to_winner: false, heard: 0, after_read: 0, ..self.clone() }
     }
@@ -62,45 +78,51 @@ impl Letter {
 /// The outputs of a step.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Label {
-    /// Sorted, without duplicates.
+    /// The letters that the step sends, sorted and without duplicates.
     pub(super) sent: Vec<Letter>,
     pub(super) facts: Vec<Fact>,
     pub(super) exit: Option<Exit>,
 }
 
-/// The part of a step that changes the key: it wins the election, appends or commits as leader, serves a read, or counts
-/// towards a bound.
+/// How a step changes the key of its cell. A step does so if it wins the election, appends or commits as leader, serves
+/// a read, or counts towards a bound.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Exit {
-    /// The budgets after the step, if it uses one.
+    /// The budgets after the step, if the step counts towards a bound.
     pub(super) used: Option<Used>,
-    /// The winner's log after the step, if it has changed.
+    /// The winner's log after the step, if the step wins the term or appends to that log.
     pub(super) log: Option<Vec<Entry>>,
     pub(super) wins: bool,
     pub(super) serves_read: bool,
     /// The read that the step accepts, as a bit.
     pub(super) accepts: u8,
-    /// For a commit: how often the voters had changed in the log before the step. It is odd in a joint configuration.
+    /// If the step commits: the epoch of the leader's log before the step, which is the number of times that the voters
+    /// change in that log. It is odd in a joint configuration.
     pub(super) commit_epoch: Option<u8>,
-    /// How much of that commit is on the leader's own disk.
+    /// How much of the step's commit is on the leader's own disk.
     pub(super) own_share: Share,
-    /// One for each peer, sorted.
+    /// What the step relies on from each peer. The list is sorted, so it does not depend on the peers' ids.
     pub(super) needs: Vec<Need>,
-    /// The properties that the step violates. That counts only if the peers can meet the needs.
+    /// The properties that the step violates, as bits. They raise an alarm only in a cell whose other servers can meet
+    /// the needs, because otherwise no run of that cell takes the step.
     pub(super) broken: u64,
 }
 
-/// What an exit relies on from one peer.
+/// What an exit requires of one peer: the vote or acknowledgement that the peer must have sent for the step to be
+/// possible.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Need {
     pub(super) block: Block,
+    /// The part of the server's link to the peer that the step relies on.
     pub(super) link: Link,
+    /// How much of the step's commit the peer has acknowledged.
     pub(super) share: Share,
-    /// Whether the peer was in this term after the start of the read that the step serves.
+    /// Whether the peer has confirmed the read that the step serves, by being in this term after the read began.
     pub(super) confirms: bool,
 }
 
-/// How much of a commit a server has acknowledged.
+/// How many of the entries that one step commits a server has acknowledged. `Part` is used only if the step also
+/// changes the voters, because two different quorums may then have been counted.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Share {
     #[default]

@@ -1,4 +1,13 @@
-//! The cells of one term, and their expansion.
+//! A *layer* holds the cells of one term, and expands them until none grows.
+//!
+//! A cell is expanded in three phases:
+//!
+//! 1. Close: add the results of all steps that keep the key to the cell's sets and letters.
+//! 2. Check the properties in the closed cell.
+//! 3. Leave: for each exit (a step that changes the key), filter the sets of the peers that the step relies on, and
+//!    merge the result into the cell of the new key.
+//!
+//! A server's *inbox* is the subset of a cell's letters that can be addressed to that server.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -28,27 +37,33 @@ pub(super) struct Layer<'a> {
     pub(super) values: &'a mut Values,
     pub(super) closures: Closures<'a>,
     pub(super) keys: Interner<Key>,
-    /// By the id of the key.
+    /// The cell of each key, indexed by the key's id in `keys`.
     pub(super) cells: Vec<Cell>,
     is_queued: Vec<bool>,
+    /// The cells that have grown since their last expansion, with the lowest `Key::rank` first.
     queue: BinaryHeap<Reverse<([usize; 4], Id)>>,
-    /// The letters for a server: those of Raft, and those of a variant.
+    /// A cache of inboxes, by a cell's letters, the receiver's block, and whether the receiver is the winner. Each
+    /// inbox is split into Raft's own letters and the letters of a variant.
     inboxes: FxHashMap<(SetId, Block, bool), [SetId; 2]>,
-    /// All letters that a winner with this log, block and reads has had in any cell. More letters are always sound, and
-    /// with the same ones, cells share the winner's closure, which is by far the largest. The letters of a variant are left out,
-    /// because they may tell it what is true only in another cell.
+    /// The union of the winner's inboxes over all cells that agree on the winner's log, block and accepted reads.
+    ///
+    /// The winner gets this union instead of the inbox of its own cell. Delivering more letters is always sound, and
+    /// cells with the same inbox can share the winner's closure, which is by far the largest closure. A variant's
+    /// letters are not pooled, because they may tell the winner something that is true only in another cell.
     winners_inboxes: FxHashMap<(Option<Id>, Block, u8), SetId>,
+    /// A cache for `record`: the next history, by a history and a list of facts.
     recorded: FxHashMap<(Id, Id), Id>,
 }
 
-/// A departure from a cell by the server at `place`.
+/// An exit that the server at `place` is taking from a cell.
 #[derive(Clone, Copy)]
 struct Leaving<'e> {
     place: usize,
     exit: &'e Exit,
     facts: Id,
+    /// The place of the term's winner before the step.
     winner: Option<usize>,
-    /// Whether the servers that have confirmed the served read become barred.
+    /// Whether the exit starts a read branch, which bars the leader and the peers that have confirmed the served read.
     bars: bool,
 }
 
@@ -72,7 +87,8 @@ impl<'a> Layer<'a> {
         }
     }
 
-    /// Merges a cell into the one whose key is the same up to a renaming.
+    /// Merges `cell` into the stored cell of `key`, and queues the stored cell if it has grown. The servers of each
+    /// block are first sorted by their slots, so keys that differ only by a renaming share a cell.
     pub(super) fn arrive(&mut self, mut key: Key, cell: Cell) {
         let Blocks { size, of: block, places, .. } = *self.blocks;
         let servers =
@@ -93,7 +109,8 @@ impl<'a> Layer<'a> {
             }
         }
         stored.letters = self.closures.graph.letter_sets.union(stored.letters, cell.letters);
-        // What follows a read in its own term cannot precede its start, so such a cell waits for the next term.
+        // A read branch looks for a commit that can precede the read. In the read's own term, all further commits
+        // follow the read, so the branch is not expanded until the next term.
         let waits = key.slots.iter().any(|it| it.is_barred && it.is_winner);
         if *stored != before && !waits && !std::mem::replace(&mut self.is_queued[id as usize], true)
         {
@@ -101,7 +118,7 @@ impl<'a> Layer<'a> {
         }
     }
 
-    /// Expands cells until none grows. `check` gets each cell when it is closed.
+    /// Expands cells until none grows. `check` is called with each cell after the cell has been closed.
     pub(super) fn run(
         &mut self,
         mut check: impl FnMut(&Layer<'_>, &Key, &Cell) -> Result<(), Alarm>,
@@ -126,11 +143,13 @@ impl<'a> Layer<'a> {
         Ok(())
     }
 
-    /// Closes the sets of a cell under the steps that keep its key. Returns a closure for one place of each kind.
+    /// Closes the sets of a cell under the steps that keep its key. Servers with the same block and slot share a
+    /// closure, so the result has one place and its closure for each such class, unless the class is barred.
     fn close(&mut self, key: &Key, cell: &mut Cell) -> Result<Vec<(usize, Rc<Closure>)>, Alarm> {
         let Blocks { size, of: block, .. } = *self.blocks;
         let kind = |at: usize| (block[at], key.slots[at]);
-        // The winner comes last, so that its closure is computed for few inboxes.
+        // The winner's closure is the most expensive, and is computed again whenever its inbox grows. So it comes last,
+        // when the other servers have sent all that they can.
         let places = (0..size).unique_by(|at| kind(*at)).filter(|at| !key.slots[*at].is_barred);
         let places = places.sorted_by_key(|at| key.slots[*at].is_winner).collect_vec();
         let mut closed: Vec<Option<(SetId, Rc<Closure>)>> = vec![None; places.len()];
@@ -154,7 +173,7 @@ impl<'a> Layer<'a> {
         Ok(places.into_iter().zip(closed.into_iter().flatten().map(|it| it.1)).collect())
     }
 
-    /// Returns the letters that can be for the server at a place.
+    /// Returns the inbox of the server at place `at`, given the letters of its cell.
     fn inbox(&mut self, key: &Key, letters: SetId, at: usize) -> SetId {
         let (block, is_winner) = (self.blocks.of[at], key.slots[at].is_winner);
         let Graph { letters: all, letter_sets: sets, .. } = &mut self.closures.graph;
@@ -178,7 +197,8 @@ impl<'a> Layer<'a> {
         sets.union(*shared, of_variant)
     }
 
-    /// Returns the history after some facts.
+    /// Returns the history after it has recorded a step's facts. Raises an alarm if the facts violate a property, or a
+    /// condition for sorting runs.
     fn record(&mut self, history: Id, facts: Id) -> Result<Id, Alarm> {
         if let Some(known) = self.recorded.get(&(history, facts)) {
             return Ok(*known);
@@ -203,6 +223,8 @@ impl<'a> Layer<'a> {
         Ok(after)
     }
 
+    /// Raises an alarm if `broken` has a property that is being checked. A stale read also raises an alarm if its
+    /// property is skipped but a query asks about reads.
     fn unless_broken(&self, broken: PropertySet) -> Result<(), Alarm> {
         let system = self.context.system();
         unless_broken(system.reported(broken.bits()))?;
@@ -212,6 +234,7 @@ impl<'a> Layer<'a> {
         )
     }
 
+    /// Takes the steps of a departure, which the server at `place` can make, into the cells of their new keys.
     fn depart(
         &mut self,
         key: Key,
@@ -224,14 +247,17 @@ impl<'a> Layer<'a> {
         cell.letters = self.closures.graph.letter_sets.union(cell.letters, how.sent);
         let leaving = Leaving { place, exit, facts: how.facts, winner: key.winner(), bars: false };
         self.meet_needs((key, cell), leaving, 0, &exit.needs)?;
-        // Sorting moves a stale read before the commit that it has missed. A branch of its own looks for that commit.
+        // Sorting by term moves a stale read before the commit that it has missed. So a served read also starts a read
+        // branch (see `key`), which looks for such a commit.
         if exit.serves_read && !key.follows_read() {
             self.meet_needs((key, cell), Leaving { bars: true, ..leaving }, 0, &exit.needs)?;
         }
         Ok(())
     }
 
-    /// Tries each way in which the servers from place `peer` on can have sent what the exit relies on.
+    /// Assigns the exit's remaining `needs` to the servers from place `peer` on, and leaves the cell once for each
+    /// assignment that is possible. A need names only a block, so any server of that block may meet it. That server's
+    /// set is filtered down to the states that have sent the vote or acknowledgement that the need describes.
     fn meet_needs(
         &mut self,
         (key, cell): (Key, Cell),
@@ -266,6 +292,8 @@ impl<'a> Layer<'a> {
         Ok(())
     }
 
+    /// Completes an exit whose needs are met: checks the step, updates the key, and merges the cell into that key's
+    /// cell.
     fn leave(&mut self, mut key: Key, cell: Cell, leaving: Leaving<'_>) -> Result<(), Alarm> {
         let Leaving { place, exit, facts, winner, bars } = leaving;
         unless_broken(exit.broken)?;

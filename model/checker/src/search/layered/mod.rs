@@ -1,30 +1,56 @@
-//! The layered search: an over-approximation of all runs over any network, one term after the other.
+//! The layered search: an over-approximation of all runs over the unbounded network, computed one term after the other.
 //!
-//! Give each step the term of its server after the step. A message carries its sender's term and raises its receiver's, so a
-//! stable sort by these terms turns a run into another real run with the same final state. The search therefore finishes a
-//! term before it begins the next, and a server of an earlier term does nothing but enter the current one.
+//! The exact search stores states of the whole cluster, so its cost grows with the product of the numbers of the
+//! servers' states. This search stores a set of states for each server, so its cost grows with their sum.
+//! `specs/searches.md#the-layered-search` argues that it is sound, and lists what it trusts.
 //!
-//! A *cell* has a key, a set of states for each server, and a set of messages. It stands for every combination of them. A server
-//! that wins or commits cuts the sets of the servers that it has counted down to the states that have sent what it relied on.
+//! # One term after the other
+//!
+//! Assign each step of a run to the term that its server has after the step. A message carries its sender's term, and
+//! its receiver adopts that term if it is higher, so no step has a lower term than a step that it depends on. A stable
+//! sort by term therefore turns a run into another real run with the same final state, and it suffices to search the
+//! *sorted* runs. The search finishes one term, a *layer*, before it begins the next. A server that is still in an
+//! earlier term can only enter the current term, or answer a request without changing.
+//!
+//! # Cells
+//!
+//! A *cell* has a *key*, a set of states for each server, and a set of messages. It stands for every combination of one
+//! state per server, with all of the messages in flight. The key holds the few facts that all these combinations share,
+//! such as the history variables, the *budgets* (how much of each bound is used), and the term's *winner*: the server
+//! that has won its election, whether or not it still leads.
+//!
+//! A step that keeps the key adds its new state and its messages to its own cell. A step that changes the key, an
+//! *exit*, adds them to the cell of the new key. Many combinations in a cell occur in no run, so an exit that wins an
+//! election or commits an entry also *filters* the other servers' sets: a server whose vote or acknowledgement was
+//! counted keeps only the states that have sent it.
 //!
 //! # Invariants
 //!
-//! - If the search ends without an [`Alarm`], every reachable state lies in a cell, up to a renaming of the servers and of the
-//!   commands and reads, and every step and cell has been checked.
-//! - An alarm proves nothing. The combination may be unreachable.
-//! - The result does not depend on the threads.
+//! - If the search ends without an [`Alarm`], every reachable state lies in a cell, up to a renaming of the servers and
+//!   of the commands and reads, and every step and cell has been checked.
+//! - An alarm does not prove a violation, because the combination that raised it may be unreachable.
+//! - The result does not depend on the number of threads or on their timing.
 //!
-//! `specs/searches.md#the-layered-search` has the argument, and what it trusts.
+//! # Modules
 //!
-//! | file | content |
+//! Each module's header defines the terms that are in italics here. A *place* is a server's zero-based position in the
+//! cluster. A *variant* is a change to raft-core's protocol, which may have messages of its own.
+//!
+//! | module | content |
 //! | --- | --- |
-//! | `cluster_checks`, `query_checks` | the built-in properties and the users' invariants in a cell |
-//! | `layer`, `key` | the cells of one term |
-//! | `closure`, `graph` | what one server can do with a set of messages; its stored steps |
-//! | `real_steps`, `sorting`, `label` | the real steps of a state; their terms; their outputs |
-//! | `outcomes`, `prophecy` | one action with every value of a leader's guesses; and with every fate of its writes |
-//! | `ended_term`, `past` | the states and messages of ended terms |
-//! | `blocks`, `ghost` | symmetry reduction; what a server has sent and relied on |
+//! | `layer`, `key` | expands the cells of one term; defines cells and their keys |
+//! | `closure` | closes one server's set under the steps that keep the key, and filters a set |
+//! | `graph` | caches the steps of single servers as edges between *elements*, the members of the sets |
+//! | `label` | the outputs of a step: its *label*, with the messages that it sends as *letters* |
+//! | `ghost` | a server's *links*: what it has sent to each peer, and which of the peer's messages it has relied on |
+//! | `blocks` | symmetry reduction within *blocks* of interchangeable servers |
+//! | `real_steps` | tries every action and delivery in one state |
+//! | `outcomes` | takes one action with every value of a leader's *guesses* |
+//! | `prophecy` | models a queued disk, by deciding at once whether a write is *kept* or *lost* |
+//! | `sorting`, `alarm` | assigns a step to its term; lists the conditions under which a run can be sorted |
+//! | `ended_term`, `past` | ends a term; stores the messages of ended terms, and their states in *groups* |
+//! | `cluster_checks`, `query_checks` | check the built-in properties and the user's queries in a cell |
+//! | `sets` | interned sets of ids |
 
 mod alarm;
 mod blocks;
@@ -73,44 +99,52 @@ use query_checks::QueryChecks;
 use sets::SetId;
 use sorting::Sorter;
 
-/// How to search.
+/// The options of a layered search.
 #[derive(Clone, Copy)]
 pub struct Options<'a> {
     /// The number of threads.
     pub threads: usize,
     /// Whether to use symmetry reduction.
     pub symmetry: bool,
-    /// Whether a leader's guesses take every value, unless a query reads them. That is far faster, but less precise.
+    /// Whether to leave a leader's guesses, such as `next_index`, out of the stored states, and to try all their values
+    /// in each step. That is far faster, but can raise false alarms. It is ignored if a query reads the guesses.
     pub all_guesses: bool,
-    /// Gets each cell at the end of its term.
+    /// A callback that is shown each cell when the cell's term ends.
     pub look: Option<&'a (dyn Fn(ShownCell<'_>) + Sync)>,
 }
 
-/// A cell, as [`Options::look`] gets it.
+/// A cell in the form in which [`Options::look`] is shown it.
 pub struct ShownCell<'a> {
-    /// The budgets.
+    /// The budgets: how much of each bound is used.
     pub used: Used,
-    /// The history. It may keep reads that have ended, and lacks those of earlier terms.
+    /// The history variables. Unlike a real history, this one may still list reads that have ended, and it omits the
+    /// pending reads of earlier terms.
     pub history: &'a History,
-    /// The states of each server. Each stands for all its renamings. Its pending writes are empty, and it has no outbox.
+    /// The possible states of each server. Each state also stands for all its renamings. Its pending writes have their
+    /// marks but no content, and its outbox is empty.
     pub servers: Vec<Vec<Server>>,
 }
 
 /// The result of a search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// The reason why nothing is proved, with the term in which it arose.
+    /// The alarm that ended the search, and the term in which it was raised. `None` if the search has proved the
+    /// properties.
     pub alarm: Option<(Alarm, Term)>,
     /// The number of cells, over all terms.
     pub cells: u64,
     /// The number of steps that were tried.
     pub steps: u64,
-    /// The witnesses of queries that a cell may have, as bits. No run has another.
+    /// The witnesses of queries that some cell may contain, as bits. If there was no alarm, no run reaches a witness
+    /// whose bit is clear.
     pub possible: u64,
 }
 
 /// Searches a cluster over the unbounded network model. Its configuration must have no
-/// [obstacle](crate::config::BoundedConfig::obstacle_to_layers). The result stands only if `symmetry` holds afterwards.
+/// [obstacle](crate::config::BoundedConfig::obstacle_to_layers).
+///
+/// The search records raft-core's steps in `symmetry`. The result is valid only if that check afterwards confirms that
+/// the steps treat the servers alike.
 ///
 /// # Panics
 ///
@@ -168,7 +202,8 @@ pub fn search(
     })
 }
 
-/// Gives a term its first cells. In term 0, that is the cluster as it boots.
+/// Adds a term's first cells to its layer. They are the `seeds` that the previous term has left or, in term 0, one cell
+/// for the freshly booted cluster.
 fn seed(layer: &mut Layer<'_>, start: &Cluster, mut seeds: Vec<Seed>) -> Result<(), Alarm> {
     let sorter = layer.closures.graph.context.sorter;
     if sorter.term == Term::ZERO {
@@ -196,6 +231,7 @@ fn seed(layer: &mut Layer<'_>, start: &Cluster, mut seeds: Vec<Seed>) -> Result<
     Ok(())
 }
 
+/// Calls `look` with each cell of a layer, except the cells that only search for a stale read.
 fn show(layer: &Layer<'_>, look: &dyn Fn(ShownCell<'_>)) {
     let (graph, sets) = (&layer.closures.graph, &layer.closures.sets);
     let servers = |set: &SetId| {

@@ -1,7 +1,16 @@
-//! Finds the outcomes of one action of one state, for every value of the [guesses](crate::cluster::guesses).
+//! Computes the outcomes of one action in one state, for every value of the leader's
+//! [guesses](crate::cluster::guesses).
 //!
-//! Most steps change nothing, or repeat an earlier one: thousands of old messages are refused alike. So an input first goes to
-//! raft-core alone, which is cheap. The model's runtime and all of its checks run only if the result is new.
+//! A leader's *guesses* are its `next_index` and pace for each follower, and the set of followers that have answered
+//! lately. The search normally does not store them. It takes an action once, and then again for the other values of
+//! each guess that raft-core has read.
+//!
+//! Most steps change nothing, or have the same result as an earlier step: thousands of old messages are refused alike.
+//! So an action is taken in up to two stages:
+//!
+//! 1. The *raw step* gives the input to raft-core alone, which is cheap.
+//! 2. The *checked step* runs the model's runtime (disk, outbox and state machine) and all checks. It is skipped if the
+//!    raw result is known already, or if the step is *idle*: it leaves the node unchanged and only sends messages.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -24,18 +33,19 @@ use crate::cluster::{input_of, is_for_role, is_refusal};
 use crate::node_properties::no_captive_leader;
 use crate::node_properties::property_checks::{check_idle_step, is_unchecked_request};
 
-/// How steps are taken.
+/// The settings that determine how the search takes a step.
 #[derive(Clone, Copy)]
 pub(super) struct Method<'a> {
     pub(super) prophecy: Prophecy<'a>,
     pub(super) symmetry: &'a SymmetryCheck,
-    /// Whether the guesses take every value, instead of being part of the state.
+    /// Whether each step is tried with every value of the guesses. Otherwise the guesses are stored as part of the
+    /// state.
     pub(super) has_all_guesses: bool,
 }
 
-/// What raft-core alone has made of an input.
+/// The result of a raw step: raft-core's new node and its effects, which the runtime has not carried out.
 pub(super) struct Raw {
-    /// The node without its guesses, if it has changed.
+    /// The node after the step, or `None` if it is unchanged. Guesses that the search does not store are reset.
     pub(super) changed: Option<Box<Volatile>>,
     pub(super) effects: Vec<Effect>,
 }
@@ -48,7 +58,8 @@ impl Raw {
         }
     }
 
-    /// Returns whether the two differ at most in a leader's requests.
+    /// Returns whether two results are equal apart from the `AppendEntries` and `InstallSnapshot` requests that they
+    /// send.
     fn is_like(&self, other: &Raw) -> bool {
         let others = |it: &&Effect| request(it).is_none();
         self.effects.iter().filter(others).eq(other.effects.iter().filter(others))
@@ -56,7 +67,8 @@ impl Raw {
     }
 }
 
-/// Returns the receiver and the message, if an effect sends what no check and no ghost variable reads.
+/// Returns the receiver and the message if the effect sends an `AppendEntries` or `InstallSnapshot` request without
+/// waiting for a write. No check and no ghost variable reads these requests when they are sent.
 fn request(effect: &Effect) -> Option<(NodeId, &Message)> {
     match effect {
         Effect::Send { to, message, after: None } if is_unchecked_request(message) => {
@@ -68,26 +80,29 @@ fn request(effect: &Effect) -> Option<(NodeId, &Message)> {
 
 /// The outcomes of an action.
 pub(super) enum Outcomes<T> {
-    /// The caller has recognised the raw result.
+    /// The caller has seen the same raw result before. This is the value that its `recognise` function returned.
     Known(T),
-    /// With the raw result, if that alone determines them.
+    /// The results of the action. The raw result is included if it alone determines them, so that the caller can
+    /// recognise it next time.
     New(Vec<Taken>, Option<Raw>),
 }
 
-/// Takes the actions of one state.
+/// Takes actions in one state of a server, and reuses its buffers from one action to the next.
 pub(super) struct Actor<'a> {
     method: Method<'a>,
     server: &'a Server,
-    /// Whether a step that left the node as it is has passed all checks, and left the server as it is too.
+    /// The state's `Memo::is_settled`. Once it is set, idle steps can skip the checked step.
     is_settled: &'a AtomicBool,
     guesses: Option<Guesses>,
-    /// A copy of the node, and a buffer.
+    /// A copy of the node for raw steps to run on. It is reused until a step changes it.
     scratch: Option<Box<Volatile>>,
     effects: Vec<Effect>,
+    /// The values of the guesses that the current action has yet to be tried with.
     open: Vec<Values>,
-    /// The inputs of the raw steps, if the check of symmetry needs them.
+    /// The inputs of the raw steps so far, if the symmetry check needs them. They are passed to it when the actor is
+    /// dropped.
     inputs: Vec<Input>,
-    /// The number of steps.
+    /// The number of steps that were tried.
     pub(super) tried: u64,
 }
 
@@ -102,6 +117,7 @@ impl Drop for Actor<'_> {
 }
 
 impl Method<'_> {
+    /// Records steps of a node for the symmetry check, which later repeats them under every renaming.
     fn note_steps(&self, node: &Node, memory: &Memory, inputs: impl IntoIterator<Item = Input>) {
         let mut node = node.clone();
         if self.has_all_guesses {
@@ -122,14 +138,18 @@ impl<'a> Actor<'a> {
         Actor { method, server, is_settled, guesses, scratch, effects, open, inputs, tried }
     }
 
-    /// Takes an action. `recognise` is asked about a raw result that reads no guess.
+    /// Takes an action with every value of the guesses that it reads. `alike` tells which peers are interchangeable, so
+    /// that values which differ only by a swap of such peers can be skipped.
+    ///
+    /// If the raw step reads no guess and is not idle, `recognise` is called with its result. If it returns a value,
+    /// the checked step is skipped.
     pub(super) fn take<T>(
         &mut self,
         action: &Action,
         alike: &Alike,
         recognise: impl Fn(&Raw) -> Option<T>,
     ) -> Result<Outcomes<T>, Alarm> {
-        // The results of the runtime, each with the raw result that determines it.
+        // The results of each checked step so far, with its raw result if that alone determines them.
         let mut found = Vec::<(Option<Raw>, Vec<Taken>)>::new();
         let (mut idle, mut all_reads) = (Taken::default(), 0);
         self.open.clear();
@@ -163,7 +183,8 @@ impl<'a> Actor<'a> {
         Ok(Outcomes::New(found.into_iter().flat_map(|it| it.1).chain(idle).collect(), raw))
     }
 
-    /// Gives the first input of an action to raft-core alone. Returns no result if all checks have to see the step.
+    /// Takes the raw step: gives the action's first input to raft-core alone. Returns the result and the guesses that
+    /// were read. The result is `None` if the step must not skip the checked step.
     fn raw_step(&mut self, action: &Action, values: &Values) -> (Option<Raw>, Reads) {
         self.tried += 1;
         let input = match action {
@@ -191,7 +212,8 @@ impl<'a> Actor<'a> {
             guesses::forget(node);
         } else {
             protocol.step(node, memory, input, &mut effects);
-            // Only all checks look at the guesses of a new leader.
+            // A step that makes the node leader creates guesses, and only the checked step verifies that they are in
+            // range.
             is_plain &= self.guesses.is_none() || !node.is_leader();
         }
         let stays = || are_equal((node, memory), (&process.node, &process.memory));
@@ -204,14 +226,15 @@ impl<'a> Actor<'a> {
         (is_plain.then_some(Raw { changed, effects }), reads)
     }
 
-    /// Returns whether a step needs no more than [`check_idle_step`].
+    /// Returns whether a step is idle, so that [`check_idle_step`] can replace the checked step.
     fn is_idle(&self, action: &Action, raw: &Raw) -> bool {
         let Some(Process { node, .. }) =
             self.server.process.as_ref().filter(|_| raw.changed.is_none())
         else {
             return false;
         };
-        // Such an input is no step of the model.
+        // An action that Raft has no rule for in this role is not a step of the model, provided that the node only
+        // refuses it.
         if !is_for_role(node, action) {
             return raw.effects.iter().all(is_refusal);
         }
@@ -227,6 +250,8 @@ impl<'a> Actor<'a> {
             && raw.effects.iter().all(only_sends)
     }
 
+    /// Checks an idle step, and adds its messages and violations to `idle`, which combines all idle outcomes of the
+    /// action.
     fn add_idle(&self, action: &Action, raw: &Raw, idle: &mut Taken) {
         let Some(process) = self.server.process.as_ref().filter(|it| is_for_role(&it.node, action))
         else {
@@ -250,7 +275,9 @@ impl<'a> Actor<'a> {
         }
     }
 
-    /// If other guesses have had the same result but for their requests, adds those of this one to it.
+    /// Looks in `found` for a result that differs from `raw` only in the leader's requests, as results for different
+    /// guesses often do. If there is one, adds the requests of `raw` to it and returns true, which saves a checked
+    /// step.
     fn add_requests(from: NodeId, raw: &Raw, found: &mut [(Option<Raw>, Vec<Taken>)]) -> bool {
         let is_like = |it: &&mut (Option<Raw>, _)| it.0.as_ref().is_some_and(|it| it.is_like(raw));
         let Some((_, all)) = found.iter_mut().find(is_like) else { return false };
@@ -263,7 +290,7 @@ impl<'a> Actor<'a> {
         true
     }
 
-    /// Takes an action with the runtime and all checks.
+    /// Takes the checked step: runs the action with the model's runtime and all checks, for one value of the guesses.
     fn checked_step(
         &self,
         action: &Action,
@@ -280,7 +307,8 @@ impl<'a> Actor<'a> {
         if !prophecy.system.offers(&server, &trial, action) {
             return Ok((Vec::new(), StepReads { later: Reads::MAX, ..trial.seen.get() }));
         }
-        // `no-captive-leader` compares the answers with those before the step.
+        // `no-captive-leader` compares the followers that have answered before and after the step. So the server before
+        // the step needs the same value of that guess.
         let filled = (!values.has_no_answers()).then(|| server.clone());
         let mut all =
             prophecy.act(&protocol, (filled.as_deref().unwrap_or(self.server), server), action)?;
@@ -311,17 +339,21 @@ impl<'a> Actor<'a> {
     }
 }
 
-/// What the steps of one action have read.
+/// The guesses that raft-core has read during one action. An action can call raft-core's `step` several times.
 #[derive(Clone, Copy, Default)]
 struct StepReads {
+    /// The number of calls so far.
     steps: u8,
+    /// The guesses that any call has read.
     all: Reads,
-    /// Those of all steps but the first.
+    /// The guesses that the calls after the first have read. The raw step makes only the first call, and so misses
+    /// these.
     later: Reads,
     flaw: Option<Flaw>,
 }
 
-/// The protocol of the search, which notes what its steps read and shows them to the check of symmetry.
+/// A wrapper of the protocol for checked steps. It notes which guesses each call reads, and records each call for the
+/// symmetry check.
 struct Observed<'a> {
     method: Method<'a>,
     guesses: Option<&'a Guesses>,

@@ -1,4 +1,8 @@
-//! What remains of the terms that have ended: the states of the servers, and the messages.
+//! The server states and the messages of all terms that have ended.
+//!
+//! A server that is still in an earlier term only waits to enter the current one, so the details of its state matter
+//! little. States of ended terms that agree on a few `Traits` therefore form a *group*, and a cell's set holds the
+//! group as a single element. That adds states to the set, which is sound, and it keeps the sets small and few.
 
 use raft_core::{Index, Message, Term};
 use rustc_hash::FxHashSet;
@@ -11,16 +15,18 @@ use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 use crate::cluster::unfolded_server::{UnfoldedLog, UnfoldedServer};
 
-/// States of an ended term that a set has all or none of. They agree on their [`Traits`].
+/// The states of an ended term that have the same [`Traits`]. A set contains either all of them or none.
 #[derive(Default)]
 pub(super) struct Group {
     /// The ids of the states in [`Past::servers`].
     pub(super) members: Vec<Id>,
-    /// The steps of members that enter a later term.
+    /// The members' steps that enter a later term. They were computed in the members' own term, and wait for the later
+    /// one.
     pub(super) postponed: Interner<Taken>,
 }
 
-/// The block, the term on disk, the logs in memory and on disk, the commit index, and whether the server leads.
+/// What the members of a group have in common: the block, the term on disk, the logs in memory and on disk, the commit
+/// index, and whether the server leads.
 type Traits = (Block, Term, [UnfoldedLog; 2], Index, bool);
 
 /// A message of an ended term, with the blocks of its sender and its receiver.
@@ -33,11 +39,11 @@ pub(super) struct OldMessage {
 #[derive(Default)]
 pub(super) struct Past {
     pub(super) servers: Interner<Server>,
-    /// By the id of the state.
+    /// The memo of each state, indexed by the state's id in `servers`.
     pub(super) memos: Vec<Memo>,
     pub(super) groups: Vec<Group>,
     group_ids: Interner<Traits>,
-    /// All messages that any run has sent, sorted.
+    /// Raft's messages from all cells of all ended terms, sorted.
     messages: Vec<OldMessage>,
 }
 
@@ -65,7 +71,7 @@ impl Past {
         self.messages.dedup();
     }
 
-    /// Returns the messages from one block to another.
+    /// Returns the old messages from the first block of `ends` to the second.
     pub(super) fn messages(&self, ends: (Block, Block)) -> impl Iterator<Item = &Message> {
         let first = self.messages.partition_point(|it| it.ends < ends);
         self.messages[first..].iter().take_while(move |it| it.ends == ends).map(|it| &it.message)

@@ -1,14 +1,20 @@
-//! A queued disk, by prophecy. A step that writes decides at once whether the write becomes durable in this run.
+//! Models a queued disk in a way that lets runs be sorted by term.
 //!
-//! - A *kept* write is on the disk at once, and the messages that wait for it leave at once. The node hears of it at any
-//!   later time. An empty write in the queue stands for that notice.
-//! - A *lost* write never reaches the disk, nor does a later one before the next crash. Its messages never leave.
+//! With a queued disk, a message waits in the server's outbox until the write that it depends on is durable. It may
+//! leave after its sender has entered a later term, which would break the sorting. So the search uses a *prophecy*: a
+//! step that issues a write decides at once whether the write will ever become durable, and both choices are explored.
 //!
-//! So a state has no outbox, and a message leaves in the term that it carries. A real state is one here in which the pending
-//! writes are lost.
+//! - A *kept* write is put on the disk at once, and the messages that wait for it leave at once. The node gets its
+//!   *notice*, the input `Durable`, at any later time. Until then, an empty write in the queue stands for the notice.
+//! - A *lost* write never reaches the disk, and neither does any later write before the next crash. The messages that
+//!   wait for it never leave.
 //!
-//! A server whose term is only in a lost write is in a *lost term*, and a crash would take it back to an earlier term. But it
-//! can only ask for pre-votes there, so the same crash before the lost term has the same result. It never crashes here.
+//! So a state of this search has an empty outbox, and each message leaves in the term that it carries. A state of the
+//! real model corresponds to the state in which its pending writes are lost, and no notice is outstanding.
+//!
+//! A server whose current term is only in a lost write is in a *lost term*. A crash would take it back to an earlier
+//! term, which sorting cannot express, so the search omits these crashes. That loses no state: the search checks that a
+//! server only asks for pre-votes in a lost term, so a crash just before that term has the same result.
 
 use raft_core::{
     Index, Log, LogPosition, LogWrite, Mark, Message, PersistentState, PreVote, Role, Term, Write,
@@ -28,6 +34,7 @@ use crate::config::BoundedConfig;
 use crate::node_properties::promise_is_durable;
 use crate::search::bounded_cluster::BoundedCluster;
 
+/// Returns whether the process has issued a lost write, so that all its further writes are lost too.
 pub(super) fn loses_writes(process: &Process) -> bool {
     process.node.disk.issued > kept(process)
 }
@@ -41,12 +48,15 @@ pub(super) fn is_in_lost_term(server: &Server) -> bool {
     server.current_term() > server.disk.current_term
 }
 
-/// Returns whether an action of the real model is one here. A crash keeps no write, because kept ones are on the disk.
+/// Returns whether this search takes an action of the real model. It omits crashes in a lost term. It also omits
+/// crashes that let pending writes reach the disk, because the prophecy has put all kept writes there already.
 pub(super) fn has_action(server: &Server, action: &Action) -> bool {
     !matches!(action, Action::Crash { writes_kept, .. } if *writes_kept > 0 || is_in_lost_term(server))
 }
 
-/// Returns the real state that a state stands for, as far as a query can see it. There is none while a notice is due.
+/// Returns the state of the real model that `server` corresponds to, as far as a query can see it: the lost writes
+/// become pending writes without content. Returns `None` while a notice is outstanding, because the real model makes a
+/// write durable and tells the node in one step.
 pub(super) fn as_real(server: &Server) -> Option<Server> {
     server.process.iter().all(|it| it.writes.is_empty()).then_some(())?;
     let mut server = server.clone();
@@ -56,8 +66,11 @@ pub(super) fn as_real(server: &Server) -> Option<Server> {
     Some(server)
 }
 
-/// Returns all requests for pre-votes within the bounds, sorted. One that was sent in a lost term can reach a server of any
-/// term, so every state gets these.
+/// Returns every pre-vote request that is possible within the bounds, sorted. The list is empty unless the
+/// configuration has both pre-vote and a queued disk.
+///
+/// A server can send such a request in a lost term and then crash back to an earlier term. The search omits those runs,
+/// and makes up for them by delivering all these requests to every state.
 pub(super) fn all_pre_votes(config: &BoundedConfig) -> Vec<Message> {
     let BoundedConfig { settings, bounds, .. } = config;
     if settings.disk == DiskMode::Atomic || !settings.stability.pre_vote {
@@ -76,8 +89,9 @@ pub(super) fn all_pre_votes(config: &BoundedConfig) -> Vec<Message> {
     all
 }
 
-/// Returns whether a message that has left in this term would break `promise-is-durable` if it left only now. A real one
-/// leaves when the node hears of its write, which can be in any later state.
+/// Returns whether a message that the server sent earlier in this term would violate `promise-is-durable` if it left
+/// after this step. The search sends a message as soon as its write is kept, but the real server sends it when the
+/// notice arrives, which can be in any later state. The ghost variables tell which messages were sent.
 pub(super) fn breaks_earlier_promise(
     (before, earlier): (&Server, &Ghost),
     (after, ghost): (&Server, &Ghost),
@@ -95,16 +109,18 @@ pub(super) fn breaks_earlier_promise(
         || (1..=acked).any(|index| promise_is_durable::lacks(Index(index), &after.disk, process))
 }
 
+/// Takes the steps of a system, and decides for each write to a queued disk whether it is kept or lost.
 #[derive(Clone, Copy)]
 pub(super) struct Prophecy<'a> {
     pub(super) system: &'a BoundedCluster,
-    /// Whether a query reads disks. Otherwise that of a server in a lost term is mostly forgotten, which saves states.
+    /// Whether a query reads the servers' disks. If none does, most of the disk of a server in a lost term is erased,
+    /// so that fewer states differ.
     pub(super) keeps_disks: bool,
 }
 
 impl Prophecy<'_> {
-    /// Takes an action with the model's runtime and checks. Returns a result for each prophecy about its writes. `server` is
-    /// a copy of `before`.
+    /// Takes an action with the model's runtime and checks. Returns one result for each choice of how many of the
+    /// step's writes are kept. `server` must be a copy of `before`, and the step runs on it.
     pub(super) fn act(
         self,
         protocol: &dyn Protocol,
@@ -132,7 +148,8 @@ impl Prophecy<'_> {
             return Ok(vec![Taken { after: Some(server), ..taken }]);
         };
         if queue.kept > 0 {
-            // This property compares the node with its disk, and no real disk has a write whose notice is due.
+            // This property compares the node with its disk. Here the disk is ahead of what the node was told, which
+            // never happens in the real model, so a violation would be spurious.
             taken.broken &= !Property::CommitNotStalled.bit();
         }
         let broken = taken.broken;
@@ -148,7 +165,8 @@ impl Prophecy<'_> {
         copies.map(keep).collect::<Result<_, _>>().map_err(explained)
     }
 
-    /// Puts some writes of a step on the disk, and loses the others.
+    /// Completes a step in which `writes` are kept and any further writes are lost. Puts `writes` on the disk, sends
+    /// the messages that wait for them, and drops the other waiting messages.
     fn keep(
         self,
         writes: &[Write],
@@ -188,20 +206,26 @@ impl Prophecy<'_> {
     }
 }
 
-/// The queue of a process before a step. The marks count from the newest write that the step gives notice of.
+/// A summary of a process's write queue before a step. The model renumbers the marks when a step delivers a notice, so
+/// the counts here exclude the writes that this step reports as durable.
 struct Queue {
-    /// The kept writes whose notice is due after the step, and all that were issued before it.
+    /// The number of kept writes whose notice is still outstanding after the step.
     kept: u64,
+    /// The number of writes, kept or lost, that were issued before the step.
     issued: u64,
+    /// Whether one of the issued writes is lost.
     is_losing: bool,
 }
 
 impl Queue {
-    /// The writes that stand for the lost ones.
+    /// The number of stand-in writes that `Queue::of` queues in place of the lost writes.
     const STAND_INS: usize = 2;
 
-    /// If the process loses writes, this queues some that turn any disk into the node's state. Then `disk-is-fact` checks
-    /// those of the next step.
+    /// Summarises the queue before a step that reports `notices` writes as durable.
+    ///
+    /// The property `disk-is-fact` compares the node with its disk and queued writes, but the search has dropped the
+    /// lost writes. So if there are any, this queues stand-ins that overwrite the disk with the node's vote and log.
+    /// The property then still checks the writes that the step issues.
     fn of(process: &mut Process, notices: usize) -> Queue {
         let (node, is_losing) = (&process.node, loses_writes(process));
         let [kept, issued] = [kept(process), node.disk.issued].map(|it| it.0 - notices as u64);
@@ -220,7 +244,8 @@ impl Queue {
         Queue { kept, issued, is_losing }
     }
 
-    /// Takes the writes of the step out of the queue, and leaves only the notices.
+    /// Removes the writes that the step has issued from the queue, and returns them. Also removes the stand-ins, so
+    /// that only the empty writes for outstanding notices remain.
     fn take_new_writes(&self, process: &mut Process) -> Result<Vec<Write>, Alarm> {
         let issued = process.node.disk.issued;
         let stand_ins = if self.is_losing { Queue::STAND_INS } else { 0 };
@@ -237,7 +262,8 @@ impl Queue {
     }
 }
 
-/// If a step asks for votes, returns of how many writes the node has to hear before its requests really leave.
+/// If a step requests votes, returns how many writes must be reported durable before the real server would send the
+/// requests.
 fn asks_after(taken: &Taken, process: &Process) -> Option<u8> {
     let sent = taken.sent.iter().map(|it| (0, it));
     let all = sent.chain(process.outbox.iter().map(|(mark, it)| (saturated(mark.0), it)));
@@ -256,7 +282,8 @@ fn runnable(server: &Server) -> Vec<ApplyTask> {
     process.apply_queue.iter().map_while(unless_lost).collect()
 }
 
-/// Cuts the disk down to the entries that the node's log shares with it. With less on the disk, no check passes more easily.
+/// Erases the disk, except for the entries that its log shares with the node's log. This is sound because no check
+/// passes more easily with less on the disk.
 fn forget_disk(server: &mut Server) {
     let UnfoldedServer { log, durable, .. } = UnfoldedServer::of(server);
     server.disk = PersistentState { log: durable.shared_with(&log), ..PersistentState::default() };

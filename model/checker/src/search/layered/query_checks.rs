@@ -1,8 +1,14 @@
-//! Evaluates the users' formulas in a cell. A formula may compare any two servers, so it sees every member of a group, and
-//! every naming of a server's peers. Sorting a run can exchange its commands, so it also sees every naming of those.
+//! Evaluates the formulas of the user's queries in a cell.
 //!
-//! A formula with `old` is about a step. The state after that step lies in a cell, and so the step is among those that have
-//! led to a state of that cell.
+//! A formula reads only some fields of a server. The values of these fields are the server's *projection*, and the
+//! formula is evaluated on combinations of distinct projections instead of whole states.
+//!
+//! Unlike a built-in property, a formula may compare any servers in any way. So it is shown every member of a group,
+//! and every renaming of a stored state. Sorting a run can change the order in which commands are proposed, so the
+//! formula is also evaluated for every renaming of the commands.
+//!
+//! A formula with `old` is about a step. The state after any real step lies in some cell. So it suffices to evaluate
+//! the formula, in each cell, for every step that has led to one of the cell's server states.
 
 use itertools::Itertools as _;
 use raft_explore::Findings;
@@ -25,22 +31,27 @@ use crate::search::bounded_cluster::BoundedCluster;
 
 #[derive(Default)]
 pub(super) struct QueryChecks {
+    /// The fields of a server that the formulas read.
     parts: Parts,
-    /// Each server as it boots.
+    /// The initial state of each server.
     booted: Vec<ViewedServer>,
-    /// The distinct projections of each place, and one server that has each.
+    /// The distinct projections, each with the id of its server.
     projections: Interner<(u64, Projection)>,
+    /// For each projection, one server state that has it, on which the formulas can be evaluated.
     servers: Vec<ViewedServer>,
     sets: Sets,
-    /// By a projection and a place: the projections of its renamings to that place.
+    /// For a projection and a place: the projections that result from renaming the server to that place.
     renamed: FxHashMap<(Id, usize), SetId>,
-    /// By a projection: the others from which a step has led to it.
+    /// For each projection: the other projections from which a step has led to it.
     earlier: FxHashMap<Id, Vec<Id>>,
+    /// The combinations that have been evaluated: the projections of each place, the history, and the number of
+    /// proposals.
     checked: FxHashSet<(Vec<SetId>, Id, u8)>,
-    /// These two refer to the elements of the current term.
+    /// The projections of each element. Ids of elements are valid for one term, so each term clears this cache.
     of_elements: FxHashMap<Id, SetId>,
+    /// The projections of a set of elements at a place. Each term clears this cache too.
     of_sets: FxHashMap<(SetId, usize), SetId>,
-    /// The witnesses of queries that some cell may have.
+    /// The witnesses of queries that some cell may contain, as bits.
     pub(super) possible: u64,
 }
 
@@ -55,7 +66,8 @@ impl QueryChecks {
         (self.of_elements, self.of_sets) = Default::default();
     }
 
-    /// Evaluates the formulas in the states of a cell, and in their stuttering steps.
+    /// Evaluates the formulas in the states of a cell. A formula with `old` is evaluated for the stuttering step, in
+    /// which nothing changes.
     pub(super) fn check(&mut self, layer: &Layer<'_>, key: &Key, cell: &Cell) -> Result<(), Alarm> {
         let Some(sets) = self.of_cell(layer, key, cell) else { return Ok(()) };
         if !self.checked.insert((sets.clone(), key.history, key.used.proposals)) {
@@ -85,6 +97,7 @@ impl QueryChecks {
         Ok(())
     }
 
+    /// Adds the steps of this term to `earlier`, under each renaming that the formulas can tell apart.
     fn add_steps(&mut self, layer: &Layer<'_>) {
         let steps = layer.closures.graph.steps.values().unique_by(|step| {
             step.each_ref().map(|it| (it.id, self.parts.project(&ViewedServer::from(it.clone()))))
@@ -102,6 +115,8 @@ impl QueryChecks {
         }
     }
 
+    /// Evaluates the formulas on the combinations of one projection from each of `sets`. If `step` gives one server's
+    /// projections before and after a step, that server is fixed to them.
     fn evaluate(
         &mut self,
         layer: &Layer<'_>,
@@ -135,7 +150,8 @@ impl QueryChecks {
         }
     }
 
-    /// Returns the projections of each place, unless the cell has no real state or there is nothing to evaluate.
+    /// Returns the set of projections for each place of a cell. Returns `None` if there are no formulas, if the cell is
+    /// in a read branch, or if some server has no state that corresponds to a state of the real model.
     fn of_cell(&mut self, layer: &Layer<'_>, key: &Key, cell: &Cell) -> Option<Vec<SetId>> {
         if layer.closures.graph.context.system().goals().is_empty() || key.follows_read() {
             return None;
@@ -188,7 +204,8 @@ impl QueryChecks {
         all
     }
 
-    /// Returns the renamings that move a server to a place, as far as the formulas can tell them apart.
+    /// Returns the renamings that move a server to `place`. If no formula reads the ids of a server's peers, they all
+    /// give the same projection, so only the first is returned.
     fn renamings<'a>(
         &self,
         layer: &Layer<'a>,

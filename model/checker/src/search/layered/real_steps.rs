@@ -1,5 +1,9 @@
-//! Takes the real steps of one state: its actions, the messages of earlier terms, and the letters of this one. The threads run
-//! this code, and only read what the search has stored.
+//! Computes the steps of one server state with the real raft-core: its own actions, the deliveries of messages from
+//! earlier terms, and the deliveries of letters.
+//!
+//! The graph sends a `Request` for the steps that it lacks, and gets an `Answer` with their *moves*: each move is a
+//! step's next state and its label. Many threads run this code at once, so it only reads the search's tables. The graph
+//! stores the answers afterwards.
 
 use std::mem::{Discriminant, discriminant};
 use std::ops::Range;
@@ -23,16 +27,18 @@ use crate::cluster::server::Server;
 use crate::cluster::{id, place};
 use crate::node_properties::property_checks::reads_whole;
 
-/// The steps that a state has not taken yet.
+/// A server state, and which of its steps to compute.
 pub(super) struct Request<'a> {
     pub(super) server: &'a Server,
-    /// `None` for a member of a group, which takes no step but to receive a letter.
+    /// The state's ghost variables. `None` for a member of a group, for which only deliveries of letters are computed.
     pub(super) ghost: Option<&'a Ghost>,
     pub(super) memo: &'a Memo,
-    /// Whether the free actions and the messages of earlier terms are wanted.
+    /// Whether to compute the free steps: the actions that no bound counts, and the deliveries of messages from earlier
+    /// terms.
     pub(super) free: bool,
-    /// The budgets from which the counted actions are wanted.
+    /// If set, the actions that count towards a bound are computed, starting from these budgets.
     pub(super) counted: Option<Used>,
+    /// The letters to deliver.
     pub(super) letters: &'a [Id],
 }
 
@@ -48,21 +54,25 @@ impl<T: Eq + std::hash::Hash> Found<T> {
     }
 }
 
-/// What a request has yielded. The lists of causes have positions in `moves`.
+/// The steps that were computed for a request. `free`, `counted` and `by_letter` list the steps of each kind, as
+/// positions in `moves`.
 #[derive(Default)]
 pub(super) struct Answer {
-    /// The state after a step, unless it stays, and the step's label.
+    /// For each step, the next state (`None` if the state is unchanged) and the label.
     pub(super) moves: Vec<(Option<Found<State>>, Found<Label>)>,
     pub(super) free: Vec<usize>,
     pub(super) counted: Vec<usize>,
     pub(super) by_letter: Vec<(Id, usize)>,
+    /// The steps that enter a later term.
     pub(super) postponed: Vec<Taken>,
-    /// The servers after the steps, before any renaming, if a query asks about steps.
+    /// The server after each step that changes it, not yet renamed to its canonical form. They are recorded only if a
+    /// query is about steps.
     pub(super) successors: Vec<Server>,
     /// The number of steps that were tried.
     pub(super) tried: u64,
 }
 
+/// The read-only view of the search that a thread needs to answer requests.
 #[derive(Clone, Copy)]
 pub(super) struct Stepper<'a> {
     pub(super) method: Method<'a>,
@@ -73,13 +83,16 @@ pub(super) struct Stepper<'a> {
     pub(super) letters: &'a Interner<Letter>,
 }
 
-/// All that the runtime, the checks and the ghost variables read of a delivery, beside the state before it and its result.
+/// Everything that the runtime, the checks and the ghost variables read of a delivered message, unless `reads_whole`
+/// says otherwise. Two deliveries from one peer to one state that agree on this and on their raw result have the same
+/// moves, so only the first needs the runtime and the checks.
 #[derive(PartialEq)]
 struct Delivery {
     kind: Discriminant<Message>,
-    /// `None` for a message of an earlier term.
+    /// The letter's `after_read`, or `None` for a message of an earlier term.
     after_read: Option<u8>,
     is_from_winner: bool,
+    /// What the delivery would record in an empty link to the sender.
     link: Link,
     acknowledged: u8,
 }
@@ -106,15 +119,16 @@ impl Delivery {
 /// Positions in [`Answer::moves`].
 type Moves = Range<usize>;
 
-/// A request in progress.
+/// The working state of a thread while it answers one request.
 struct Work<'a> {
     stepper: Stepper<'a>,
     server: &'a Server,
     alike: Alike,
     actor: Actor<'a>,
-    /// The earlier deliveries from the present peer that have read no guess.
+    /// The deliveries so far from the peer that is being handled, each with its raw result and its moves, for reuse by
+    /// equivalent deliveries. Deliveries that read a guess are not listed.
     known: Vec<(Delivery, Raw, Moves)>,
-    /// What the messages of earlier terms make the server send without changing it.
+    /// One step that combines the replies to all messages of earlier terms that leave the server unchanged.
     refusals: Taken,
     answer: Answer,
 }
@@ -157,7 +171,8 @@ impl<'a> Stepper<'a> {
 }
 
 impl Work<'_> {
-    /// Takes either the actions that a bound counts, or the others.
+    /// Takes the server's actions that count towards a bound if `counted` is true, and otherwise its other actions.
+    /// Returns the positions of their moves.
     fn actions(&mut self, ghost: &Ghost, used: Used, counted: bool) -> Result<Vec<usize>, Alarm> {
         let (system, mut found) = (self.stepper.method.prophecy.system, Vec::new());
         for (action, after) in system.allowed_actions(self.server, used) {
@@ -177,7 +192,8 @@ impl Work<'_> {
         Ok(found)
     }
 
-    /// Delivers a letter from a peer, if that can have sent it to this state.
+    /// Delivers a letter as a message from `peer`, unless the ghost variables show that this peer cannot have sent it
+    /// to this state. `of_state` is `None` for a member of a group.
     fn deliver_letter(
         &mut self,
         of_state: Option<&Ghost>,
@@ -185,12 +201,14 @@ impl Work<'_> {
         letter: &Letter,
     ) -> Result<Moves, Alarm> {
         let Letter { message, after_read, .. } = letter;
-        // A server of an earlier term learns from the letter who has won.
+        // A member of a group has no ghost variables for this term, so the letter decides whether its sender is the
+        // winner.
         let mut ghost = of_state.copied().unwrap_or_default();
         ghost[peer].is_winner |= of_state.is_none() && letter.from_winner;
         let (link, own) = (ghost[peer], ghost[place(self.server.id)]);
-        // A letter of an earlier term answers a question of this term, which no member of a group has asked. Or it is of a
-        // variant, and the members have had it in their own terms.
+        // A member of a group needs no letter that carries an earlier term. Such a letter is either the reply to a
+        // question of the current term, which the member cannot have asked, or a variant's old message, which the
+        // search already delivered to the groups in the message's own term.
         let is_current = message.term() == self.stepper.sorter.term;
         let fits = letter.from_winner <= link.is_winner
             && letter.to_winner <= own.is_winner
@@ -229,7 +247,8 @@ impl Work<'_> {
                 Outcomes::Known(moves) => return Ok(moves),
                 Outcomes::New(taken, raw) => (taken, raw.filter(|it| !is_whole(it))),
             };
-        // Every cell has these messages, so their answers can be one step.
+        // Every cell has the messages of earlier terms, so a state that can send one of these replies can send all of
+        // them. One combined step saves many edges.
         if let (Cause::Free, None, [only]) = (cause, &raw, &mut taken[..])
             && only.only_sends()
         {
@@ -242,7 +261,8 @@ impl Work<'_> {
         Ok(moves)
     }
 
-    /// Returns the positions of the moves of those outcomes that do anything in this term.
+    /// Assigns each outcome to its term. An outcome that enters a later term is postponed, an outcome without any
+    /// effect is dropped, and the others become moves. Returns the positions of the new moves.
     fn sort(&mut self, ghost: &Ghost, cause: Cause<'_>, all: Vec<Taken>) -> Result<Moves, Alarm> {
         let Stepper { method, sorter, states, labels, .. } = self.stepper;
         let first = self.answer.moves.len();

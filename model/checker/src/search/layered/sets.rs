@@ -13,8 +13,9 @@ pub(super) type SetId = u32;
 
 pub(super) const EMPTY: SetId = 0;
 
+/// A table that stores each distinct set once, so that equal sets have the same `SetId`.
 pub(super) struct Sets {
-    /// Each in ascending order.
+    /// The members of each set, in ascending order.
     all: Interner<Box<[Id]>>,
     unions: FxHashMap<(SetId, SetId), SetId>,
 }
@@ -66,7 +67,7 @@ impl Bits {
         self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
     }
 
-    /// Returns whether the id is new.
+    /// Adds an id, and returns whether it was absent before.
     pub(super) fn insert(&mut self, id: Id) -> bool {
         let (at, bit) = (id as usize / 64, 1 << (id % 64));
         if at >= self.0.len() {
@@ -77,7 +78,7 @@ impl Bits {
         word & bit == 0
     }
 
-    /// Adds the ids of another set, and returns those that are new.
+    /// Adds the ids of `other`, and returns the ids that were absent before.
     pub(super) fn absorb(&mut self, other: &Bits) -> Vec<Id> {
         self.0.resize(self.0.len().max(other.0.len()), 0);
         let mut added = Vec::new();

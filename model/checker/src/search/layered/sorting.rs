@@ -1,4 +1,8 @@
-//! Assigns each real step to a term, and checks the [conditions](Condition) under which that sorts a run.
+//! Assigns each step to a term, and checks the [conditions](Condition) under which sorting a run by these terms yields
+//! another real run.
+//!
+//! A step belongs to the term that its server has after the step. A step of a later term is postponed until the search
+//! reaches that term. For a step of the current term, this module updates the ghost variables and builds the label.
 
 use raft_core::{Entry, Message, Term};
 use raft_trace::{DiskMode, Envelope};
@@ -19,13 +23,15 @@ use crate::search::bounded_cluster::BoundedCluster;
 /// The cause of a step.
 #[derive(Clone, Copy)]
 pub(super) enum Cause<'a> {
-    /// An action that no bound counts, or a message that every cell has.
+    /// An action that no bound counts, or the delivery of a message that every cell has, such as one of Raft's messages
+    /// from an earlier term.
     Free,
-    /// What a server of an earlier term has answered to a question of this term, or an old message of a variant.
+    /// The delivery of a letter that carries an earlier term: a lagging server's reply to a question of the current
+    /// term (see `Sorter::is_question`), or a variant's old message.
     OldLetter,
-    /// An action after which these budgets are used.
+    /// An action that counts towards a bound, with the budgets after it.
     Counted(Used),
-    /// A message of the current term.
+    /// The delivery of a message of the current term, from the peer at place `from`.
     Letter { from: usize, message: &'a Message, after_read: u8 },
 }
 
@@ -35,12 +41,12 @@ impl Cause<'_> {
     }
 }
 
-/// A step with its term.
+/// A step that has been assigned to a term.
 #[expect(clippy::large_enum_variant, reason = "it is only returned")]
 pub(super) enum Sorted {
-    /// It belongs to the current term. The state is `None` if it stays as it is.
+    /// The step happens in the current layer. It has this next state (`None` if the state is unchanged) and this label.
     Now(Option<State>, Label),
-    /// It enters a later term, and waits until that begins.
+    /// The step enters a later term, and is postponed until the search reaches that term.
     Later(Taken),
 }
 
@@ -48,14 +54,16 @@ pub(super) enum Sorted {
 pub(super) struct Sorter<'a> {
     pub(super) system: &'a BoundedCluster,
     pub(super) blocks: &'a Blocks,
-    /// The requests for pre-votes that every state gets, sorted. If there are any, such requests are no letters.
+    /// The pre-vote requests that are delivered to every state (`all_pre_votes`), sorted. Unless this list is empty,
+    /// the pre-vote requests that servers send are in it already, and so do not become letters.
     pub(super) pre_votes: &'a [Message],
     /// The current term.
     pub(super) term: Term,
 }
 
 impl Sorter<'_> {
-    /// Returns whether a server of an earlier term may answer this message without entering its term.
+    /// Returns whether a message is a *question*: a request that a server of an earlier term may answer without
+    /// entering the request's term.
     pub(super) fn is_question(&self, message: &Message) -> bool {
         match message {
             Message::PreVote(_) => true,
@@ -64,13 +72,15 @@ impl Sorter<'_> {
         }
     }
 
-    /// Forgets what no longer matters in a state, and renames it to its canonical form.
+    /// Returns the form in which a state is stored: with its obsolete ghost variables reset, and renamed to its
+    /// canonical form.
     pub(super) fn normal_form(&self, mut state: State) -> State {
         state.forget(self.system.config().bounds.changes > 0);
         self.blocks.canonical(state)
     }
 
-    /// Sorts a step. `before` is `None` if the step has waited for this term.
+    /// Assigns a step to its term and checks it. `before` is the server before the step, or `None` if the step was
+    /// postponed from an earlier term.
     pub(super) fn sort(
         &self,
         (before, ghost): (Option<&Server>, &Ghost),
@@ -79,7 +89,7 @@ impl Sorter<'_> {
     ) -> Result<Sorted, Alarm> {
         let server = taken.after.as_deref().or(before).expect("a step that has waited has changed");
         let (term, broken) = (server.current_term(), taken.broken);
-        // A violation explains more than the condition that it breaks too.
+        // If a step breaks both a property and a condition, report the property, which tells the user more.
         let explained = |alarm| unless_broken(broken).err().unwrap_or(alarm);
         self.check_conditions(cause, server, &taken).map_err(explained)?;
         if !self.pre_votes.is_empty() {
@@ -106,7 +116,8 @@ impl Sorter<'_> {
         let Taken { after, sent, mut facts, .. } = taken;
         if exit.is_none() {
             unless_broken(broken)?;
-            // It does no harm if the history keeps a read that has ended, and the step can stay in its cell.
+            // Recording the end of a read would change the history, and so the key. A history that still lists the read
+            // does no harm, so the fact is dropped and the step stays in its cell.
             facts.retain(|it| !matches!(it, Fact::ReadEnded(_)));
         }
         let after_read = if let Cause::Letter { after_read, .. } = cause { after_read } else { 0 };
@@ -141,7 +152,7 @@ impl Sorter<'_> {
             let has_voted = after.released_vote.is_some();
             require(is_silent && !has_voted && !after.is_leader(), Condition::LostTermIsSilent)?;
         }
-        // A variant of Raft may append more than raft-core does.
+        // The limit allows two more entries than raft-core can append, because a variant may append more.
         let entries = bounds.max_term + u64::from(bounds.proposals) + 2 * u64::from(bounds.changes);
         let is_bounded = term.0 <= bounds.max_term && after.log().last_index().0 <= entries + 2;
         require(is_bounded, Condition::Bounded)?;
@@ -154,6 +165,8 @@ impl Sorter<'_> {
         require(term >= self.term || ignores_or_answers(), Condition::AdoptsTerm)
     }
 
+    /// Turns the messages that a step sends into letters. `after_read` comes from the letter that caused the step, if
+    /// any.
     fn letters(&self, ghost: &Ghost, sent: Vec<Envelope>, after_read: u8) -> Vec<Letter> {
         let letter = |Envelope { from, to, message }| {
             let [sender, receiver] = [from, to].map(|it| ghost[place(it)]);
@@ -173,7 +186,8 @@ impl Sorter<'_> {
         letters
     }
 
-    /// Returns how a step changes the key, if it does, and updates the server's link to itself.
+    /// Returns the step's exit, or `None` if the step keeps the key. Also records a won election or an accepted read in
+    /// the server's link to itself.
     fn exit(
         &self,
         (before, after): (Option<&Server>, &Server),
@@ -190,7 +204,9 @@ impl Sorter<'_> {
 
         let log = unfolded(after.log());
         let commit_epoch = commit.map(|_| before.map_or(0, |it| epoch(&unfolded(it.log()))));
-        // One step can commit a joint configuration and more. Then a peer that has only a part has been counted too.
+        // Normally a peer counts for a commit only if it has acknowledged the last committed index. But a step that
+        // changes the epoch can commit a joint configuration with one quorum, and further entries with another. Then a
+        // peer that has only the first committed index may have been counted too.
         let commit = commit.map(|(first, last)| {
             (if commit_epoch == Some(epoch(&log)) { last } else { first }, last)
         });
@@ -233,7 +249,8 @@ fn ghost_after(ghost: &Ghost, own: usize, cause: Cause<'_>, taken: &Taken) -> Gh
     next
 }
 
-/// Returns how much of a commit, from its lowest to its last index, is within an index.
+/// Returns how much of a commit a server has, if it has the entries up to `index`. `commit` is the lowest index with
+/// which a server counts for the commit, and the last committed index.
 fn share(commit: Option<(u8, u8)>, index: u8) -> Share {
     match commit {
         Some((_, last)) if index >= last => Share::All,
@@ -242,14 +259,15 @@ fn share(commit: Option<(u8, u8)>, index: u8) -> Share {
     }
 }
 
-/// The facts of a step that concern the key.
+/// A summary of the facts of a step that affect the key.
 #[derive(Clone, Copy, Default)]
 struct News {
     wins: bool,
-    /// The first and the last index that it commits.
+    /// The first and the last index that the step commits.
     commit: Option<(u8, u8)>,
+    /// The read that begins in the step and is still pending after it.
     accepted: Option<u8>,
-    /// The latest read that it serves.
+    /// The latest read that the step serves.
     served: Option<u8>,
 }
 
@@ -275,7 +293,8 @@ impl News {
         news
     }
 
-    /// Returns the part of a link that the step relies on.
+    /// Returns what the step requires of one peer, given the server's link to that peer: the peer's vote if the step
+    /// wins with it, and the peer's acknowledgement if the step commits with it.
     fn need(self, link: Link) -> Need {
         let mut need = Need::default();
         need.link.is_winner = link.is_winner;
@@ -291,7 +310,8 @@ impl News {
     }
 }
 
-/// Counts how often the voters change in a log. Entering and leaving a joint configuration count once each.
+/// Returns the *epoch* of a log: how often the voters change in it. Entering and leaving a joint configuration count
+/// once each.
 fn epoch(log: &[Entry]) -> u8 {
     let are_joint = log.iter().filter_map(Entry::membership).map(|it| it.is_joint());
     are_joint.fold(0, |epoch, is_joint| epoch.wrapping_add(u8::from(is_joint != (epoch % 2 == 1))))
