@@ -99,8 +99,8 @@ impl ConcurrentMap {
         })
     }
 
-    /// Frees the versions that have been replaced by larger ones. Nobody reads them any more: who
-    /// holds the only reference to the table has no reader.
+    /// Frees the versions of the table that larger ones have replaced. The exclusive reference guarantees that no
+    /// thread is still reading them.
     pub(crate) fn free_old(&mut self) {
         let newest = *self.newest.get_mut();
         for old in self.generations[..newest].iter_mut().rev() {

@@ -79,7 +79,7 @@ impl Progress {
         self.transitions.fetch_add(transitions, Ordering::Relaxed);
     }
 
-    /// Says what the search is busy with. A phase that counts something else begins at 0.
+    /// Sets the current phase. If the new phase counts other things than the old one, the counts start again at 0.
     #[doc(hidden)]
     pub fn enter(&self, phase: Phase) {
         let before = std::mem::replace(&mut *lock(&self.phase), phase);

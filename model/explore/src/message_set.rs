@@ -33,8 +33,8 @@ pub(crate) struct MessageSets {
 struct KnownSet {
     /// The messages in ascending order of their numbers.
     messages: Box<[MessageId]>,
-    /// The bits of the messages. Each message has one bit, which others may share. A set with a bit
-    /// that another set lacks is no subset of it, which decides most comparisons.
+    /// A Bloom filter of the messages: each message sets one bit, which other messages may share. If a set has a bit
+    /// that another set lacks, it is not a subset of that set. This decides most comparisons.
     signature: u64,
     /// A hash of the contents of the messages. It does not depend on their numbers.
     hash: u64,

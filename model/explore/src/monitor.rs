@@ -1,5 +1,5 @@
-//! What the searches with a monitor share. A monitor sees whole states and every step, and has one number as its memory,
-//! which becomes part of the searched state.
+//! The types that the searches with a monitor share. A *monitor* is a property that sees whole states and every step.
+//! It can remember the past in one number, its *memory*, which becomes part of the searched state.
 
 use crate::system::{Findings, RunStep, System};
 
@@ -25,7 +25,7 @@ pub struct Monitored<S: System> {
     pub complete: bool,
     /// What the system has found in the steps that were taken.
     pub findings: Findings,
-    /// Shows runs that together contain every local transition of the search that changes a state, as long as its argument
-    /// returns true.
+    /// Passes runs to a callback until the callback returns false. Together, the runs contain every local transition of
+    /// the search that changes a state.
     pub covering_runs: Runs<S>,
 }

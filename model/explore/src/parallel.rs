@@ -1,6 +1,7 @@
 //! Loops over the threads of a search.
 //!
-//! The search is generic, and rayon's iterators are much code for each closure. Here they are compiled once.
+//! The searches are generic, and rayon's iterators generate much code for each closure that they are used with. Behind
+//! these functions, they are compiled only once.
 
 use std::sync::OnceLock;
 
@@ -32,7 +33,7 @@ pub fn pool(threads: usize) -> ThreadPool {
 ///
 /// # Panics
 ///
-/// If the work does.
+/// If the work panics.
 pub fn in_pool<R: Send>(pool: &ThreadPool, work: impl FnOnce() -> R + Send) -> R {
     let mut result = None;
     install(pool, Box::new(|| result = Some(work())));

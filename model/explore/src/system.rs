@@ -73,9 +73,9 @@ pub trait System: Send + Sync {
         false
     }
 
-    /// Returns the history after it has observed all servers, for history variables that no single server can update. It is
-    /// called after each step if [`observes`](System::observes) is true. A second call must change nothing, because a
-    /// search leaves out steps that change no server. The partial-order reduction does not support it.
+    /// Returns the history after it has observed all servers, for history variables that no single server can update.
+    /// It is called after each step if [`observes`](System::observes) is true. A second call must change nothing,
+    /// because a search leaves out steps that change no server. The partial-order reduction does not support it.
     fn observe(&self, _servers: &[&Self::Server], history: &Self::History) -> Self::History {
         history.clone()
     }
@@ -104,8 +104,8 @@ pub trait System: Send + Sync {
         false
     }
 
-    /// Returns whether [`examine`](System::examine) reads the messages in flight. If not, a search may skip it for servers and
-    /// a history that it has examined before.
+    /// Returns whether [`examine`](System::examine) reads the messages in flight. If not, a search may skip it for
+    /// servers and a history that it has examined before.
     fn examines_messages(&self) -> bool {
         true
     }
@@ -135,9 +135,9 @@ pub trait System: Send + Sync {
     /// renaming lists, for every place, the new place of the server. The first renaming moves nothing.
     fn renamings(&self) -> Vec<Vec<usize>>;
 
-    /// Returns whether every step so far commutes with the renamings. If not, the result of a search with symmetry means
-    /// nothing. The caller of a search has to ask. The search itself does so only where the caller cannot: before a checkpoint,
-    /// for its other processes, and before stateright rebuilds a run.
+    /// Returns whether every step so far commutes with the renamings. If not, the result of a search with symmetry
+    /// reduction is invalid, so the caller must ask after the search. The search itself asks only where the caller
+    /// cannot: before it writes a checkpoint, on behalf of its other processes, and before stateright rebuilds a run.
     fn is_symmetric(&self) -> bool {
         true
     }
@@ -182,9 +182,11 @@ pub trait System: Send + Sync {
     /// states directly after it, if no other server can notice it. The findings of the step itself are noted in any
     /// case.
     ///
-    /// What [`check`](System::check) finds broken with `after`, it has to find with `before` as well. An action that
-    /// uses no budget has to be possible whatever the budgets are. A fact that leaves a history as it is has to leave
-    /// later ones as they are.
+    /// A system that allows this must guarantee three things:
+    ///
+    /// - Every violation that [`check`](System::check) finds with `after`, it also finds with `before`.
+    /// - An action that uses no budget is possible whatever the budgets are.
+    /// - A fact that leaves a history unchanged also leaves all later histories unchanged.
     fn may_postpone(&self, _before: &Self::Server, _after: &Self::Server) -> bool {
         false
     }
@@ -266,11 +268,12 @@ pub enum Relevance<M> {
     Live,
     /// It cannot.
     Dead,
-    /// It can, and the receiver does the same at another message that its sender might have sent, now and
-    /// later.
+    /// It can, but it is equivalent to this other message, which its sender might have sent. The receiver reacts to
+    /// both in the same way, now and in every later state.
     Like(M),
-    /// The receiver refuses it and stays as it is, now and later. Only the refusals can make a difference.
-    /// They have the same effect as those of another message that its sender might have sent.
+    /// The receiver refuses it without changing, now and in every later state. So only the refusals that it causes can
+    /// make a difference, and they have the same effect as the refusals of this other message, which its sender might
+    /// have sent.
     Refused(M),
 }
 

@@ -443,8 +443,9 @@ impl<S: System> Cache<S> {
 
     fn compute_known(&self, from: ServerId, label: Label) -> KnownTransition<S> {
         let transition = self.compute(from, label);
-        // The findings of an idle step are noted only once. A search that postpones steps looks ahead, where it has
-        // no run yet.
+        // The findings of an idle step are noted only once. A search that postpones steps may first meet the step while
+        // it looks ahead, where it has no run to report them with. So in such a search, a step that breaks a property
+        // does not count as idle.
         let needs_run = |t: &Transition<S>| self.system.postpones() && t.findings.broken != 0;
         let stays = |t: &Transition<S>| t.server == from && t.facts.is_empty() && !needs_run(t);
         let is_idle = transition.as_ref().is_some_and(stays);

@@ -58,7 +58,7 @@ const KINDS: [&str; 24] = [
     "receive TimeoutNow",
 ];
 
-/// The further kinds, which are counted only if they occur.
+/// Further kinds of action, which are counted only if they occur.
 const OF_VARIANT: [&str; 2] = ["input of the variant", "receive of the variant"];
 
 fn kind(action: &Action) -> &'static str {

@@ -12,8 +12,9 @@ use crate::node_properties::can_recover::KnownRecoveries;
 use crate::query::Query;
 use crate::query::formula::Liveness;
 
-/// The bits of [`Findings::witnessed`] that record an outcome for checkpoints and other processes, which do not see the
-/// graphs. They do not say which property had it.
+/// The bits of [`Findings::witnessed`] that record the outcome of a liveness check. Checkpoints and other processes get
+/// the findings but not the graphs, so they learn the outcome from these bits. The bits do not say which property had
+/// the outcome.
 const SHARED: [(Outcome, u64); 2] = [(Outcome::LOOP, 1 << 63), (Outcome::UNBOUNDED, 1 << 62)];
 
 pub(crate) struct FairGraphs {

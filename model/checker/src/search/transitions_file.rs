@@ -1,5 +1,6 @@
-//! The local transitions of a complete search as a file, so that conformance need not repeat that search. The file is of
-//! use only to the raft-core and the configuration that it was made with, so no release keeps its format.
+//! A file with the local transitions of a complete search, so that a conformance check need not repeat that search. A
+//! file is valid only for the raft-core and the configuration that produced it, so its format may change in any
+//! release.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,17 +13,17 @@ use crate::cluster::interner::Interner;
 use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
 
-/// Some local transitions. Many share a server or an action.
+/// A list of local transitions. Many of them share a server or an action, so servers and actions are stored once.
 #[derive(Serialize, Deserialize)]
 pub struct Transitions {
     servers: Vec<Server>,
     actions: Vec<Action>,
-    /// Positions in those lists.
+    /// Each transition, as the positions of its server and of its action in the lists above.
     pairs: Vec<(u32, u32)>,
 }
 
 impl Transitions {
-    /// Returns the file of a configuration. It is named after all that its transitions depend on.
+    /// Returns the path of a configuration's file. The name is derived from everything that the transitions depend on.
     pub fn path(folder: &Path, config: &BoundedConfig) -> PathBuf {
         let BoundedConfig { settings, bounds, script, blocks, .. } = config;
         let of_config = format!("{:?}", (settings, bounds, script, blocks));

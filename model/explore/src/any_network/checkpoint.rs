@@ -171,7 +171,7 @@ enum Frame<S: System> {
 /// The first bytes of every file. The last one is the version of the format.
 const MAGIC: &[u8] = b"raft-explore checkpoint 1\n";
 
-/// How the name of a file ends that is being written.
+/// The suffix of a file's name while the file is being written.
 const UNFINISHED: &str = "unfinished";
 
 impl CheckpointFolder {
@@ -285,7 +285,7 @@ impl CheckpointFolder {
             File::open(self.folder())?.sync_all()
         });
         written.map_err(|source| {
-            // Removing it is a courtesy: nobody reads a file with this name.
+            // A failure to remove the file is harmless, because no search reads a file with this name.
             let _ = fs::remove_file(&unfinished);
             if matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
                 return CheckpointError::NoSpace { folder: self.folder().to_owned() };

@@ -23,11 +23,11 @@ const REPLAYS_AFTER_A_STOP: u32 = 300;
 /// An input, with the place of the server that takes it.
 type Move = (usize, Label);
 
-/// Returns a run along a chain of states, at whose end the property of this bit is broken or one
-/// more step breaks it; none if that is not the case.
+/// Returns a run that follows a chain of states and breaks the property with this bit, either in the chain's last state
+/// or in one further step. Returns `None` if there is no such run.
 ///
-/// States of the chain are known up to renaming. A property may look at the names of servers, so the
-/// run is tried under each renaming.
+/// The states of the chain are known only up to renaming. A property may depend on the names of servers, so the run is
+/// tried under each renaming.
 pub(crate) fn find<S: System>(
     inboxes: &Inboxes<S>,
     chain: &[State],
@@ -106,8 +106,8 @@ fn minimal<S: System>(
     steps
 }
 
-/// Takes the possible ones of the steps, up to the first that breaks the property. Returns the
-/// steps taken, which are none if the initial state breaks it; `None` if the property is not broken.
+/// Replays the steps up to the first that breaks the property, and skips any that are not possible. Returns the steps
+/// taken, which are none if the initial state breaks the property. Returns `None` if the property is not broken.
 fn replay<S: System>(start: &Run<'_, S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
     let mut run = start.clone();
     if run.findings.broken & broken != 0 {

@@ -1,16 +1,15 @@
-//! The inductive check that the messages which a search has removed are dead: they make no difference.
+//! Checks, after a search, that the messages which it removed or replaced really made no difference.
 //!
-//! [`System::relevance`] is a claim about all states that can follow. The search takes the claim for
-//! true while it runs. Afterwards it is checked, by induction over the transitions of each server. In every
-//! server that was reached:
+//! [`System::relevance`] makes a claim about a server's state and all states that can follow it. The search assumes the
+//! claim while it runs. This module then proves it by induction over the transitions of each server. In every server
+//! state that was reached:
 //!
-//! - a message without a difference is idle, sends nothing and breaks nothing, and no transition makes it
-//!   relevant again;
-//! - a message that another one replaces does the same as that one, and after each transition both are
-//!   replaced by the same message, or by none;
-//! - a refused message is idle and stays so, and its refusals and those of the message that replaces it do
-//!   the same to every server that was reached;
-//! - a server that learns nothing from refusals never does so again, and they make no difference to it.
+//! - A dead message changes nothing, sends nothing and breaks nothing, and no transition makes it relevant again.
+//! - A replaced message has the same effect as its replacement. After each transition, both are again replaced by the
+//!   same message, or both are dead.
+//! - A refused message leaves the server unchanged, and is still refused or dead after each transition. The refusals
+//!   that it causes have the same effect as the refusals of its replacement, on every server state that was reached.
+//! - If the system claims that refusals cannot affect the server, they do not, and no transition revokes that claim.
 
 use std::sync::Mutex;
 
@@ -61,7 +60,7 @@ pub(crate) fn removals_hold<S: System>(
     let content = |(a, b): &Refusals| (cache.message(*a).clone(), cache.message(*b).clone());
     let own: Vec<_> = refusals.iter().flatten().map(content).collect();
     let all = peers.share(own)?;
-    // The refusals are those of one server of each class. The others send the same, renamed.
+    // The refusals were computed for one server of each symmetry class. The other servers send renamings of them.
     let renamed = |(a, b): &(S::Message, S::Message)| {
         let (a, b) = (cache.intern_message(a), cache.intern_message(b));
         let renamings = 0..cache.renamings.len();
@@ -103,8 +102,8 @@ fn distinct(mut pairs: Vec<(u32, u32)>) -> Vec<(u32, u32)> {
     pairs
 }
 
-/// Returns whether the claims about each server agree with those about the servers after it. `steps` has each
-/// server with one that follows it. Not generic, so that it is compiled once.
+/// Checks the inductive step: returns whether the claims about each server state still hold in its successors. `steps`
+/// yields the pairs of a state and a successor. The function is not generic, so that it is compiled once.
 fn claims_last(
     places: &[Place],
     steps: &mut dyn Iterator<Item = (ServerId, ServerId)>,
@@ -145,8 +144,8 @@ fn claims_last(
     })
 }
 
-/// Returns the refusals of one server of each class, where renamings make no difference; none if a message
-/// that was removed makes one.
+/// Checks the claims in one server state of each symmetry class, and returns the refusals that these states send.
+/// Returns `None` if a removed message makes a difference.
 fn refusals_of_all<S: System>(cache: &Cache<S>, places: &[Place]) -> Option<Vec<Refusals>> {
     let representative = |(place, id): (usize, &ServerId)| {
         let hashes = cache.server_hashes(*id).iter().enumerate();
@@ -171,7 +170,7 @@ fn refusals<S: System>(
     messages: &[MessageId],
 ) -> Option<Vec<Refusals>> {
     let mut refusals = Vec::new();
-    // One message replaces many.
+    // Many messages have the same replacement, so the refusals of each replacement are cached.
     let mut of_others: FxHashMap<MessageId, Option<Vec<MessageId>>> = FxHashMap::default();
     for message in messages.iter().copied() {
         let relevant = cache.claimed_relevance(server, message);
@@ -193,8 +192,8 @@ fn refusals<S: System>(
     Some(refusals)
 }
 
-/// Returns whether the refusals of messages do what the refusals of their replacements do, and make no
-/// difference to servers that learn nothing from them.
+/// Returns whether the two refusals of each pair have the same effect on every server state, and no effect on the
+/// states that the system claims refusals cannot affect.
 fn refusals_do_the_same<S: System>(
     cache: &Cache<S>,
     places: &[Place],
@@ -204,7 +203,8 @@ fn refusals_do_the_same<S: System>(
         let place = cache.receiver(*a);
         place == cache.receiver(*b)
             && places[place].servers.iter().all(|server| {
-                // The search may never have sent the refusals to those who learn nothing from them.
+                // The search may have dropped the refusals to a server that they cannot affect, so that claim is
+                // checked here.
                 let refusals_matter = cache.learns_from_refusals(*server);
                 cache.do_the_same(*server, *a, *b)
                     && (refusals_matter || makes_no_difference(cache, *server, *a))
@@ -217,8 +217,8 @@ fn makes_no_difference<S: System>(cache: &Cache<S>, server: ServerId, message: M
     idle_sends(cache, server, message).is_some_and(|sent| sent.is_empty())
 }
 
-/// Returns the messages that a server sends at a message that changes and breaks nothing; none if it
-/// does.
+/// Returns the messages that a server sends when it receives `message`, or `None` if the delivery is not idle or breaks
+/// a property.
 fn idle_sends<S: System>(
     cache: &Cache<S>,
     server: ServerId,

@@ -34,7 +34,8 @@ pub(crate) struct Defined {
     histories: FxHashSet<HistoryId>,
 }
 
-/// The numbers whose contents a reader lacks. The sets have theirs, which do not depend on the system.
+/// The numbers whose contents a reader lacks. Message sets come with their contents already, because those are only
+/// numbers, whose type does not depend on the system.
 #[derive(Default)]
 struct Lacking {
     messages: Vec<MessageId>,
@@ -79,7 +80,7 @@ impl Defined {
     }
 }
 
-/// Adds the numbers that are not `defined` yet to both.
+/// Adds each of `ids` that is not in `defined` yet to `defined` and to `lacking`.
 fn add_new(defined: &mut FxHashSet<u32>, ids: &[u32], lacking: &mut Vec<u32>) {
     lacking.extend(ids.iter().filter(|id| defined.insert(**id)));
 }

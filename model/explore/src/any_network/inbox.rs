@@ -24,7 +24,7 @@ pub(crate) struct Inbox {
     idle_sends: SendsId,
     /// The number of the list of its arrivals; [`UNKNOWN`] until somebody asks for it.
     arrivals: AtomicU32,
-    /// The places that refusals of these messages go to, as bits.
+    /// The places of the servers to which this server sends refusals of these messages, as bits.
     refusals: u8,
     learns_from_refusals: bool,
 }
@@ -182,7 +182,7 @@ impl<S: System> Inboxes<S> {
     /// Returns the arrivals that are not idle.
     pub(crate) fn arrivals(&self, id: InboxId, findings: &mut Findings) -> &[Arrival] {
         let inbox = self.get(id);
-        // Acquire and release: who sees the number also sees the list.
+        // Acquire and release ordering: a thread that sees the list's number also sees the list.
         let mut list = inbox.arrivals.load(Ordering::Acquire);
         if list == UNKNOWN {
             let messages = self.cache.sets.messages(inbox.messages).iter();
@@ -234,7 +234,7 @@ impl<S: System> Inboxes<S> {
             .get_or_compute(pair(id, after), || self.of(after, self.get(id).messages, findings))
     }
 
-    /// Adds the messages that the idle ones of the inputs send.
+    /// Adds the messages that the server sends for each input whose step is idle.
     fn idle_sends(
         &self,
         mut sends: Vec<(u8, SetId)>,

@@ -12,8 +12,8 @@ use super::state::{EnabledStep, State};
 use crate::system::{Findings, System};
 
 impl<S: System> Inboxes<S> {
-    /// Returns the states after quiet steps of a server and then a loud one, and the number of all steps. Leaves
-    /// out states to which quiet steps lead from the others.
+    /// Returns the states that a server reaches by any number of quiet steps and then one loud step, and the number of
+    /// steps taken. A state is left out if quiet steps lead to it from another of the returned states.
     pub(crate) fn after_loud_steps(
         &self,
         state: &State,
@@ -27,7 +27,8 @@ impl<S: System> Inboxes<S> {
                 loud.push(*after);
             }
         });
-        // What these further steps break is found again when their states are expanded, and has a run then.
+        // A violation in these further steps is found again when their states are expanded, and only then is there a
+        // run to report it with.
         let mut ahead = Findings::default();
         loud.retain(|state| {
             let is_needed = known.remove(state);
@@ -82,7 +83,8 @@ impl<S: System> Inboxes<S> {
         findings.extend(shown);
     }
 
-    /// Removes those of `states` to which quiet steps lead from a state, over others of them.
+    /// Removes each of `states` that quiet steps of the server at `place` reach from `state`, by a path through other
+    /// members of `states`.
     fn remove_quietly_reached(
         &self,
         state: &State,

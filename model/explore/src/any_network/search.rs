@@ -71,8 +71,8 @@ pub struct Outcome<S: System> {
     /// Whether the messages that were removed make no difference to this system, as far as the search came.
     /// Otherwise the result can be wrong, and the search has to be repeated without removing messages.
     pub removals_hold: bool,
-    /// False if there are several processes, and one of them is not [symmetric](System::is_symmetric). Then the result can be
-    /// wrong, and the search has to be repeated without symmetry.
+    /// False if there are several processes, and one of them is not [symmetric](System::is_symmetric). Then the result
+    /// can be wrong, and the search has to be repeated without symmetry.
     pub is_symmetric: bool,
     /// A run that breaks a property, and the property's bit. No step can be left out of it.
     pub violation: Option<(Vec<RunStep<S>>, u64)>,
@@ -123,9 +123,8 @@ impl<S: System> Exploration<S> {
         self.inboxes.cache.describe(&self.local_transitions)
     }
 
-    /// Returns the same, and also those at messages that make no difference to the server or that other
-    /// messages replace. A search that went on from a checkpoint, or with other processes, has not seen all of
-    /// them.
+    /// Returns one local transition of each class, including the deliveries of dead and replaced messages. These
+    /// deliveries are incomplete if the search resumed from a checkpoint, or ran with other processes.
     pub fn all_local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
         self.inboxes.cache.describe(&self.inboxes.cache.classes(Removed::Included))
     }
@@ -215,7 +214,7 @@ pub fn explore_at_scale<S: System>(
     let identity = mix(scale.identity
         ^ content_hash(&(options.symmetry, options.prune, scale.checkpoints.is_some())));
     let place = scale.place();
-    // The own folder is checked before the other processes are waited for.
+    // Check this process's checkpoint folder first, so that an error does not have to wait for the other processes.
     let checkpoints = scale.checkpoints.as_ref();
     let folder = checkpoints.map(|c| CheckpointFolder::open(c, identity, place)).transpose()?;
     let mut peers = match &scale.processes {
@@ -258,7 +257,8 @@ fn sum_up<S: System>(
     let kept = peers.share(kept)?.into_iter().fold(Kept::default(), add);
     let observed = observed.into_inner().unwrap_or_else(PoisonError::into_inner);
     let (observed, expanded) = merge_results::observed(peers, observed, expanded.into_inner())?;
-    // The check of removals looks at pairs of servers and messages that did not meet.
+    // Collect the local transitions first, because the check of the removed messages also tries pairs of a server and a
+    // message that never met in the search.
     let local_transitions = inboxes.cache.classes(Removed::LeftOut);
     let classes = merge_results::local_transitions(peers, &local_transitions)?;
     let is_due = complete && options.prune && !system.checks_relevance_itself();
@@ -273,7 +273,7 @@ fn sum_up<S: System>(
         violation = chain.and_then(|chain| {
             Some((counterexample::find(&inboxes, &chain, 1 << bit, control)?, 1 << bit))
         });
-        // If no run breaks the property, a message did that replaces others and was never sent.
+        // If no real run breaks the property, the violation came from a replacement message that was never sent.
         let is_real = violation.is_some() || peers.process != 0;
         removals_hold &= peers.all(is_real)?;
     }

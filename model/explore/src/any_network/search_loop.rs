@@ -102,14 +102,15 @@ struct Status {
 pub(crate) struct SearchLoop<'a, 's, S: System> {
     expansion: &'a mut Expansion<'s, S>,
     peers: &'a mut Peers,
-    /// By process: the numbers of this process that it knows.
+    /// For each process: the ids of this process whose contents that process has been sent.
     defined: Vec<Defined>,
-    /// By process: its numbers that this process knows.
+    /// For each process: the translation of its ids into the ids of this process.
     translations: Vec<Translation>,
     checkpoints: Option<CheckpointFolder>,
     queue: Queue,
     round: u64,
-    /// A random number that all processes have for this run, and for one that goes on from it.
+    /// A random id of this run of the search. All processes share it, and a run that resumes from a checkpoint keeps
+    /// it.
     run: u64,
     saved: Instant,
 }
@@ -247,13 +248,13 @@ impl<'a, 's, S: System> SearchLoop<'a, 's, S> {
             // The check of removed messages looks at those of the initial state as well.
             inboxes.initial(&mut Findings::default());
             let position = folder.read(round, &inboxes.cache, antichains)?;
-            // Nobody removes anything before all have read.
+            // No process may remove a checkpoint before all processes have read theirs.
             self.peers.share(())?;
             folder.keep_only(round)?;
             (self.round, self.run) = (round.number, round.run);
             self.resume(position);
         } else {
-            // Older checkpoints stay until there is a newer one of all.
+            // Older checkpoints stay until every process has written a newer one.
             let numbers = rounds.iter().flat_map(|(_, rounds)| rounds).map(|round| round.number);
             self.round = numbers.max().unwrap_or(0);
             let random = RandomState::new().build_hasher().finish();

@@ -88,7 +88,8 @@ pub enum Order {
         /// The number of threads.
         threads: usize,
     },
-    /// Breadth first on one thread: with several, stateright does not keep to the levels. A violation has a shortest run.
+    /// Breadth first on one thread: with several, stateright does not keep to the levels. A violation has a shortest
+    /// run.
     Level,
 }
 

@@ -227,7 +227,8 @@ impl System for BoundedCluster {
         relevance(&self.config, message, &receiver.server)
     }
 
-    /// A refusal only tells a server of a higher term, and no term is higher than the bound.
+    /// A refusal can only tell a server that there is a higher term. So it cannot affect a server that has reached the
+    /// highest term that the bounds allow.
     fn learns_from_refusals(&self, server: &ViewedServer) -> bool {
         server.server.disk.current_term < Term(self.config.bounds.max_term)
     }

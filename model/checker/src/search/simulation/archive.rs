@@ -28,8 +28,9 @@ pub(super) enum Detail {
     Roles,
     /// The server's log terms, term, role and knowledge of the others, plus its disk and its state machine.
     Storage,
-    /// The role, whether the server is up and in the latest term, and what its timers would end: contact, a period of answers,
-    /// a transfer. Of the cluster, the kinds of messages that can race with those timers.
+    /// The server's role, whether it is up and in the latest term, and the state that its timers would reset: contact
+    /// with a leader, the followers that have answered, and a leadership transfer. The kind of the whole cluster also
+    /// includes the kinds of messages in flight, which can race with those timers.
     Timers,
 }
 
@@ -37,7 +38,8 @@ impl Detail {
     pub(super) const ALL: [Detail; 4] =
         [Detail::Outline, Detail::Logs, Detail::Roles, Detail::Storage];
 
-    /// The properties of Raft ignore timers, but those of a test may not.
+    /// The levels for property tests. They include `Timers`, because a test's property may depend on timers, whereas
+    /// Raft's own properties do not.
     pub(super) const OF_TESTS: [Detail; 5] =
         [Detail::Outline, Detail::Timers, Detail::Logs, Detail::Roles, Detail::Storage];
 
@@ -143,7 +145,7 @@ impl Archive {
 
 fn kind(detail: Detail, walk: &Walk) -> u64 {
     let latest = walk.term();
-    // Servers that the protocol tells apart cannot stand in for each other.
+    // If the protocol depends on ids, only servers of the same block are interchangeable.
     let kinds = walk
         .servers()
         .zip(walk.blocks)

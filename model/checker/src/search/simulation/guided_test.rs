@@ -1,4 +1,5 @@
-//! Guided runs for a property test. The test's condition sees every step, and what it tells apart guides the runs too.
+//! Guided random runs for a property test. The test's condition sees every step. Its history variable and its result
+//! also help to classify states, so the runs are steered towards situations that are new to the condition.
 
 use fastrand::Rng;
 use raft_trace::Action;
@@ -11,8 +12,8 @@ use crate::runs::generator::Phase;
 use crate::runs::lenient::{Objection, Test};
 use crate::search::bounded_cluster::BoundedCluster;
 
-/// Takes about this many steps in a system over the bounded network, whose servers run the test's protocol. Returns a run
-/// from the first boot that fails the test's condition or a check of the system, if it finds one.
+/// Takes about this many steps in a system over the bounded network, whose servers run the test's protocol. Returns a
+/// run from the first boot that fails the test's condition or a check of the system, if it finds one.
 pub fn find_failure(
     system: &BoundedCluster,
     test: Test<'_>,
@@ -27,7 +28,7 @@ pub fn find_failure(
     for round in 0.. {
         let mut guidance = Guidance::new(system, &Detail::OF_TESTS, &start, rng);
         for _ in 0..FIRST_ROUND << round.min(10) {
-            // An extension without a possible step costs time too.
+            // Count an attempt to extend a run even if no step was possible, so that the loop ends.
             search.steps_left = search.steps_left.checked_sub(1)?;
             if let Err(walk) = search.extend(&mut guidance, rng) {
                 return Some([script, walk.actions()].concat());

@@ -39,7 +39,7 @@ const AIM_INTERVAL: u64 = 32;
 pub(crate) struct Simulated {
     pub(crate) steps: u64,
     pub(crate) findings: Findings,
-    /// The number of steps at the latest new witness.
+    /// The number of steps that had been taken when the latest new witness was found.
     pub(crate) steps_at_witness: u64,
     /// For each violated property or query, identified by its bit in `Findings`, a shrunk run that violates it. The run
     /// starts after the configuration's script (the fixed prefix of every run).
@@ -54,13 +54,13 @@ impl Simulated {
     }
 }
 
-/// What ends a simulation that has found no violation, before its limits do.
+/// The conditions under which a simulation that has found no violation ends before its limits.
 #[derive(Clone, Copy)]
 pub(crate) struct Aim<'a> {
     /// The most steps that all threads take together.
     pub(crate) max_steps: u64,
-    /// Whether a search has raised an alarm. Then a share of the steps goes to short runs from the start, which find the
-    /// races that guided runs are too orderly for.
+    /// Whether the layered search has raised an alarm. If so, some of the steps go to short runs from the initial
+    /// state, which find races that the guided runs tend to miss.
     pub(crate) has_alarm: bool,
     pub(crate) is_enough: &'a (dyn Fn(&Simulated) -> bool + Sync),
 }
@@ -117,7 +117,7 @@ impl Simulation<'_> {
                 let has_met = |aim: Aim<'_>| {
                     seen.steps * threads as u64 >= aim.max_steps || (aim.is_enough)(&seen)
                 };
-                // If no step is possible, the steps never reach their limit.
+                // If no step is possible, the count of steps would never reach its limit.
                 let is_stuck = self.aim.is_some() && round > 0 && seen.steps == 0;
                 let is_done =
                     is_stuck || iteration % AIM_INTERVAL == 0 && self.aim.is_some_and(has_met);

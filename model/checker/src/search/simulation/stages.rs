@@ -1,9 +1,11 @@
-//! Guided runs from empty disks to the harm of a wrong step.
+//! Searches for a run that shows the harm of a known bug. The bug is given as a *wrong step*: a step of one server that
+//! violates an obligation. The run starts from empty disks, takes such a step, and goes on until a property fails.
 //!
-//! A random run seldom takes a rare step, and seldom turns it into harm afterwards. So the way is divided into [stages](Stage):
-//! servers come to resemble those of the wrong step, a step is wrong, and auxiliary invariants break. Each stage has its own
-//! archives, later stages are resumed more often, and reaching a new stage earns more steps. So each stage has to be reached
-//! only once, and a cluster in which the bug cannot show is given up early.
+//! A random run seldom takes a rare step, and seldom turns it into harm afterwards. So the search divides the way into
+//! [stages](Stage): the servers come to resemble the server of the wrong step, a wrong step is taken, and auxiliary
+//! invariants break. Each stage has its own archives of runs, runs of later stages are resumed more often, and reaching
+//! a new stage extends the search's allowance of steps. So each stage has to be reached only once, and the search gives
+//! up early on a cluster in which the bug cannot show.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -22,18 +24,20 @@ use crate::cluster::server::Server;
 use crate::runs::generator::Phase;
 use crate::search::bounded_cluster::{BoundedCluster, broken_properties};
 
-/// The steps that a search of the least effort may take after it has reached a new stage: before a wrong step, and from one on.
+/// How many more steps the search may take after it has reached a new stage, at an `effort` of 1. `STEPS_BEFORE`
+/// applies to the stages before a wrong step, and `STEPS_AFTER` to the others.
 const STEPS_BEFORE: u64 = 12_000;
 const STEPS_AFTER: u64 = 40_000;
 
-/// The steps that look for a shorter run after each shortest one, and the most runs that are shrunk.
+/// How many more steps the search spends on finding a shorter run, each time that it has found a new shortest run.
 const STEPS_FOR_SHORTER_RUN: u64 = 15_000;
+/// The search ends after it has shrunk this many runs with the expected harm.
 const MAX_SHRUNK_RUNS: usize = 16;
 
-/// A longer run has used up its bounds, and is slow to shrink.
+/// The maximum number of steps in a run. A longer run has usually used up its bounds, and is slow to shrink.
 const MAX_RUN_LENGTH: usize = 150;
 
-/// What a run suffers from a wrong step. The worst comes first.
+/// The consequence of a wrong step in a run. The variants are ordered from the worst to the mildest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Harm {
     /// A property of Figure 3 is violated, a read is wrong, or a server halts.
@@ -70,7 +74,7 @@ pub(crate) trait Bug {
 
     fn is_wrong(&mut self, server: &Server, action: &Action) -> bool;
 
-    /// Returns whether the cluster stalls from this state on. It takes as long as hundreds of steps.
+    /// Returns whether the cluster makes no progress from this state on. This test costs as much as hundreds of steps.
     fn stalls(&mut self, cluster: &Cluster) -> bool;
 
     /// Returns the harm that ends the search. Runs with less harm are only remembered.
@@ -109,7 +113,7 @@ pub(crate) struct StagedSearch<'a> {
 }
 
 impl<'a> StagedSearch<'a> {
-    /// The system has the bounded network, with bounds that have no effect.
+    /// Creates a search. `system` must use the bounded network, with network bounds so large that they have no effect.
     pub(crate) fn new(
         system: &'a BoundedCluster,
         bug: &'a mut dyn Bug,
@@ -148,7 +152,7 @@ impl<'a> StagedSearch<'a> {
             }
             let before = self.steps;
             self.extend(stage, walk, rng);
-            // An extension without a possible step takes time too.
+            // Count an attempt to extend a run even if no step was possible, so that the loop ends.
             self.steps += 1;
             self.control.progress.add(self.steps - before, self.steps - before);
         }
@@ -218,8 +222,8 @@ impl<'a> StagedSearch<'a> {
         }
     }
 
-    /// Shrinks the 1st, 4th, 16th, .. run that arrives at a wrong step or a broken invariant. A long run has used up the terms that
-    /// the harm needs.
+    /// Shrinks and archives the 1st, 4th, 16th and so on of the runs that arrive at a wrong step or a broken invariant.
+    /// A long run has often used up the terms that it would still need to reach the harm.
     fn shorten_way(&mut self, stage: Stage, walk: &Walk, rng: &mut Rng) {
         let arrivals = self.arrivals.entry(stage).and_modify(|it| *it += 1).or_insert(1);
         if stage < Stage::AtWrongStep || !arrivals.is_power_of_two() || arrivals.ilog2() % 2 == 1 {
@@ -241,7 +245,8 @@ impl<'a> StagedSearch<'a> {
         }
     }
 
-    /// Once there is a run with the expected harm, only runs that may shrink to less are of interest.
+    /// Returns the length beyond which a run is of no interest. Once a run with the expected harm is known, another run
+    /// matters only if shrinking may make it shorter than that run.
     fn max_length(&self) -> usize {
         let found = self.runs.range(..=self.bug.expected_harm()).next();
         found.map_or(MAX_RUN_LENGTH, |(_, run)| 2 * run.len())
@@ -252,7 +257,8 @@ impl<'a> StagedSearch<'a> {
         is_expected && walk.len() <= self.max_length() || !self.runs.contains_key(&harm)
     }
 
-    /// Remembers the shortest run with each harm. One with the expected harm is archived, so that its variations are tried.
+    /// Remembers a run if it is the first with its harm, or the shortest with the expected harm. A run with the
+    /// expected harm is shrunk first, and is also archived, so that the search tries variations of it.
     fn note(&mut self, harm: Harm, walk: &Walk, rng: &mut Rng) {
         if !self.would_keep(harm, walk) {
             return;
@@ -279,8 +285,9 @@ impl<'a> StagedSearch<'a> {
         self.shrunk(run, &harms, harm == Harm::Stall)
     }
 
-    /// Shrinks a run by delta debugging. The result ends at its first step that `arrives`, given the bits that the step breaks. If
-    /// `may_stall`, it may end in a state that stalls instead.
+    /// Shrinks a run by delta debugging. The result ends at the first step for which `arrives` is true. `arrives` gets
+    /// the run so far, and the properties that its last step violates, as bits. If `may_stall` is true, the result may
+    /// instead end in a state in which the cluster stalls.
     fn shrunk(
         &mut self,
         mut actions: Vec<Action>,

@@ -30,7 +30,7 @@ pub(super) const MAX_RUN_LENGTH: usize = 1000;
 #[derive(Clone)]
 pub(super) struct Walk {
     servers: Vec<Rc<ViewedServer>>,
-    /// The number of each server's block, if the protocol is known to depend on ids.
+    /// If the protocol is known to depend on ids: for each server, the number of its block of interchangeable servers.
     pub(super) blocks: [u8; PLACES],
     network: BTreeMap<Rc<Envelope>, usize>,
     history: Rc<History>,
@@ -42,7 +42,7 @@ pub(super) struct Walk {
     partition: Partition,
     /// The invariants of the whole cluster that the last state breaks, as bits.
     pub(super) broken_in_state: u64,
-    /// In a property test: its history variable, and what its condition has made of the last step.
+    /// In a property test: the test's history variable, and the result of its condition for the last step.
     pub(super) variable: Variable,
     pub(super) marks: Marks,
 }
@@ -108,7 +108,7 @@ impl Walk {
         Some(&self.last.as_ref()?.action)
     }
 
-    /// Returns the last step with the server before it, unless the network took it.
+    /// Returns the last step and its server's state before it, or `None` if it was a step of the network.
     pub(super) fn last_step(&self) -> Option<(&Server, &Action)> {
         let action = self.last_action()?;
         action.server().and(Some((&self.actor.as_ref()?.server, action)))

@@ -1,10 +1,12 @@
 //! The search over any network with a [`Monitor`].
 //!
-//! A monitor may tell servers apart and react to any delivery, so there is no symmetry reduction, and no message is removed. It
-//! never sees the network, so subsumption stays exact. So does saturation, with those idle steps that keep the memory.
+//! A monitor may tell servers apart and react to any delivery, so there is no symmetry reduction, and no message is
+//! removed. It never sees the network, so subsumption stays exact. So does saturation, with those idle steps that keep
+//! the memory.
 //!
-//! The monitor is asked once about each step of each vertex. The threads expand vertices, and one thread stores what they
-//! have found.
+//! A *vertex* holds all states that differ only in their messages. The monitor cannot tell these states apart, so it is
+//! asked only once about each step of a vertex. The threads expand vertices in parallel, and one thread stores the
+//! results.
 
 pub(super) mod steps;
 mod vertex;
@@ -33,8 +35,9 @@ const BATCH: usize = 512;
 pub enum DeadMessages {
     /// They stay apart, so every step is one of a real run.
     Apart,
-    /// They become one state with the messages of all, which leaves far fewer. More messages hide no step. But if a dead message
-    /// does make a difference, to the monitor or to a server, a step may be one of no run. A run then ends before it.
+    /// They are merged into one state that has the messages of all of them, which leaves far fewer states. More
+    /// messages never hide a step. But if a dead message does make a difference, to the monitor or to a server, the
+    /// search may take a step that no real run has. A reported run then ends before that step.
     Merged,
 }
 
@@ -54,7 +57,8 @@ struct Search<S: System> {
     findings: Findings,
 }
 
-/// Visits every reachable combination of servers, budgets, history and memory. The monitor comes with its initial memory.
+/// Visits every reachable combination of servers, budgets, history and memory. The monitor comes with its initial
+/// memory.
 ///
 /// # Panics
 ///
@@ -81,7 +85,8 @@ pub fn search<S: System + 'static>(
 }
 
 impl<S: System> Search<S> {
-    /// Returns the state of a violation, and the step if one is to blame.
+    /// Returns the state in which a violation was found, and the violating step unless the state itself is the
+    /// violation.
     fn run(&mut self, monitor: &dyn Monitor<S>, control: &Control) -> Option<(u32, Option<Move>)> {
         if self.findings.broken != 0 {
             return Some((0, None));
@@ -114,7 +119,8 @@ impl<S: System> Search<S> {
         None
     }
 
-    /// Expands a vertex. Most of its successors are known, and leaving them out here spares the one thread that stores.
+    /// Expands a vertex. Most of its successors are known already. They are dropped here, in parallel, to save work for
+    /// the single thread that stores the results.
     fn expand(&self, monitor: &dyn Monitor<S>, vertex: u32) -> Expanded {
         let mut expanded = self.stepper.expand(monitor, &self.vertices[vertex as usize]);
         expanded.successors.retain(|it| {

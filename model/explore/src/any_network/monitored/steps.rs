@@ -27,10 +27,11 @@ pub trait Look<S: System> {
     /// Returns whether the state satisfies the property. It is asked once.
     fn admits(&mut self) -> bool;
 
-    /// Judges a step, with the server and the history that it has changed. It is asked once about each.
+    /// Judges a step, given the server and the history after it if the step changes them. It is called once for each
+    /// step.
     ///
-    /// Losing or repeating a message is no step over any network. Still, it is asked about both for each message, so that it
-    /// can end the search if it has an opinion about them.
+    /// The unbounded network model has no steps that lose or duplicate a message. This method is still called with both
+    /// for each message, so that a monitor which reacts to them can end the search.
     fn step(
         &mut self,
         step: RunStep<S>,
@@ -78,9 +79,10 @@ struct Possible<'c, S: System> {
 
 pub(super) struct Stepper<S: System> {
     pub(super) cache: Cache<S>,
-    /// By server and set, the messages that are not dead.
+    /// A cache: for a server and a set of messages, the subset that is not dead.
     relevant: ConcurrentMap,
-    /// By such a set and some places, the messages that are not just refused towards those.
+    /// A cache: for such a subset and the places of the servers that refusals cannot affect, the subset without the
+    /// messages whose only effect is a refusal to those servers.
     unrefused: ConcurrentMap,
     /// By server and budgets, the position in `actions`.
     action_ids: ConcurrentMap,
@@ -118,7 +120,8 @@ impl<S: System> Stepper<S> {
         tuple.servers[..self.cache.server_count()].iter().map(|it| self.cache.server(*it)).collect()
     }
 
-    /// Finds the live ones among the messages of a state. A mistake would only merge states that had better stay apart.
+    /// Determines which messages of a state are live. If the system's claims about dead messages are wrong, too many
+    /// states are merged, but no step is lost.
     pub(super) fn sent(&self, tuple: &Tuple, all: Messages) -> Sent {
         let (cache, mut live) = (&self.cache, all);
         let servers = &tuple.servers[..cache.server_count()];
@@ -151,7 +154,8 @@ impl<S: System> Stepper<S> {
         Some(Possible { step, number, transition: known.transition.as_ref()?, used, is_idle })
     }
 
-    /// Shows each step of a state to `is_idle` once, and adds the messages of those for which it returns true.
+    /// Calls `is_idle` once with each step of a state. If it returns true, the messages that the step sends are added
+    /// to the state, which may enable further steps.
     fn saturate<'c>(
         &'c self,
         tuple: &Tuple,
@@ -295,8 +299,8 @@ impl<S: System> Stepper<S> {
         }
     }
 
-    /// Returns a step that does the same as this one, and is possible with these messages. A merged state may have got the
-    /// step's own message from another run.
+    /// Returns `step` if it is possible with these messages, and otherwise an equivalent step that is. In a merged
+    /// state, the message that `step` delivers may have come from another run.
     fn stand_in(&self, vertex: &Vertex, messages: &Messages, step: Move) -> Option<Move> {
         let (Vertex { key, exceptions, .. }, set) = (vertex, messages[usize::from(step.0)]);
         let Some(message) = step.1.message().filter(|it| !self.has(set, *it)) else {
@@ -310,8 +314,8 @@ impl<S: System> Stepper<S> {
             .find(|it| judgement(key, exceptions, *it) == judgement(key, exceptions, step))
     }
 
-    /// Returns the run that leaves each vertex by its step, with the idle steps whose messages it delivers. It ends early at
-    /// a step that only merging has made possible.
+    /// Returns the run that leaves each vertex by its step, with the idle steps whose messages it delivers. It ends
+    /// early at a step that only merging has made possible.
     pub(super) fn run_along<'v>(
         &self,
         chain: impl Iterator<Item = (&'v Vertex, Option<Move>)>,

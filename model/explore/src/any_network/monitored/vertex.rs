@@ -17,9 +17,9 @@ pub(super) struct VertexKey {
 /// All states that differ only in their messages.
 pub(super) struct Vertex {
     pub(super) key: VertexKey,
-    /// No state has the live messages of another one.
+    /// An antichain: no state's live messages are a subset of another state's live messages.
     states: Vec<KeptState>,
-    /// The messages that the monitor has judged, once it has judged the state and the actions.
+    /// The messages whose delivery the monitor has judged. `None` until it has judged the state itself and the actions.
     pub(super) judged: Option<Messages>,
     /// The steps that the monitor forbids, or that change its memory.
     pub(super) exceptions: Box<[(Move, Judged)]>,
@@ -31,7 +31,7 @@ pub(super) struct Vertex {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Sent {
     pub(super) all: Messages,
-    /// What is left of them without the dead ones. In a search that merges no states, it is all of them.
+    /// The messages that are not dead. In a search that merges no states, this equals `all`.
     pub(super) live: Messages,
 }
 
@@ -62,8 +62,8 @@ impl Vertex {
         self.states.iter().any(|it| is_subset(cache, messages, &it.sent.all))
     }
 
-    /// Adds a state. If a kept one has all its live messages, that one gets its other messages instead. Returns whether the
-    /// number was used.
+    /// Adds a state under the id `number`, and returns true. But if a kept state already has all of the new state's
+    /// live messages, adds the other messages to that state instead, and returns false.
     pub(super) fn add<S: System>(&mut self, cache: &Cache<S>, mut sent: Sent, number: u32) -> bool {
         if let Some(kept) =
             self.states.iter_mut().find(|it| is_subset(cache, &sent.live, &it.sent.live))
@@ -81,7 +81,7 @@ impl Vertex {
         true
     }
 
-    /// Takes the messages of the waiting states after their expansion.
+    /// Marks the waiting states as expanded, and replaces their messages by the saturated sets.
     pub(super) fn set_expanded(&mut self, saturated: &[Sent]) {
         for (state, sent) in self.states.iter_mut().filter(|it| !it.is_expanded).zip(saturated) {
             (state.sent, state.is_expanded) = (*sent, true);
