@@ -130,7 +130,7 @@ pub use raft_node as node;
 #[cfg(feature = "tls")]
 pub use raft_node::Security;
 #[cfg(feature = "metrics")]
-pub use raft_node::metrics::{metrics_0_24, metrics_0_25};
+pub use raft_node::metrics::metrics_0_25;
 pub use raft_node::{
     Alarm, AlarmKind, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress,
     Role, Salvage, Transport, Watch,

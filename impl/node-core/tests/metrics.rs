@@ -21,34 +21,6 @@ fn series_of(work: impl FnOnce()) -> String {
 }
 
 #[test]
-fn a_recorder_of_metrics_0_24_gets_the_series_too() {
-    use raft_node_core::metrics::metrics_0_24::{
-        Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit,
-        with_local_recorder,
-    };
-    #[derive(Default)]
-    struct Names(std::sync::Mutex<Vec<String>>);
-    impl Recorder for Names {
-        fn describe_counter(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-        fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-        fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
-        fn register_counter(&self, _: &Key, _: &Metadata<'_>) -> Counter {
-            Counter::noop()
-        }
-        fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-            self.0.lock().unwrap().push(key.name().to_owned());
-            Gauge::noop()
-        }
-        fn register_histogram(&self, _: &Key, _: &Metadata<'_>) -> Histogram {
-            Histogram::noop()
-        }
-    }
-    let names = Names::default();
-    with_local_recorder(&names, || Server::leads().advance(Duration::from_secs(2)));
-    assert!(names.0.lock().unwrap().contains(&"raft_is_leader".to_owned()));
-}
-
-#[test]
 fn the_page_has_the_row_of_every_metric_and_no_other() {
     let row = |Metric { name, kind, unit, labels, help }: &Metric| {
         let labels: Vec<_> = labels.iter().map(|label| format!("`{label}`")).collect();

@@ -13,9 +13,9 @@ use raft_core::{
 };
 use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 use raft_node_core::messages::wire::{self, Frame, Hello, Purpose};
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::directory::{Directory, File, OsDirectory};
 use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
-use redb::StorageBackend;
 
 use crate::support::single_server;
 
@@ -69,7 +69,7 @@ struct GatedFile {
     gate: Arc<Gate>,
 }
 
-impl StorageBackend for GatedFile {
+impl RandomAccessFile for GatedFile {
     fn len(&self) -> io::Result<u64> {
         self.inner.len()
     }

@@ -15,8 +15,8 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::directory::{Directory, File};
-use redb::StorageBackend;
 
 /// The unit in which a disk writes, in bytes.
 const SECTOR: usize = 512;
@@ -513,7 +513,7 @@ fn place(offset: u64) -> io::Result<usize> {
     usize::try_from(offset).map_err(io::Error::other)
 }
 
-impl StorageBackend for SimulatedFile {
+impl RandomAccessFile for SimulatedFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.disk.state().files[self.number].live.length as u64)
     }

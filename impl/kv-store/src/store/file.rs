@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use raft_core::Index;
 use raft_node_core::storage::directory::Directory;
+use raft_node_core::storage::redb_backend::redb_backend;
 use redb::{Builder, Database};
 
 use super::error::StoreError;
@@ -95,7 +96,9 @@ impl StoreFiles {
         }
         let (check, mut builder) = (file.check(self.path()), Builder::new());
         builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(at_once);
-        unless_damaged(&path, || Ok((builder.create_with_backend(file)?, check)))
+        unless_damaged(&path, || {
+            Ok((builder.create_with_backend(redb_backend(Box::new(file)))?, check))
+        })
     }
 
     fn open_new(&self) -> Result<(Database, Scrubber), StoreError> {

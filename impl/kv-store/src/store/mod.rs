@@ -29,7 +29,7 @@ use raft_node_core::storage::directory::{Directory, OsDirectory};
 use raft_node_core::storage::log_store::Identity;
 use raft_node_core::threads::lock::Locked as _;
 use raft_node_core::{NodeError, SnapshotView, StateMachine, StateMachineError};
-use redb::{Database, ReadableDatabase};
+use redb::{CompactionMode, Database, ReadableDatabase, ReadableTable as _};
 
 use batched_apply::{Batch, Uncommitted};
 pub use error::{SnapshotError, StoreError};
@@ -275,7 +275,7 @@ impl KvStore {
     fn compact(&self) -> Result<(), StoreError> {
         let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
         let Some(database) = Arc::get_mut(&mut current.database) else { return Ok(()) };
-        database.compact().map_err(storage(&self.shared.path))?;
+        database.compact(CompactionMode::Balanced).map_err(storage(&self.shared.path))?;
         drop(current);
         self.usage.lock().compacted();
         tracing::info!(target: "raft_kv::store", "store compacted");

@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Poll, Waker};
 
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::directory::{Directory, File};
 use raft_node_core::threads::lock::Locked as _;
-use redb::StorageBackend;
 
 use super::error::{Mismatch, StoreError};
 use super::page::{self, HEADER, Link, PAGE};
@@ -173,7 +173,7 @@ impl CheckedFile {
     }
 }
 
-impl StorageBackend for CheckedFile {
+impl RandomAccessFile for CheckedFile {
     fn len(&self) -> io::Result<u64> {
         self.0.file.len()
     }
@@ -196,10 +196,6 @@ impl StorageBackend for CheckedFile {
         self.0.expected.locked().forget(offset..offset + data.len() as u64);
         self.0.file.write(offset, data)?;
         self.0.admit(offset, data)
-    }
-
-    fn close(&self) -> io::Result<()> {
-        self.0.file.close()
     }
 }
 

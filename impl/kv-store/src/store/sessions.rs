@@ -199,7 +199,7 @@ pub(super) fn give_owners(transaction: &WriteTransaction) -> Result<(), redb::Er
     const FORMER: TableDefinition<u64, (u64, u64, &[u8])> = TableDefinition::new("sessions");
     const FORMER_USES: TableDefinition<(u64, u64), ()> = TableDefinition::new("uses");
     let mut former = Vec::new();
-    for session in transaction.open_table(FORMER)?.range::<u64>(..)? {
+    for session in transaction.open_table(FORMER)?.range(..)? {
         let (client, remembered) = session?;
         let (last_use, last_serial, last_answer) = remembered.value();
         former.push((client.value(), last_use, last_serial, last_answer.to_owned()));

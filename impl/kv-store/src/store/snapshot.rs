@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use raft_core::Index;
 use raft_node_core::{SnapshotView, StateMachineError};
-use redb::{Database, ReadTransaction, ReadableDatabase};
+use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable as _};
 
 use super::error::{StoreError, damaged};
 use super::sessions::SESSIONS;
@@ -78,7 +78,7 @@ impl FrozenState {
 
     fn stream_keys(&self, out: &mut impl Write) -> Result<u64, Box<dyn Error + Send + Sync>> {
         let mut count = 0;
-        for pair in self.transaction.open_table(DATA)?.range::<&[u8]>(..)? {
+        for pair in self.transaction.open_table(DATA)?.range(..)? {
             let (key, stored) = pair?;
             let (key, stored) = (key.value(), stored.value());
             let (_, value) = split_version(stored)?;
@@ -94,7 +94,7 @@ impl FrozenState {
 
     fn stream_sessions(&self, out: &mut impl Write) -> Result<u64, Box<dyn Error + Send + Sync>> {
         let mut count = 0;
-        for session in self.transaction.open_table(SESSIONS)?.range::<u64>(..)? {
+        for session in self.transaction.open_table(SESSIONS)?.range(..)? {
             let (client, remembered) = session?;
             let (owner, last_use, last_serial, answer) = remembered.value();
             out.write_all(&[SESSION])?;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Wake, Waker};
 
 use raft_core::Term;
-use redb::StorageBackend as _;
+use raft_node_core::storage::directory::RandomAccessFile as _;
 use redb::backends::InMemoryBackend;
 use tempfile::TempDir;
 

@@ -209,15 +209,7 @@ const WHEN_TO_RAISE_TIMEOUTS: &str = "
 Raise them if `raft_leader_changes_total` grows although no server has failed: the leader or its network pauses for
 longer than `election_min`. Typical causes are container CPU limits, VM migrations and cross-region links.
 Set `election_min` above the longest pause plus `heartbeat`, and `election_max` to twice that. The price is a longer
-outage when a leader does fail.
-
-Measured on 0.1.1, with three servers on one machine of two cores; the leader was paused with SIGSTOP ten times for each length, and killed
-five times:
-
-| `election_min`, `election_max` | new leaders after pauses of 100 ms | 200 ms | 400 ms | 800 ms | first write after `kill -9` |
-| --- | --- | --- | --- | --- | --- |
-| 150 ms, 300 ms | 0 | 7 | 10 | 10 | 0.20 to 0.28 s |
-| 1 s, 2 s | 0 | 0 | 0 | 0 | 1.2 to 1.8 s |
+outage when a leader does fail: about `election_max`.
 ";
 
 /// Returns the text of the page `CONFIGURATION.md`.

@@ -143,12 +143,5 @@ pub fn describe<'m>(metrics: impl IntoIterator<Item = &'m Metric>) {
             Kind::Gauge => metrics::describe_gauge!(*name, *unit, *help),
             Kind::Histogram => metrics::describe_histogram!(*name, *unit, *help),
         }
-        let unit =
-            metrics_0_24::Unit::from_string(unit.as_str()).unwrap_or(metrics_0_24::Unit::Count);
-        match kind {
-            Kind::Counter => metrics_0_24::describe_counter!(*name, unit, *help),
-            Kind::Gauge => metrics_0_24::describe_gauge!(*name, unit, *help),
-            Kind::Histogram => metrics_0_24::describe_histogram!(*name, unit, *help),
-        }
     }
 }

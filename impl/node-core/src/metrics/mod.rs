@@ -16,10 +16,10 @@ use crate::types::AlarmKind;
 use crate::types::{Alarm, RestoreProgress, TransferError};
 #[cfg(feature = "metrics")]
 pub use catalog::*;
+#[cfg(feature = "metrics")]
+pub use metrics as metrics_0_25;
 use recorder::{Counter, Gauge};
 pub use service_scope::ServiceScope;
-#[cfg(feature = "metrics")]
-pub use {metrics as metrics_0_25, metrics_0_24};
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,10 +8,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Once};
 
-use redb::StorageBackend;
-
 use super::SNAPSHOT_DIRECTORY;
 use super::directory::{Directory, File, for_the_owner_alone};
+use crate::storage::directory::RandomAccessFile;
 use crate::threads::lock::Locked as _;
 
 /// The name of the file in the data directory.
@@ -218,7 +217,7 @@ impl Directory for WithBallast<Arc<dyn Directory>> {
     }
 }
 
-impl StorageBackend for WithBallast<File> {
+impl RandomAccessFile for WithBallast<File> {
     fn len(&self) -> io::Result<u64> {
         self.inner.len()
     }
@@ -237,10 +236,6 @@ impl StorageBackend for WithBallast<File> {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.with_room(|file| file.write(offset, data))
-    }
-
-    fn close(&self) -> io::Result<()> {
-        self.inner.close()
     }
 }
 

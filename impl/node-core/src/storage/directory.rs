@@ -7,13 +7,54 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use redb::StorageBackend;
 use redb::backends::FileBackend;
 
 use super::shortage::{is_shortage, retry};
 
-/// An open file. Written data may be lost in a power loss until it is synced.
-pub type File = Box<dyn StorageBackend>;
+/// An open file.
+pub type File = Box<dyn RandomAccessFile>;
+
+/// The operations on an open file. Written data may be lost in a power loss until it is synced.
+#[expect(clippy::len_without_is_empty, reason = "the names are those of `std::fs::File`")]
+pub trait RandomAccessFile: Debug + Send + Sync + 'static {
+    /// Returns the length in bytes.
+    fn len(&self) -> io::Result<u64>;
+
+    /// Fills `out` with the bytes at `offset`. It fails if the file ends before.
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
+
+    /// Truncates the file, or extends it with zeros.
+    fn set_len(&self, length: u64) -> io::Result<()>;
+
+    /// Makes the contents and the length durable.
+    fn sync_data(&self) -> io::Result<()>;
+
+    /// Writes all of `data` at `offset`.
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()>;
+}
+
+// Redb has files on a disk, for every operating system, and in memory.
+impl<B: redb::StorageBackend> RandomAccessFile for B {
+    fn len(&self) -> io::Result<u64> {
+        Ok(B::len(self)?)
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        Ok(B::read(self, offset, out)?)
+    }
+
+    fn set_len(&self, length: u64) -> io::Result<()> {
+        Ok(B::set_len(self, length)?)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(B::sync_data(self)?)
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        Ok(B::write(self, offset, data)?)
+    }
+}
 
 /// A directory. A server accesses all of its files through this trait.
 ///
@@ -207,8 +248,8 @@ pub fn for_the_owner_alone() -> OpenOptions {
     options
 }
 
-fn backend(file: fs::File) -> io::Result<File> {
-    Ok(Box::new(FileBackend::new(file).map_err(io::Error::other)?))
+fn boxed(file: fs::File) -> File {
+    Box::new(FileBackend::new(file))
 }
 
 /// A file that is unlocked when it is dropped. Closing it would not do that while another thread starts a child process,
@@ -226,7 +267,7 @@ impl Drop for LockedFile {
     }
 }
 
-impl StorageBackend for LockedFile {
+impl RandomAccessFile for LockedFile {
     fn len(&self) -> io::Result<u64> {
         self.file.len()
     }
@@ -246,10 +287,6 @@ impl StorageBackend for LockedFile {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.file.write(offset, data)
     }
-
-    fn close(&self) -> io::Result<()> {
-        self.file.close()
-    }
 }
 
 impl Directory for OsDirectory {
@@ -261,11 +298,11 @@ impl Directory for OsDirectory {
             TryLockError::WouldBlock => ErrorKind::ResourceBusy.into(),
             TryLockError::Error(error) => error,
         })?;
-        Ok(Box::new(LockedFile { file: backend(retry(|| file.try_clone())?)?, lock: file }))
+        Ok(Box::new(LockedFile { file: boxed(retry(|| file.try_clone())?), lock: file }))
     }
 
     fn open(&self, name: &str) -> io::Result<File> {
-        backend(retry(|| OpenOptions::new().read(true).write(true).open(self.path(name)))?)
+        retry(|| OpenOptions::new().read(true).write(true).open(self.path(name))).map(boxed)
     }
 
     #[cfg(target_os = "linux")]
@@ -279,7 +316,7 @@ impl Directory for OsDirectory {
     fn create(&self, name: &str) -> io::Result<File> {
         let mut options = for_the_owner_alone();
         let options = options.read(true).write(true).create(true).truncate(true);
-        backend(retry(|| options.open(self.path(name)))?)
+        retry(|| options.open(self.path(name))).map(boxed)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

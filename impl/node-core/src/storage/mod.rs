@@ -12,6 +12,7 @@ pub mod index_gap;
 pub mod log_store;
 mod partial_snapshots;
 pub mod rate_limit;
+pub mod redb_backend;
 pub(crate) mod restore_progress;
 pub mod set_aside;
 pub mod shortage;

@@ -9,10 +9,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use redb::StorageBackend;
 use tempfile::TempDir;
 
 use super::directory::{Directory, File, OsDirectory};
+use crate::storage::directory::RandomAccessFile;
 use crate::threads::lock::Locked as _;
 
 /// The files with unsynced contents, and the directories with unsynced names. The latter end with a slash.
@@ -149,7 +149,7 @@ impl Directory for Audited<Arc<dyn Directory>> {
     }
 }
 
-impl StorageBackend for Audited<File> {
+impl RandomAccessFile for Audited<File> {
     fn len(&self) -> io::Result<u64> {
         self.0.len()
     }

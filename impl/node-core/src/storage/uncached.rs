@@ -5,8 +5,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use redb::StorageBackend;
 use rustix::fs::{Mode, OFlags};
+
+use crate::storage::directory::RandomAccessFile;
 
 /// The alignment of offsets, lengths and memory for direct I/O.
 const BLOCK: usize = 4096;
@@ -27,7 +28,7 @@ impl UncachedFile {
     }
 }
 
-impl StorageBackend for UncachedFile {
+impl RandomAccessFile for UncachedFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }

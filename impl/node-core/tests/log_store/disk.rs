@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use redb::StorageBackend;
+use raft_node_core::storage::directory::RandomAccessFile;
 
 /// The unit in which a disk writes, in bytes: all of it or nothing.
 const SECTOR: usize = 512;
@@ -137,7 +137,7 @@ fn place(offset: u64) -> usize {
     usize::try_from(offset).expect("the simulated disk is small")
 }
 
-impl StorageBackend for Disk {
+impl RandomAccessFile for Disk {
     fn len(&self) -> io::Result<u64> {
         Ok(self.state.lock().unwrap().live.len() as u64)
     }

@@ -4,12 +4,12 @@
 //! released program wrote.
 
 use raft_core::{LogWrite, NodeId, PersistentState, Snapshot, VoteRecord, Write};
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::log_store::{
     Identity, LogStore, LogStoreError, Sizes, check_identity,
 };
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use redb::StorageBackend;
 use serde::Serialize;
 
 use super::disk::Disk;

@@ -26,8 +26,8 @@ use raft_node_core::decisions::replica::Replica;
 use raft_node_core::decisions::replica::effect::{IdleWorkers, ReplicaEffect};
 use raft_node_core::decisions::replica::timers::Timing;
 use raft_node_core::messages::peer_message::PeerMessage;
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::log_store::{Files, Identity, LogStore, Sizes};
-use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
 use crate::support::{ONE, THREE, TWO, one_of_three};
@@ -47,7 +47,7 @@ pub(crate) struct Server {
 
 fn empty_log() -> LogStore {
     let founders = BTreeSet::from([ONE, TWO, THREE]);
-    let file = || Box::new(InMemoryBackend::new()) as Box<dyn StorageBackend>;
+    let file = || Box::new(InMemoryBackend::new()) as Box<dyn RandomAccessFile>;
     let files = Files { logs: [file(), file()], witness: file() };
     let identity = Identity { cluster: "test".into(), node: ONE, founders, backup: None, disk: 1 };
     LogStore::open(files, &identity, 1, Sizes::default()).unwrap().0

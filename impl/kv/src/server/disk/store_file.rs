@@ -9,8 +9,8 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use raft_node_core::storage::directory::File;
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::threads::lock::Locked as _;
-use redb::StorageBackend;
 
 use super::writeback::Writeback;
 
@@ -58,7 +58,7 @@ impl StoreFile {
     }
 }
 
-impl StorageBackend for StoreFile {
+impl RandomAccessFile for StoreFile {
     fn len(&self) -> io::Result<u64> {
         self.file.len()
     }
@@ -96,14 +96,11 @@ impl StorageBackend for StoreFile {
         *header = Header::Written;
         self.file.write(offset, data)
     }
-
-    fn close(&self) -> io::Result<()> {
-        self.file.close()
-    }
 }
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
+    use raft_node_core::storage::redb_backend::redb_backend;
     use redb::backends::FileBackend;
     use redb::{Builder, Durability, TableDefinition};
 
@@ -113,7 +110,7 @@ mod tests {
     #[derive(Debug)]
     struct Watched(FileBackend, Arc<Mutex<String>>);
 
-    impl StorageBackend for Watched {
+    impl RandomAccessFile for Watched {
         fn len(&self) -> io::Result<u64> {
             self.0.len()
         }
@@ -147,7 +144,7 @@ mod tests {
         let (file, done) =
             (tempfile::NamedTempFile::new().unwrap(), Arc::<Mutex<String>>::default());
         let writeback = Writeback::start(file.path()).unwrap();
-        let watched = Watched(FileBackend::new(file.into_file()).unwrap(), done.clone());
+        let watched = Watched(FileBackend::new(file.into_file()), done.clone());
         (StoreFile::new(Box::new(watched), writeback), move || {
             std::mem::take(&mut *done.lock().unwrap())
         })
@@ -156,7 +153,7 @@ mod tests {
     #[test]
     fn the_sync_of_a_growing_file_comes_before_the_next_header_and_that_of_a_commit_at_once() {
         let (file, done) = watched();
-        let database = Builder::new().create_with_backend(file).unwrap();
+        let database = Builder::new().create_with_backend(redb_backend(Box::new(file))).unwrap();
         done();
         let mut transaction = database.begin_write().unwrap();
         transaction.set_durability(Durability::None).unwrap();

@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
 use raft_node_core::storage::ballast::Ballast;
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::directory::{Directory, File};
 use raft_node_core::storage::{SNAPSHOT_DIRECTORY, shortage};
 use raft_node_core::threads::lock::Locked as _;
-use redb::StorageBackend;
 
 use super::store_file::StoreFile;
 use super::writeback::Writeback;
@@ -164,7 +164,7 @@ impl Directory for OnVolume<Arc<dyn Directory>> {
     }
 }
 
-impl StorageBackend for OnVolume<File> {
+impl RandomAccessFile for OnVolume<File> {
     fn len(&self) -> io::Result<u64> {
         self.inner.len()
     }
@@ -186,9 +186,5 @@ impl StorageBackend for OnVolume<File> {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.inner.write(offset, data)
-    }
-
-    fn close(&self) -> io::Result<()> {
-        self.inner.close()
     }
 }

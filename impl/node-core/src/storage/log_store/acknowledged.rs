@@ -4,15 +4,14 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use redb::StorageBackend;
-
+use crate::storage::directory::RandomAccessFile;
 use crate::threads::lock::Locked as _;
 
 /// The number of the last acknowledged transaction, and its CRC-32.
 const LENGTH: usize = 12;
 
 /// Returns the number in the file, or none if the file is blank or damaged.
-pub(super) fn read(file: &dyn StorageBackend) -> io::Result<Option<u64>> {
+pub(super) fn read(file: &dyn RandomAccessFile) -> io::Result<Option<u64>> {
     let mut bytes = [0; LENGTH];
     if file.len()? < LENGTH as u64 {
         return Ok(None);
@@ -26,23 +25,23 @@ pub(super) fn read(file: &dyn StorageBackend) -> io::Result<Option<u64>> {
 #[derive(Debug)]
 pub struct AcknowledgedFile {
     /// Locked only to clone or replace it.
-    file: Mutex<Arc<dyn StorageBackend>>,
+    file: Mutex<Arc<dyn RandomAccessFile>>,
     is_unsynced: AtomicBool,
     /// Whether a sync has failed. Locked during a sync, so that no caller returns before an earlier one is done.
     has_failed: Mutex<bool>,
 }
 
 impl AcknowledgedFile {
-    pub(super) fn new(file: Box<dyn StorageBackend>) -> Arc<AcknowledgedFile> {
+    pub(super) fn new(file: Box<dyn RandomAccessFile>) -> Arc<AcknowledgedFile> {
         let (is_unsynced, has_failed) = Default::default();
         Arc::new(AcknowledgedFile { file: Mutex::new(file.into()), is_unsynced, has_failed })
     }
 
-    fn file(&self) -> Arc<dyn StorageBackend> {
+    fn file(&self) -> Arc<dyn RandomAccessFile> {
         self.file.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn replace(&self, file: Box<dyn StorageBackend>) {
+    pub(super) fn replace(&self, file: Box<dyn RandomAccessFile>) {
         *self.file.lock().unwrap_or_else(PoisonError::into_inner) = file.into();
     }
 

@@ -3,18 +3,18 @@
 use std::io;
 
 use raft_core::{PersistentState, Write};
-use redb::StorageBackend;
 use serde::Serialize;
 
 use super::error::LogStoreError;
 use super::new_file::parts;
 use super::record::{self, Body, FORMAT, Record, SECTOR};
 use super::window::Window;
+use crate::storage::directory::RandomAccessFile;
 use crate::types::Identity;
 
 #[derive(Debug)]
 pub(super) struct File {
-    pub(super) backend: Box<dyn StorageBackend>,
+    pub(super) backend: Box<dyn RandomAccessFile>,
     pub(super) salt: u64,
     /// The offset of the next record.
     pub(super) end: u64,
@@ -26,7 +26,7 @@ pub(super) struct File {
 
 /// Returns what `find` finds in the first record, if the file begins as a log of any layout.
 pub(super) fn in_first_record<T>(
-    backend: &dyn StorageBackend,
+    backend: &dyn RandomAccessFile,
     find: impl FnOnce(&Record<'_>) -> Option<T>,
 ) -> io::Result<Option<T>> {
     let mut sector = [0; SECTOR];
@@ -38,12 +38,12 @@ pub(super) fn in_first_record<T>(
 }
 
 /// Returns the version of the layout, if the file begins as a log.
-pub(super) fn format(backend: &dyn StorageBackend) -> io::Result<Option<u32>> {
+pub(super) fn format(backend: &dyn RandomAccessFile) -> io::Result<Option<u32>> {
     Ok(in_first_record(backend, |start| Some(start.format()))?.flatten())
 }
 
 /// Returns the identity in the first record, if the file begins as a log in this layout.
-pub(crate) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>> {
+pub(crate) fn owner(backend: &dyn RandomAccessFile) -> io::Result<Option<Identity>> {
     in_first_record(backend, |start| match start.body()? {
         Body::Start { format: FORMAT, identity, .. } => Some(identity),
         _ => None,
@@ -102,7 +102,7 @@ impl FileContents {
 }
 
 impl File {
-    pub(super) fn new(backend: Box<dyn StorageBackend>, growth: (u64, u64)) -> io::Result<File> {
+    pub(super) fn new(backend: Box<dyn RandomAccessFile>, growth: (u64, u64)) -> io::Result<File> {
         let length = backend.len()?;
         Ok(File { backend, salt: 0, end: 0, length, growth })
     }

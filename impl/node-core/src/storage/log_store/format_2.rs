@@ -16,7 +16,6 @@
 use std::io;
 
 use raft_core::{Bytes, Entry, Index, LogWrite, NodeId, Snapshot, Term, Write};
-use redb::StorageBackend;
 use serde::Deserialize;
 
 use super::error::LogStoreError;
@@ -24,6 +23,7 @@ use super::file::{self, File, FileContents};
 use super::new_file::{Sizes, salt};
 use super::record::{self, FORMAT, Record};
 use super::stored_writes::StoredVote;
+use crate::storage::directory::RandomAccessFile;
 use crate::types::{Identity, ids};
 
 pub(super) const VERSION: u32 = 2;
@@ -81,7 +81,10 @@ fn writes(record: &Record<'_>) -> Option<Vec<Write>> {
 }
 
 /// Returns the identity that a file of this layout will have.
-pub(super) fn owner(file: &dyn StorageBackend, wanted: &Identity) -> io::Result<Option<Identity>> {
+pub(super) fn owner(
+    file: &dyn RandomAccessFile,
+    wanted: &Identity,
+) -> io::Result<Option<Identity>> {
     file::in_first_record(file, |record| Some(start(record, wanted)?.0))
 }
 

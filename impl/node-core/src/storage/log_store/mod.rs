@@ -6,7 +6,7 @@
 //!
 //! A transaction is one contiguous write, to space that is already allocated, and one sync. A put
 //! of a single client waits for it. For this reason the log is not stored in redb like the other
-//! data: a transaction in redb takes about twice as long (see `impl/kv/benchmark/README.md`).
+//! data: a transaction in redb writes several scattered pages, and takes longer.
 //!
 //! # Two files
 //!
@@ -94,7 +94,8 @@ use std::io;
 use std::sync::Arc;
 
 use raft_core::{LogWrite, Mark, PersistentState, Write};
-use redb::StorageBackend;
+
+use crate::storage::directory::RandomAccessFile;
 
 #[doc(hidden)]
 pub use acknowledged::AcknowledgedFile;
@@ -113,9 +114,9 @@ pub use scrub::{Extent, Scrubbed};
 #[derive(Debug)]
 pub struct Files {
     /// The two files that the store uses in turn.
-    pub logs: [Box<dyn StorageBackend>; 2],
+    pub logs: [Box<dyn RandomAccessFile>; 2],
     /// The file `acknowledged`, which has the number of the last acknowledged transaction.
-    pub witness: Box<dyn StorageBackend>,
+    pub witness: Box<dyn RandomAccessFile>,
 }
 
 /// A log on a disk. After an error the contents of the disk are unknown, and the store must not be
@@ -163,7 +164,7 @@ struct Checkpoint {
 /// # Errors
 ///
 /// The file belongs to another server, has an unknown layout, or cannot be read.
-pub fn check_identity(file: &dyn StorageBackend, wanted: &Identity) -> Result<(), LogStoreError> {
+pub fn check_identity(file: &dyn RandomAccessFile, wanted: &Identity) -> Result<(), LogStoreError> {
     let found = match file::format(file)? {
         None | Some(FORMAT) => file::owner(file)?,
         Some(format_2::VERSION) => format_2::owner(file, wanted)?,
@@ -173,12 +174,12 @@ pub fn check_identity(file: &dyn StorageBackend, wanted: &Identity) -> Result<()
 }
 
 /// Returns whether a file of a log has no first record.
-pub(crate) fn is_unbegun(file: &dyn StorageBackend) -> bool {
+pub(crate) fn is_unbegun(file: &dyn RandomAccessFile) -> bool {
     matches!(file::format(file), Ok(None))
 }
 
 /// Returns whether a file has log format 2, which has to be converted.
-pub fn is_first_layout(file: &dyn StorageBackend) -> bool {
+pub fn is_first_layout(file: &dyn RandomAccessFile) -> bool {
     matches!(file::format(file), Ok(Some(format_2::VERSION)))
 }
 

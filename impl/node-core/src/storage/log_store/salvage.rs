@@ -3,13 +3,13 @@
 use std::io;
 
 use raft_core::{LogWrite, PersistentState};
-use redb::StorageBackend;
 
 use super::acknowledged::{self, AcknowledgedFile};
 use super::file::File;
 use super::record::{Body, SECTOR};
 use super::window::Window;
 use super::{Files, LogStore, LogStoreError, Sizes};
+use crate::storage::directory::RandomAccessFile;
 use crate::storage::directory::{Directory, is_damage};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 use crate::types::Identity;
@@ -29,7 +29,7 @@ pub struct Prefix {
 
 impl Prefix {
     /// Reads a file. Its first record has no part of the state, so that may be damaged.
-    pub fn read(file: &dyn StorageBackend) -> io::Result<Prefix> {
+    pub fn read(file: &dyn RandomAccessFile) -> io::Result<Prefix> {
         let mut prefix = Prefix::default();
         match prefix.extend(file) {
             Err(error) if !is_damage(&error) => Err(error),
@@ -37,7 +37,7 @@ impl Prefix {
         }
     }
 
-    fn extend(&mut self, file: &dyn StorageBackend) -> io::Result<()> {
+    fn extend(&mut self, file: &dyn RandomAccessFile) -> io::Result<()> {
         let (mut window, length) = (Window::new(file)?, file.len()?);
         let (mut at, mut salt, mut is_unbroken) = (0, None, true);
         while (at as u64) < length {

@@ -4,12 +4,11 @@
 
 use std::io::{self, ErrorKind};
 
-use redb::StorageBackend;
-
 use super::file::File;
 use super::new_file::salt;
 use super::window::Window;
 use super::{Activity, LogStore, LogStoreError, acknowledged};
+use crate::storage::directory::RandomAccessFile;
 use crate::storage::directory::{Directory, is_damage};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 
@@ -25,7 +24,7 @@ pub struct Extent {
 impl Extent {
     /// Reads the records as long as that `is_wanted`. Returns whether they are damaged.
     pub fn is_damaged(self, directory: &dyn Directory, is_wanted: &dyn Fn() -> bool) -> bool {
-        let is_intact = |file: Box<dyn StorageBackend>| {
+        let is_intact = |file: Box<dyn RandomAccessFile>| {
             let (mut window, mut at, mut number) = (Window::new(&*file)?, 0, None);
             while (at as u64) < self.end && is_wanted() {
                 let Some(record) = window.record(at)?.filter(|it| it.salt == self.salt) else {
@@ -50,7 +49,7 @@ impl Extent {
 fn is_damaged(
     directory: &dyn Directory,
     name: &str,
-    is_intact: impl FnOnce(Box<dyn StorageBackend>) -> io::Result<bool>,
+    is_intact: impl FnOnce(Box<dyn RandomAccessFile>) -> io::Result<bool>,
 ) -> bool {
     directory
         .open_uncached(name)
@@ -59,7 +58,7 @@ fn is_damaged(
 }
 
 /// Opens the file of a name, unless that is still the file which this process has locked.
-fn reopen(directory: &dyn Directory, name: &str) -> io::Result<Option<Box<dyn StorageBackend>>> {
+fn reopen(directory: &dyn Directory, name: &str) -> io::Result<Option<Box<dyn RandomAccessFile>>> {
     match directory.open_alone(name) {
         Err(error) if error.kind() == ErrorKind::ResourceBusy => Ok(None),
         opened => opened.and_then(|file| directory.sync().map(|()| Some(file))),
@@ -113,7 +112,7 @@ impl LogStore {
                 begun => Ok(begun.is_ok()),
             });
         let is_current =
-            |file: Box<dyn StorageBackend>| Ok(acknowledged::read(&*file)? == Some(self.number));
+            |file: Box<dyn RandomAccessFile>| Ok(acknowledged::read(&*file)? == Some(self.number));
         let is_number_damaged = is_damaged(directory, ACKNOWLEDGED_FILE, is_current);
         let found = [
             (active, is_active_damaged),

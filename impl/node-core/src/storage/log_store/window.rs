@@ -4,16 +4,15 @@
 use std::io;
 use std::ops::Range;
 
-use redb::StorageBackend;
-
 use super::record::{self, Record, SECTOR};
+use crate::storage::directory::RandomAccessFile;
 
 /// The number of bytes that are read ahead.
 const AHEAD: usize = 1 << 20;
 
 /// The part of a file that is in memory. No byte is read twice.
 pub(super) struct Window<'f> {
-    file: &'f dyn StorageBackend,
+    file: &'f dyn RandomAccessFile,
     length: usize,
     bytes: Vec<u8>,
     /// The offset of `bytes` in the file.
@@ -22,7 +21,7 @@ pub(super) struct Window<'f> {
 }
 
 impl<'f> Window<'f> {
-    pub(super) fn new(file: &'f dyn StorageBackend) -> io::Result<Window<'f>> {
+    pub(super) fn new(file: &'f dyn RandomAccessFile) -> io::Result<Window<'f>> {
         let length = usize::try_from(file.len()?).map_err(io::Error::other)?;
         Ok(Window { file, length, bytes: Vec::new(), offset: 0, needed_from: 0 })
     }

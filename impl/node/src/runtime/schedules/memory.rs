@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use raft_node_core::storage::directory::RandomAccessFile;
 use raft_node_core::storage::directory::{Directory, File};
-use redb::StorageBackend;
 
 use crate::threads::explored;
 
@@ -99,7 +99,7 @@ fn place(offset: u64) -> usize {
     offset.try_into().unwrap()
 }
 
-impl StorageBackend for OpenFile {
+impl RandomAccessFile for OpenFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.bytes.lock().unwrap().len() as u64)
     }
