@@ -214,7 +214,7 @@ pub(super) fn one_key(tester: &mut Tester) -> Result<(), Stop> {
         // A follower may be a heartbeat behind.
         serving.serve(ELECTION)?;
         let found = serving.tester.cluster.get(id, b"k0")?.map(|found| found.value);
-        let value = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
+        let value = String::from_utf8_lossy_owned(found.unwrap_or_default());
         let demanded = "each append is applied exactly once, in its client's order";
         demand(holds_each_once(&value), demanded, || format!("{id} holds {value}"))?;
     }

@@ -176,7 +176,7 @@ impl Lean<'_> {
             self.began.elapsed() < self.args.time_limit && !self.interrupt.requested()
         });
         progress.clear();
-        let output = String::from_utf8_lossy(&fs::read(&log).map_err(no_log)?).into_owned();
+        let output = String::from_utf8_lossy_owned(fs::read(&log).map_err(no_log)?);
         Ok(match status.map_err(no_prover)? {
             Some(status) if status.success() => Ok(output),
             Some(_) if !self.interrupt.requested() => Err(NotProved::Refused(output)),

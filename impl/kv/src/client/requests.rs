@@ -272,7 +272,7 @@ impl Answer {
     fn version(&self) -> Result<Option<u64>, Error> {
         let Some(value) = self.reply.headers.get(ETAG) else { return Ok(None) };
         let text = value.to_str().unwrap_or_default();
-        let digits = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+        let digits = text.strip_circumfix('"', '"');
         let version = digits.and_then(|digits| digits.parse().ok());
         version.map(Some).ok_or_else(|| self.odd(&format!("invalid ETag {value:?}")))
     }

@@ -17,7 +17,7 @@ impl Host {
     /// Parses a name, an IPv4 address, or an IPv6 address with or without brackets. A port is not
     /// allowed.
     pub fn parse(text: &str) -> Option<Host> {
-        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let bare = text.strip_circumfix('[', ']');
         if let Ok(ip) = bare.unwrap_or(text).parse::<IpAddr>() {
             return Some(Host::Ip(ip.to_canonical()));
         }

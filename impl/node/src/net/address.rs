@@ -139,7 +139,7 @@ fn check(text: &str) -> Result<HostPort<'_>, &'static str> {
         () => {}
     }
     let (host, port) = split(text)?;
-    let bare = host.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(host);
+    let bare = host.strip_circumfix('[', ']').unwrap_or(host);
     let labels = || host.strip_suffix('.').unwrap_or(host).split('.');
     let is_label =
         |it: &str| !it.is_empty() && it.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));

@@ -112,7 +112,7 @@ impl Name {
         if !self.0.borrow().has_outcome() {
             self.refresh(FIRST_LOOKUP, start).await;
         }
-        self.0.borrow().has_outcome().then_some(()).ok_or_else(timed_out)
+        self.0.borrow().has_outcome().ok_or_else(timed_out)
     }
 
     async fn addresses(

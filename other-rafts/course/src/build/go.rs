@@ -208,5 +208,5 @@ fn stderr_excerpt(from: impl Read) -> String {
         }
         line.clear();
     }
-    String::from_utf8_lossy(&kept).into_owned()
+    String::from_utf8_lossy_owned(kept)
 }

@@ -152,7 +152,7 @@ pub(crate) fn go_files(package: &Path) -> Result<Vec<(String, String)>, Error> {
             path.extension().is_some_and(|it| it == "go") && !name.ends_with("_test.go");
         if is_source && path.metadata().is_ok_and(|it| it.is_file() && it.len() <= LARGEST) {
             let bytes = fs::read(&path).map_err(Error::at(&path))?;
-            files.push((name, String::from_utf8_lossy(&bytes).into_owned()));
+            files.push((name, String::from_utf8_lossy_owned(bytes)));
         }
     }
     Ok(files)

@@ -246,7 +246,7 @@ impl Script {
             Some(_) => return Err(DANGLING_ERROR.to_owned()),
         }
         let is_unique = self.events.iter().filter_map(Event::read).all_unique();
-        is_unique.then_some(()).ok_or_else(|| "each read needs a unique number".to_owned())
+        is_unique.ok_or_else(|| "each read needs a unique number".to_owned())
     }
 
     /// Adds a step. A crash that keeps only some writes is instead attached as a fault to the step that it interrupts.

@@ -63,7 +63,7 @@ pub(crate) fn check_sender(request: &Request<'_>) -> Result<(), Refused> {
         Some((name, port)) if port.bytes().all(|letter| letter.is_ascii_digit()) => name,
         _ => host,
     };
-    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+    let address = name.strip_circumfix('[', ']').unwrap_or(name);
     if !name.eq_ignore_ascii_case("localhost") && address.parse::<IpAddr>().is_err() {
         return Err(Refused(
             403,

@@ -85,7 +85,7 @@ fn tail(path: &Path) -> io::Result<String> {
     file.seek(SeekFrom::Start(len.saturating_sub(MAX_OUTPUT)))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 #[cfg(test)]

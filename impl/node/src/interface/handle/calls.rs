@@ -202,7 +202,7 @@ impl NodeHandle {
     pub async fn remove_member(&self, server: NodeId) -> Result<(), CallError> {
         let removed = self.call_for_change(MemberChange::Remove { server }).await;
         // A server that has removed itself gets no reply any more.
-        removed.or_else(|error| self.members().have_removed(server).then_some(()).ok_or(error))
+        removed.or_else(|error| self.members().have_removed(server).ok_or(error))
     }
 
     /// Returns a watch of this server's role, leader, members and applied index.
