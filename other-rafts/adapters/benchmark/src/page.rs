@@ -160,10 +160,8 @@ The hunt takes {ratio:.2} of the time of plain steps. It shows the damage of {wi
 ## Switches
 
 {switches}
-
-{}",
-        include_str!("method.txt"),
-        include_str!("generators.txt")
+",
+        include_str!("method.txt")
     )
 }
 
