@@ -35,7 +35,7 @@ fn serve(flags: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         "appends are not pipelined",
     ];
     let about = About {
-        name: format!("openraft 0.10.0-alpha.37 {}", flags.join(" ")).trim_end().to_owned(),
+        name: format!("openraft 0.10.2 {}", flags.join(" ")).trim_end().to_owned(),
         limits: limits.map(Into::into).into(),
         ordered: false,
     };

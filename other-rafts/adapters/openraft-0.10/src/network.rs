@@ -8,8 +8,8 @@ use futures_util::future::{Either, select};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::rt::WatchReceiver as _;
 use openraft::{AsyncRuntime as _, EmptyNode, RaftNetworkFactory, RaftNetworkV2};
@@ -30,6 +30,35 @@ pub(crate) enum Request {
     Append(AppendEntriesRequest<Types>),
     Snapshot(Vote, State),
     Transfer(TransferLeaderRequest<Types>),
+}
+
+/// The wire format of [`AppendError`]. Openraft's own serializable form drops the conflict hint.
+#[derive(Serialize, Deserialize)]
+enum Rejection {
+    Conflict { log_id: LogId, hint: Option<Vec<LogId>> },
+    HigherVote(Vote),
+}
+
+impl From<AppendError<Types>> for Rejection {
+    fn from(error: AppendError<Types>) -> Rejection {
+        match error {
+            AppendError::Conflict { log_id, hint } => {
+                Rejection::Conflict { log_id, hint: hint.map(|hint| hint.log_ids) }
+            }
+            AppendError::HigherVote(vote) => Rejection::HigherVote(vote),
+        }
+    }
+}
+
+impl From<Rejection> for AppendError<Types> {
+    fn from(rejection: Rejection) -> AppendError<Types> {
+        match rejection {
+            Rejection::Conflict { log_id, hint } => {
+                AppendError::Conflict { log_id, hint: hint.map(ConflictHint::new) }
+            }
+            Rejection::HigherVote(vote) => AppendError::HigherVote(vote),
+        }
+    }
 }
 
 /// What a node says to a [`Request`].
@@ -117,8 +146,9 @@ impl RaftNetworkV2<Types> for Client {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Reply<AppendEntriesResponse<Types>> {
-        self.call(Request::Append(request)).await
+    ) -> Reply<AppendResult<Types>> {
+        let reply: Result<_, Rejection> = self.call(Request::Append(request)).await?;
+        Ok(reply.map_err(AppendError::from))
     }
 
     async fn vote(
@@ -187,14 +217,11 @@ impl Request {
                 (json(&reply), if reply.vote_granted { "vote" } else { "no vote" }.to_owned())
             }
             Request::Append(request) => {
-                let previous = index(request.prev_log_id);
-                let last = request.entries.last().map_or(previous, |entry| entry.log_id.index);
-                let reply = raft.append_entries(request).await.ok()?;
+                let reply = raft.append_entries(request).await.ok()?.map_err(Rejection::from);
                 let words = match reply {
-                    AppendEntriesResponse::Success => format!("ack {last}"),
-                    AppendEntriesResponse::PartialSuccess(id) => format!("ack {}", index(id)),
-                    AppendEntriesResponse::Conflict => format!("no {previous}"),
-                    AppendEntriesResponse::HigherVote(_) => "stale, now".to_owned(),
+                    Ok(last) => format!("ack {}", index(last)),
+                    Err(Rejection::Conflict { log_id, .. }) => format!("no {}", log_id.index),
+                    Err(Rejection::HigherVote(_)) => "stale, now".to_owned(),
                 };
                 (json(&reply), words)
             }
@@ -218,7 +245,7 @@ impl Request {
     /// Returns the request in the notation of tables.
     fn words(&self) -> String {
         let vote = |name: &str, it: &VoteRequest<Types>| {
-            let transfer = if it.leadership_transfer { " transfer" } else { "" };
+            let transfer = if it.leadership_transfer_from.is_some() { " transfer" } else { "" };
             format!(
                 "{name}? t{} log {}{transfer}",
                 it.vote.leader_id.term,

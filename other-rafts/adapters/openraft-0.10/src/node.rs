@@ -32,7 +32,8 @@ pub(crate) struct Node {
     network: Network,
     /// The last vote that it has granted, or has found at its start.
     cast: Rc<Cell<Option<Vote>>>,
-    /// When the last append or snapshot arrived. Openraft does not show whether its lease holds.
+    /// When the last append or snapshot arrived, or a follower restarted. Each renews the lease, which openraft does
+    /// not show.
     heard_leader: Option<Instant>,
     /// The last term in which the node was asked to hand over.
     handed_over_in: Option<u64>,
@@ -48,16 +49,18 @@ impl Node {
         let raft =
             Raft::new(host.id, Arc::clone(config), network.clone(), store.clone(), machine.clone());
         let raft = runtime.block_on(raft).unwrap_or_else(|error| panic!("no start: {error}"));
+        let vote: Option<Vote> = host.load("vote");
+        let follows = vote.is_some_and(|it| it.committed && it.leader_id.voted_for != host.id);
         let mut node = Node {
             raft,
             runtime,
-            cast: Rc::new(Cell::new(host.load("vote"))),
+            cast: Rc::new(Cell::new(vote)),
             host,
             options,
             store,
             machine,
             network,
-            heard_leader: None,
+            heard_leader: follows.then(runtime::now),
             handed_over_in: None,
             is_stopped: false,
         };
@@ -112,6 +115,32 @@ impl Node {
         }
     }
 
+    /// Returns whether the node still leads the term in which it began a transfer. Such a leader sends no heartbeats.
+    fn is_transferring(&self) -> bool {
+        let metrics = self.metrics();
+        metrics.state == ServerState::Leader && self.handed_over_in == Some(metrics.current_term)
+    }
+
+    /// Lets a transfer time out. The leader then campaigns, but only on its election timer: it ignores the trigger.
+    ///
+    /// The node must not remain a silent leader. Real followers would depose it, but the checker's fair schedule fires
+    /// no election timeout while there is a leader.
+    fn end_transfer(&mut self) {
+        if !self.is_transferring() {
+            return;
+        }
+        // The timer waits for the lease, a random timeout, and two more if a voter had a longer log.
+        self.pass(4 * self.lease());
+        // Voters would reject a pre-vote: no time has passed on their clocks, so their leases still hold.
+        self.raft.runtime_config().pre_vote(false);
+        self.raft.runtime_config().elect(true);
+        self.pass(MOMENT);
+        self.raft.runtime_config().elect(false);
+        self.raft.runtime_config().pre_vote(self.options.pre_vote);
+        // A leader that has demoted itself to a learner cannot campaign.
+        self.is_stopped = self.is_transferring();
+    }
+
     fn read(&self, id: u64) {
         let (host, machine) = (self.host.clone(), self.machine.clone());
         self.ask(async move |raft| match raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
@@ -130,7 +159,8 @@ impl Node {
                 .ask(async |raft| raft.append_membership(wanted, EntryPayload::Blank, []).await);
         }
         let nodes = wanted.nodes().map(|(id, _)| (*id, EmptyNode::default())).collect();
-        let unwanted = present.learner_ids().filter(|id| wanted.get_node(id).is_none()).collect();
+        let unwanted =
+            present.non_write_voter_ids().filter(|id| wanted.get_node(id).is_none()).collect();
         let change = ChangeMembers::Batch(vec![
             ChangeMembers::AddNodes(nodes),
             ChangeMembers::RemoveNodes(unwanted),
@@ -189,10 +219,7 @@ impl Server for Node {
                 self.handed_over_in = Some(self.metrics().current_term);
                 self.ask(async move |raft| raft.trigger().transfer_leader(to).await);
             }
-            // Openraft cannot call a transfer off: the leader stays silent until it is deposed. So the host stops it.
-            Input::EndTransfer => {
-                self.is_stopped = self.handed_over_in == Some(self.metrics().current_term);
-            }
+            Input::EndTransfer => self.end_transfer(),
             Input::ChangeMembers { voters, learners } => {
                 self.change_members(voters.into_iter().collect(), &learners);
             }

@@ -4,8 +4,8 @@ use openraft::{Config, ConfigError, SnapshotPolicy};
 
 const USAGE: &str = "\
 --pre-vote           an election begins with a pre-vote
---no-leader-restore  a leader that restarts does not lead again (`enable_leader_restore` is off)
---single-changes     a change of at most one voter uses `append_membership`, without joint consensus
+--no-leader-restore  a leader that restarts does not campaign at once (`enable_leader_restore` is off)
+--single-changes     a change of at most one voter uses `append_membership`
 --blocking-append    `append` returns only when its entries are durable
 --durable-state      the state machine is stored at each `apply`, and the commit index is not
 --forget-vote        a mistake of the host: a vote for a candidate is not stored";
@@ -43,6 +43,7 @@ impl Options {
     pub(crate) fn config(self) -> Result<Config, ConfigError> {
         Config {
             enable_tick: false,
+            enable_elect: false,
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: 0,
             enable_pre_vote: Some(self.pre_vote),

@@ -111,7 +111,7 @@ impl AsyncRuntime for Runtime {
     type Instant = Instant;
     type TimeoutError = Elapsed;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
-    // Only ticks depend on it, and they are off.
+    // Only the election timer depends on it, and that runs only once its longest timeout has passed.
     type ThreadLocalRng = <TokioRuntime as AsyncRuntime>::ThreadLocalRng;
     type Mpsc = TokioMpsc;
     type Watch = TokioWatch;
@@ -198,6 +198,14 @@ pub(crate) struct Instant(Duration);
 impl openraft::Instant for Instant {
     fn now() -> Instant {
         now()
+    }
+
+    fn checked_add(&self, time: Duration) -> Option<Instant> {
+        self.0.checked_add(time).map(Instant)
+    }
+
+    fn checked_sub(&self, time: Duration) -> Option<Instant> {
+        self.0.checked_sub(time).map(Instant)
     }
 }
 

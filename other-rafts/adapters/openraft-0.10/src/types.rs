@@ -38,7 +38,7 @@ pub(crate) fn shown_members(members: &Membership) -> Members {
     Members {
         voters: sets.next().unwrap_or_default(),
         old_voters: sets.next().unwrap_or_default(),
-        learners: members.learner_ids().collect(),
+        learners: members.non_write_voter_ids().collect(),
     }
 }
 
