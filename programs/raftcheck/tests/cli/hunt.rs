@@ -1,8 +1,10 @@
 //! `raftcheck hunt`, and the scripts that it stores.
 
-use std::process::Output;
+use std::path::Path;
+use std::process::{Command, Output};
 
 use raft_testing::{assert_exit, end_with, stdout};
+use tempfile::TempDir;
 
 use crate::python::{DRIVER, LONG_TIMEOUT, Python, assert_says};
 use crate::support::{raftcheck, start};
@@ -10,10 +12,14 @@ use crate::support::{raftcheck, start};
 const STORED: &str = "raftcheck-traces/hunt-one-vote-per-term.txt";
 
 fn hunt(python: &Python, options: &str) -> Output {
-    let words = ["hunt", DRIVER, LONG_TIMEOUT, "--threads", "1", "--seed", "1"]
+    hunt_in(python.path(), DRIVER, options)
+}
+
+fn hunt_in(folder: &Path, driver: &str, options: &str) -> Output {
+    let words = ["hunt", driver, LONG_TIMEOUT, "--threads", "1", "--seed", "1"]
         .into_iter()
         .chain(options.split_whitespace());
-    raftcheck(&words.collect::<Vec<_>>(), python.path())
+    raftcheck(&words.collect::<Vec<_>>(), folder)
 }
 
 /// Returns the Raft of the guide, without the line that stores a vote.
@@ -29,24 +35,35 @@ fn forgetful() -> Python {
     python
 }
 
-/// Hunts in a Raft without a new mistake, for as long as this machine needs to try enough.
-fn hunt_enough(python: &Python, options: &str) -> Output {
-    let mut hunts =
-        [30, 90, 270].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
+/// Builds the starter in C, after an edit of its Raft. A hunt that passes needs many steps, and Python takes
+/// several times as long for them.
+fn starter_in_c(edit: impl FnOnce(String) -> String) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    assert_exit(&raftcheck(&["init", "c", "."], folder.path()), 0);
+    let raft = folder.path().join("raft.c");
+    std::fs::write(&raft, edit(std::fs::read_to_string(&raft).unwrap())).unwrap();
+    assert_exit(&Command::new("make").current_dir(&folder).output().unwrap(), 0);
+    folder
+}
+
+/// Hunts in a Raft without a new bug, for as long as this machine needs to try enough.
+fn hunt_enough(folder: &Path, driver: &str, options: &str) -> Output {
+    let hunt = |seconds| hunt_in(folder, driver, &format!("--time {seconds} {options}"));
+    let mut hunts = [20, 60, 270].into_iter().map(hunt);
     hunts.find(|output| output.status.code() != Some(6)).expect("the machine is fast enough")
 }
 
 #[test]
-#[ignore = "merge: whole hunts of a Raft in Python"]
+#[ignore = "merge: a whole hunt"]
 fn a_right_raft_ends_with_0_and_is_not_said_to_hold() {
-    let output = hunt_enough(&Python::correct(), "");
+    let output = hunt_enough(starter_in_c(|raft| raft).path(), "./driver", "");
     assert_says(&output, 0, &["Long runs:", "NOTHING FOUND in", "(--seed 1 --threads 1)"]);
     assert!(!stdout(&output).contains("HOLDS"));
 }
 
 #[test]
 #[ignore = "merge: whole hunts of a Raft in Python"]
-fn a_finding_is_announced_stored_replayed_and_can_be_listed_as_known() {
+fn a_finding_is_announced_stored_and_replayed() {
     let python = forgetful();
     let found = [
         "found after",
@@ -62,11 +79,18 @@ fn a_finding_is_announced_stored_replayed_and_can_be_listed_as_known() {
     );
     assert_says(&python.run(&format!("replay {STORED} --html run.html")), 1, &found[1..3]);
     assert!(python.read("run.html").contains("one-vote-per-term"));
+}
 
-    python.write("known.txt", "# Reported.\r\none-vote-per-term\r\n");
+#[test]
+#[ignore = "merge: a whole hunt"]
+fn a_known_finding_does_not_fail_the_hunt() {
+    let folder = starter_in_c(|raft| raft.replace("store(self); // before the vote leaves", ""));
+    assert_says(&hunt_in(folder.path(), "./driver", "--first --time 5m"), 1, &[STORED]);
+    std::fs::write(folder.path().join("known.txt"), "# Reported.\r\none-vote-per-term\r\n")
+        .unwrap();
     let known =
         ["1 stored run, of which 1", "Known, and found again: one-vote-per-term", "NOTHING NEW"];
-    assert_says(&hunt_enough(&python, "--known known.txt"), 0, &known);
+    assert_says(&hunt_enough(folder.path(), "./driver", "--known known.txt"), 0, &known);
 }
 
 #[test]
@@ -131,7 +155,8 @@ fn a_driver_can_ask_for_order_and_name_the_voters_of_its_snapshot() {
         r#""role": raft.role,"#,
         r#""role": raft.role, "snapshot": {"index": 0, "term": 0, "voters": self.servers},"#,
     );
-    assert_says(&hunt_enough(&python, ""), 0, &["Long runs deliver messages in order"]);
+    let output = hunt_enough(python.path(), DRIVER, "");
+    assert_says(&output, 0, &["Long runs deliver messages in order"]);
 }
 
 #[test]

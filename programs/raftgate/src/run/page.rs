@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use raft_cli::quantity::count;
 use raft_support::html as frame;
 use raft_view::log_figure;
@@ -45,7 +45,7 @@ pub(crate) fn page(results: &Results) -> String {
 }
 
 /// Returns a table that scrolls if it is too wide. The columns in `numbers` are aligned to the right.
-fn table(header: &[&str], numbers: Range<usize>, rows: &Markup) -> Markup {
+fn table(header: &[&str], numbers: Range<usize>, rows: &Html) -> Html {
     html! {
         div.wide tabindex="0" {
             table {
@@ -68,7 +68,7 @@ fn colour(status: Status) -> &'static str {
     }
 }
 
-fn facts(results: &Results) -> Markup {
+fn facts(results: &Results) -> Html {
     html! {
         p.quiet {
             @if let Some(commit) = &results.commit {
@@ -83,7 +83,7 @@ fn facts(results: &Results) -> Markup {
     }
 }
 
-fn navigation(results: &Results) -> Markup {
+fn navigation(results: &Results) -> Html {
     let has_failed = results.checks.iter().any(|check| check.status != Status::Passed);
     html! {
         nav aria-label="Parts of the report" {
@@ -98,7 +98,7 @@ fn navigation(results: &Results) -> Markup {
     }
 }
 
-fn changed(change: &Change) -> Markup {
+fn changed(change: &Change) -> Html {
     let lists = [
         ("Functions of raft-core", &change.functions),
         ("Rules that they evaluate", &change.rules),
@@ -121,7 +121,7 @@ fn changed(change: &Change) -> Markup {
     }
 }
 
-fn failed(check: &CheckResult) -> Markup {
+fn failed(check: &CheckResult) -> Html {
     let changes = check.report.as_ref().map_or(&Value::Null, |report| &report["baseline_changes"]);
     html! {
         article {
@@ -142,13 +142,13 @@ fn failed(check: &CheckResult) -> Markup {
 }
 
 /// Shows a counterexample with its steps. The script finds the states of the servers in the element.
-fn counterexample(run: &Counterexample) -> Markup {
+fn counterexample(run: &Counterexample) -> Html {
     let actions = std::iter::once("").chain(run.steps.iter().map(|step| step.action.as_str()));
     let data = json!({ "actions": actions.collect::<Vec<_>>(), "states": run.states });
     let violation = &run.steps[run.violation - 1];
     html! {
         div.run data-violation=(run.violation) {
-            script type="application/json" { (PreEscaped(frame::script_data(&data))) }
+            script type="application/json" { (Html::from_already_escaped(frame::script_data(&data))) }
             h4 { (run.configuration) ": " (run.steps.len()) " steps" }
             @for (property, sentence) in &run.violates {
                 p.broken {
@@ -164,14 +164,14 @@ fn counterexample(run: &Counterexample) -> Markup {
             (rules(&violation.rules))
             details {
                 summary { "Sequence diagram" }
-                div.picture tabindex="0" { (PreEscaped(&run.svg)) }
+                div.picture tabindex="0" { (Html::from_already_escaped(run.svg.clone())) }
             }
             p { "Replay it with " code { "raftcheck replay " (run.trace) } }
         }
     }
 }
 
-fn scrubber(run: &Counterexample) -> Markup {
+fn scrubber(run: &Counterexample) -> Html {
     html! {
         div.bar {
             button.before type="button" { "Previous step (k)" }
@@ -183,7 +183,7 @@ fn scrubber(run: &Counterexample) -> Markup {
     }
 }
 
-fn steps(run: &Counterexample) -> Markup {
+fn steps(run: &Counterexample) -> Html {
     let before = |place: usize| place.checked_sub(1).map_or(&run.start, |b| &run.steps[b].servers);
     let class = |place: usize| match place + 1 {
         number if number == run.violation => "violation",
@@ -216,7 +216,7 @@ fn steps(run: &Counterexample) -> Markup {
     }
 }
 
-fn rules(rules: &[AskedRule]) -> Markup {
+fn rules(rules: &[AskedRule]) -> Html {
     let rows = html! {
         @for rule in rules {
             tr {
@@ -229,7 +229,7 @@ fn rules(rules: &[AskedRule]) -> Markup {
 }
 
 /// Shows what differs from the baseline, from the report of `raftcheck check`.
-fn baseline_change(change: &Value) -> Markup {
+fn baseline_change(change: &Value) -> Html {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (step, transitions) = (&change["example"], &change["transitions"]);
     let cause = if step["before"].is_object() { &step["before"] } else { &step["now"] };
@@ -258,7 +258,7 @@ fn baseline_change(change: &Value) -> Markup {
     }
 }
 
-fn numbers(title: &str, changes: &Value) -> Markup {
+fn numbers(title: &str, changes: &Value) -> Html {
     let number = |value: &Value| value.as_u64().map_or_else(|| "none".to_owned(), count);
     let changes = changes.as_array().map_or_default(Vec::as_slice);
     let rows = html! {
@@ -281,7 +281,7 @@ fn numbers(title: &str, changes: &Value) -> Markup {
 }
 
 /// Shows the configurations that hold, with their bounds.
-fn proved(results: &Results) -> Markup {
+fn proved(results: &Results) -> Html {
     let reports = results.checks.iter().filter_map(|check| check.report.as_ref());
     let configs: Vec<&Value> = reports
         .filter_map(|report| report["configs"].as_array())
@@ -321,7 +321,7 @@ fn proved(results: &Results) -> Markup {
     }
 }
 
-fn checks(results: &Results) -> Markup {
+fn checks(results: &Results) -> Html {
     let rows = html! {
         @for check in &results.checks {
             tr {
@@ -340,7 +340,7 @@ fn checks(results: &Results) -> Markup {
 }
 
 /// Shows the reports of the checks as they are: coverage, mutants, conformance, seeds.
-fn ledgers(results: &Results) -> Markup {
+fn ledgers(results: &Results) -> Html {
     let is_shown =
         |check: &&CheckResult| check.status == Status::Passed && !check.output.is_empty();
     html! {
