@@ -343,18 +343,19 @@ impl LogStore {
             checkpoint.since.push_back((number, writes));
             self.continue_checkpoint(written)?;
         } else if writes.iter().any(compacts) {
-            self.begin_checkpoint()?;
+            self.begin_checkpoint(self.sizes.max_spare())?;
         } else {
             self.trim_other(self.spare_length())?;
         }
         Ok(())
     }
 
-    /// Begins the other file, if the current one is long enough.
-    fn begin_checkpoint(&mut self) -> Result<(), LogStoreError> {
+    /// Begins the other file, if the current one is twice as long as its live entries. Those have to be copied, which
+    /// takes bandwidth from a busy log. So a file of less than `patience` bytes has to be four times as long.
+    fn begin_checkpoint(&mut self, patience: u64) -> Result<(), LogStoreError> {
         let live: usize = self.state.log.entries().iter().map(entry_bytes).sum();
         let end = self.files[self.active].end;
-        if end < self.sizes.worthwhile || end < 2 * live as u64 {
+        if end < self.sizes.worthwhile || end < patience.clamp(2 * live as u64, 4 * live as u64) {
             return Ok(());
         }
         let (number, parts) = (self.number, parts(&self.state, self.sizes.part));
@@ -377,7 +378,7 @@ impl LogStore {
     fn continue_checkpoint(&mut self, written: u64) -> Result<(), LogStoreError> {
         let other = &mut self.files[1 - self.active];
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(()) };
-        let limit = other.end + (self.sizes.part as u64).max(2 * written);
+        let limit = other.end + self.sizes.copied_after(written);
         while other.end < limit {
             let appended = if let Some(part) = checkpoint.parts.pop_front() {
                 other.append(checkpoint.number, &Body::Writes(vec![part]))

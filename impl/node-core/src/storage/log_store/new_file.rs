@@ -11,8 +11,7 @@ pub struct Sizes {
     /// The minimum and maximum number of bytes by which a file grows at a time. New space is filled
     /// with zeros, so that writing a record later changes no metadata of the file system.
     pub growth: (u64, u64),
-    /// The number of bytes of a new file that are written with one transaction. After a larger transaction it
-    /// is twice as much as that one, so that the new file catches up.
+    /// The number of bytes of a new file that are written with one small transaction.
     pub part: usize,
     /// The minimum length of a file for the other one to be begun, in bytes. The file must also be
     /// at least twice as long as its live entries.
@@ -22,6 +21,19 @@ pub struct Sizes {
 impl Default for Sizes {
     fn default() -> Sizes {
         Sizes { growth: (32 << 10, 1 << 20), part: 1 << 20, worthwhile: 8 << 20 }
+    }
+}
+
+impl Sizes {
+    /// Returns the most bytes that a busy log keeps of the file that is not in use.
+    pub(super) fn max_spare(self) -> u64 {
+        12 * self.worthwhile
+    }
+
+    /// Returns how many bytes of a new file are written after a transaction of `written` bytes. Twice as many let the
+    /// new file catch up. Until then each transaction goes to both files, so it hurries as far as a short pause allows.
+    pub(super) fn copied_after(self, written: u64) -> u64 {
+        (2 * self.worthwhile).clamp(2 * written, 8 * written).max(self.part as u64)
     }
 }
 

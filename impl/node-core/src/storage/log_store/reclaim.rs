@@ -64,7 +64,7 @@ impl LogStore {
         file.shrink(file.end.next_multiple_of(self.sizes.growth.1))?;
         // A start tells by their first numbers which file was begun later, so these must differ.
         if self.files[self.active].first_number()? < Some(self.number) {
-            self.begin_checkpoint()?;
+            self.begin_checkpoint(0)?;
         }
         Ok(self.checkpoint.is_some())
     }
@@ -72,8 +72,8 @@ impl LogStore {
     /// Returns the length that a busy log leaves to the file that is not in use: about that of its last turn. Writing a file
     /// that has to grow takes three times as long.
     pub(super) fn spare_length(&self) -> u64 {
-        let (used, unit) = (self.files[1 - self.active].end, self.sizes.worthwhile);
-        (used + used / 2).clamp(2 * unit, 12 * unit)
+        let used = self.files[1 - self.active].end;
+        (used + used / 2).clamp(2 * self.sizes.worthwhile, self.sizes.max_spare())
     }
 
     /// Shortens the file that is not in use by a step towards `keep` bytes, and returns whether it was longer. A
