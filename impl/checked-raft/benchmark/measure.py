@@ -14,13 +14,14 @@ from pathlib import Path
 
 import plot
 import report
-from report import OURS, PEERS, Row
+from report import GO_PEERS, OURS, PEERS, Row
 from scenarios import SCENARIOS
 
 HERE = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[2] / "target")).resolve()
 WORK = TARGET / "throughput"
 OUR_PROGRAM, PEER_PROGRAM = TARGET / "release/examples/throughput", WORK / "peers"
+OPENRAFT_PROGRAM = WORK / "release/openraft-peer"
 SLOW_FSYNC = WORK / "slow_fsync.so"
 
 SMALL = [(128, clients) for clients in (1, 64, 256, 1024, 4096)]
@@ -54,11 +55,13 @@ def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
 
 
 def peers(setup: Setup) -> Iterator[Row]:
+    others = {"openraft": (OPENRAFT_PROGRAM, [])} | {name: (PEER_PROGRAM, [name]) for name in GO_PEERS}
+    programs = {OURS: (setup.ours, ["commands", "leader"])} | others
     for trip, cases in CASES.items():
         words = [f"{size}x{clients}" for size, clients in cases]
         with subprocess.Popen([PEER_PROGRAM, "proxy", str(trip)], stdin=subprocess.PIPE):
             for system in [OURS, *PEERS]:
-                program, mode = (setup.ours, ["commands", "leader"]) if system == OURS else (PEER_PROGRAM, [system])
+                program, mode = programs[system]
                 rows = run(program, *mode, setup.seconds, *words, proxy=trip > 0)
                 for case, row in zip(cases, rows, strict=True):
                     yield row | {"case": [trip, *case], "system": system}
@@ -135,26 +138,28 @@ def measure(part: str, rounds: int, setup: Setup) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Measures checked-raft beside dragonboat and hashicorp/raft.")
+    parser = argparse.ArgumentParser(description="Measures checked-raft beside openraft, dragonboat and hashicorp/raft.")
     parser.add_argument("rounds", nargs="?", type=int, default=3, help="default: 3")
     parser.add_argument("seconds", nargs="?", type=int, default=3, help="for each rate; default: 3")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
-    parser.add_argument("--library", choices=[OURS, *PEERS], help="with `--only slow`: keep the others' last results")
+    parser.add_argument("--library", choices=[OURS, *GO_PEERS], help="with `--only slow`: keep the others' last results")
     parser.add_argument("--binary", type=Path, help="a prebuilt examples/throughput")
     options = parser.parse_args()
     if min(options.rounds, options.seconds) < 1:
         parser.error("rounds and seconds must be at least 1")
     if options.library and options.only != ["slow"]:
         parser.error("--library needs --only slow")
-    systems = [options.library] if options.library else [OURS, *PEERS]
+    systems = [options.library] if options.library else [OURS, *GO_PEERS]
     setup = Setup(options.seconds, systems, (options.binary or OUR_PROGRAM).resolve())
     try:
         WORK.mkdir(parents=True, exist_ok=True)
         if systems != [OURS]:
             subprocess.check_call(["go", "build", "-o", PEER_PROGRAM, "."], cwd=HERE / "peers")
+        build = ["cargo", "build", "--locked", "--release", "--target-dir"]
+        if "peers" in options.only:
+            subprocess.check_call([*build, WORK], cwd=HERE / "openraft")
         if OURS in systems and not options.binary:
-            build = ["cargo", "build", "--locked", "--release", "--example", "throughput"]
-            subprocess.check_call([*build, "--target-dir", TARGET], cwd=HERE)
+            subprocess.check_call([*build, TARGET, "--example", "throughput"], cwd=HERE)
         for part in options.only:
             measure(part, options.rounds, setup)
     except (OSError, subprocess.CalledProcessError) as error:

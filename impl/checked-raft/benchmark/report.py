@@ -8,7 +8,8 @@ Row = dict[str, Any]
 # The heading, and then the lines.
 Table = Iterator[list[str]]
 
-OURS, PEERS = "checked-raft", ["dragonboat", "hashicorp"]
+OURS, GO_PEERS = "checked-raft", ["dragonboat", "hashicorp"]
+PEERS = ["openraft", *GO_PEERS]
 CLIENTS = [1, 64, 256]
 # In seconds: the start of a healthy phase that does not count, the time to react to a fault, and a sliding window.
 WARM_UP, REACTION, WINDOW = 2, 10, 5

@@ -51,6 +51,7 @@ pub(crate) struct Faults(Arc<Mutex<Counter>>);
 #[derive(Debug, Default)]
 struct Counter {
     operations: u64,
+    written_bytes: usize,
     fails_at: Option<(u64, bool)>,
     kind: Option<io::ErrorKind>,
 }
@@ -76,6 +77,10 @@ impl Faults {
     /// Returns the number of operations so far.
     pub(crate) fn operations(&self) -> u64 {
         self.0.lock().unwrap().operations
+    }
+
+    pub(crate) fn written_bytes(&self) -> usize {
+        self.0.lock().unwrap().written_bytes
     }
 
     fn count(&self) -> io::Result<()> {
@@ -173,6 +178,7 @@ impl RandomAccessFile for Disk {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.faults.count()?;
+        self.faults.0.lock().unwrap().written_bytes += data.len();
         let mut state = self.state.lock().unwrap();
         let at = place(offset);
         state.live[at..at + data.len()].copy_from_slice(data);

@@ -99,6 +99,22 @@ fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
 }
 
 #[test]
+fn a_busy_log_that_keeps_many_entries_writes_little_more_than_its_commands() {
+    let (command, sizes) =
+        (16 << 10, Sizes { growth: (512, 8 << 10), part: 8 << 10, worthwhile: 64 << 10 });
+    let disks = Disks::new(Default::default(), sizes);
+    let (mut store, mut state) = disks.open().unwrap();
+    for number in 1..=320 {
+        store.commit(vec![append(&mut state, command)]).unwrap();
+        if number % 16 == 0 {
+            store.commit(vec![compact(&mut state, number - 7)]).unwrap();
+        }
+    }
+    let percent = disks.faults.written_bytes() * 100 / (320 * command);
+    assert!((110..140).contains(&percent), "{percent}%");
+}
+
+#[test]
 #[ignore = "merge: many megabytes through a log"]
 fn an_idle_log_gives_its_room_back_also_after_a_start() {
     for restarts in [false, true] {

@@ -35,7 +35,7 @@ fn the_acknowledged_number_is_durable_when_the_other_file_takes_over() {
     let (audit, data) = Audit::new();
     let mut log = new_log(&*data);
     let first = log.active;
-    log.begin_checkpoint().unwrap();
+    log.begin_checkpoint(0).unwrap();
     assert!((0..10).any(|_| log.commit(Vec::new()).is_ok() && log.active != first));
     audit.assert_durable();
 }
