@@ -11,8 +11,8 @@ pub enum Alarm {
     Stopped,
 }
 
-/// A condition that the soundness of the search depends on, mostly so that every run can be sorted by term. The
-/// conditions are checked on every step, even if the user skips properties.
+/// A condition that the soundness of the search depends on. Most conditions ensure that every run can be sorted by
+/// term. The conditions are checked on every step, even if the user skips properties.
 ///
 /// With a queued disk, a *lost write* is a write that will never reach the disk, and a server is in a *lost term* if
 /// only a lost write holds its current term.
@@ -22,8 +22,8 @@ pub enum Condition {
     /// that term.
     #[error("a server's term differs from that on its disk, or in a message that it sends")]
     CarriesTerm,
-    /// A message of a later term makes its receiver enter that term, unless the receiver ignores it, or only replies to
-    /// a request for a vote or pre-vote. A server's term never decreases.
+    /// A message of a later term makes its receiver enter that term. The exceptions are a message that the receiver
+    /// ignores, and a request for a vote or pre-vote that it answers without changing. A server's term never decreases.
     #[error("a server acts in an earlier term than it has seen")]
     AdoptsTerm,
     /// An action that raises a server's term uses no budget, such as the budget of crashes or proposals.
@@ -49,7 +49,8 @@ pub enum Condition {
     /// staleness depends on the order of the steps, which sorting changes.
     #[error("a query asks about reads, and one may be stale")]
     ReadsAreFresh,
-    /// A node numbers its writes consecutively, and considers a write durable exactly when it has been told so.
+    /// A node numbers its writes consecutively, and considers a write durable exactly when the runtime has reported the
+    /// write as durable.
     #[error("a server loses count of its writes")]
     NumbersWrites,
     /// A message waits only for a write that has been issued.
@@ -67,7 +68,7 @@ pub enum Condition {
     #[error("a request for a pre-vote names a log beyond the bounds")]
     KnownPreVote,
     /// A leader's `next_index` for a follower is above that follower's match index, and at most one beyond the end of
-    /// the log. Each of the leader's guesses is about another server of the cluster.
+    /// the log. Each of the leader's guesses (see `outcomes`) is about another server of the cluster.
     #[error("a leader's next index leaves its range")]
     GuessInRange,
     /// No guess of a leader, such as a `next_index`, is moved or copied to another follower or another field, where the

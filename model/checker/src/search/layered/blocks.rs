@@ -37,7 +37,7 @@ pub(super) struct Blocks {
     by_places: FxHashMap<Places, usize>,
 }
 
-/// Facts about one state that are computed along with its first steps, and cached for its later steps.
+/// Results about one state that are computed along with its first steps, and cached for its later steps.
 #[derive(Default)]
 pub(super) struct Memo {
     /// The result of `Blocks::alike` for the state.
@@ -129,7 +129,7 @@ struct Relation {
     ///
     /// - in its role: as the known leader, as a voter for this candidate, or as a follower that has answered;
     /// - as the target of a leadership transfer;
-    /// - as the candidate of its vote: in memory, on disk, and in the vote that it last released to the network.
+    /// - as the candidate that the server has voted for: in memory, on disk, and in the last vote that it has sent.
     is_named: (bool, bool, [bool; 3]),
     memory: Option<Index>,
 }

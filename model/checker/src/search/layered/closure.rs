@@ -1,7 +1,8 @@
 //! The two operations on one server's set of elements.
 //!
-//! - The *closure* of a set adds every element that the server can reach with a given inbox, by steps that keep the
-//!   cell's key. The steps that change the key are not followed, but collected as *departures*.
+//! - The *closure* of a set adds every element that the server can reach by steps that keep the cell's key, given its
+//!   *inbox*: the letters that it can receive. The steps that change the key are not followed, but collected as
+//!   *departures*.
 //! - A *filter* keeps only the elements that have sent the vote or the acknowledgement that another server has counted.
 //!
 //! Many cells have the same sets, so the results of both operations are cached.
@@ -19,7 +20,7 @@ use super::graph::{Edge, Graph, Outputs};
 use super::sets::{Bits, EMPTY, Id, SetId, Sets};
 use crate::cluster::budget::Used;
 
-/// The inputs that determine a closure, and so the key under which it is cached.
+/// The inputs that determine a closure. Closures are cached by these inputs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Start {
     pub(super) elements: SetId,
@@ -34,7 +35,7 @@ pub(super) struct Start {
 pub(super) struct Closure {
     pub(super) elements: SetId,
     pub(super) sent: SetId,
-    /// The facts that the steps which keep the key report to the history, as ids in `Graph::facts`.
+    /// The facts that are reported to the history without changing the key, as ids in `Graph::facts`.
     pub(super) facts: Vec<Id>,
     pub(super) departures: Vec<Departure>,
 }
@@ -198,7 +199,8 @@ impl<'a> Closures<'a> {
     /// question is a request that a server may answer without entering the request's term (`Sorter::is_question`).
     ///
     /// All groups reply, not only the groups of one cell. In the unsorted run, a server may have replied and then taken
-    /// more steps in its old term, so the state that replied need not be in the cell.
+    /// more steps in its old term. The cell then holds the server's later state, but not necessarily the state that
+    /// replied.
     pub(super) fn with_answers(&mut self, letters: SetId) -> Result<SetId, Alarm> {
         if let Some(known) = self.with_answers.get(&letters) {
             return Ok(*known);

@@ -14,8 +14,8 @@
 //! `features` destructures a server's view exhaustively, so a new field does not compile until it is handled there.
 //!
 //! Two checks are not repeated in later terms: the comparison of two states that are both from earlier terms, and the
-//! count of the votes for a leader of an earlier term. Both were made when the newest of those states was in the
-//! current term, and a server that moves on to a later term cannot make these clauses false.
+//! count of the votes for a leader of an earlier term. The comparison was made in the term of the newer state, and the
+//! count in the leader's term. A server that moves on to a later term cannot make these clauses false.
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
@@ -46,15 +46,16 @@ enum Kind {
     Single { backs_winner: bool },
     /// The log, and the term that the server leads.
     Log,
-    /// The log and the term on disk. For a leader, also its log and its match index for one peer of this block.
+    /// The log and the term on disk. For a leader, also its log in memory and its match index for one peer of the given
+    /// block.
     Match(Block),
-    /// The terms in memory and on disk, and the votes that the server has given to or counted from itself and one peer
-    /// of this block.
+    /// The terms in memory and on disk, the vote on disk, and the votes that the server has counted. Only two servers
+    /// are considered as candidates or voters: the server itself, and one peer of the given block.
     Votes(Block),
 }
 
-/// A part of a server's state, as a view whose other fields are blank. In the view, the server is renamed to n1 and the
-/// peer that the feature is about to n2, so that features do not differ by ids alone.
+/// A part of a server's state, as a view whose other fields are blank. In the view, the server is renamed to n1. If the
+/// feature is about a peer, that peer is renamed to n2. So features do not differ by ids alone.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Feature {
     kind: Kind,
@@ -78,13 +79,14 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
         elected_in,
         matches,
         commit,
-        // No property reads this field. Only a witness does, and witnesses are left to real runs.
+        // No property reads this field. Only a witness does, and the built-in witnesses are looked for in real runs,
+        // not in cells.
         entries_applied: _,
     } = UnfoldedServer::of(server);
     let feature = |kind, link: Link, view| Feature { kind, link: ghost.map(|_| link), view };
     let (mut all, blank) = (Vec::new(), || UnfoldedServer::blank(id(0)));
-    // A server in a lost term has the disk of its state before that term, where the disk was checked. So the features
-    // about peers are needed in a lost term only if the server has counted votes.
+    // A server in a lost term (see `prophecy`) still has the disk with which it entered that term, and that disk
+    // was checked before then. So its `Match` and `Votes` features are needed only if it has counted votes.
     let has_disk = !is_in_lost_term(server) || !votes.is_empty();
     for peer in (0..blocks.size).filter(|it| id(*it) != own && has_disk) {
         let (block, link) = (blocks.of[peer], ghost.map_or_else(Link::default, |it| it[peer]));
@@ -232,8 +234,8 @@ fn check(
 /// of each place.
 ///
 /// First, each feature is checked in a cluster in which every disk has all decided entries, so that the clauses about
-/// disks hold. Then each decided entry is checked against the worst case for it: every server has a disk that lacks the
-/// entry, if its set has such a disk.
+/// disks hold. Then each decided entry is checked in the cluster that is worst for it: from each server's features, a
+/// disk that lacks the entry is chosen if there is one.
 fn check_singles(
     context: Context<'_>,
     singles: &[Vec<&Feature>],

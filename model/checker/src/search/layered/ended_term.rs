@@ -1,12 +1,12 @@
 //! Carries the result of one term over to the next.
 //!
 //! - Each server state of the ended term joins a group (see `past`).
-//! - Each of Raft's letters becomes an *old message*, which all cells of all later terms share.
+//! - Each letter that holds one of Raft's messages becomes an *old message*, which all cells of all later terms share.
 //! - Each cell becomes a *seed*: one of the cells with which the next term begins.
 //!
 //! Sharing the old messages gives a cell messages that its own runs never sent. That costs no precision, because Raft
-//! refuses messages of earlier terms. A variant may act on its old messages, so these remain letters, and stay with the
-//! cells whose runs can have sent them.
+//! refuses messages of earlier terms. A variant may act on its own messages of earlier terms. So a variant's messages
+//! remain letters, and stay with the cells whose runs can have sent them.
 
 use itertools::Itertools as _;
 use raft_core::Message;

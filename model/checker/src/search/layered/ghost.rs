@@ -2,12 +2,12 @@
 //!
 //! A cell combines the servers' states freely, so it may pair a leader that has counted a vote with a peer that never
 //! voted. To rule out such pairs, a state has a *link* for each peer. The link records the votes, vote requests and
-//! acknowledgements that the server has sent to that peer in the current term, and those that it has *relied on*: the
-//! peer's messages that changed the server, or made it grant its vote.
+//! acknowledgements that the server has sent to that peer in the current term. It also records the peer's messages that
+//! the server has *relied on*: the messages that changed the server, or made it grant its vote.
 //!
-//! In a real run, a server never relies on more than its peer has sent, so the search discards the combinations in
-//! which it does. It is always sound to record less as relied on, or more as sent, because fewer combinations are then
-//! discarded.
+//! In a real run, a server relies only on messages that its peer has sent, so the search discards the combinations that
+//! contradict this. It is always sound to record fewer messages as relied on, or more as sent, because fewer
+//! combinations are then discarded.
 
 use raft_core::{AppendOutcome, InstallOutcome, Message, Role};
 use raft_trace::Envelope;
@@ -58,7 +58,7 @@ impl Link {
     }
 
     /// Records that the server has received a message of the current term from the peer. `after_read` is the latest
-    /// read that began before the message was sent.
+    /// read that is known to have begun before the message was sent.
     pub(super) fn receive(&mut self, message: &Message, after_read: u8, response: Response) {
         if response.grants_vote {
             self.heard = self.heard.max(rank(message));
@@ -95,9 +95,9 @@ impl State {
 
     /// Resets the ghost variables that can no longer rule out a combination, so that fewer states differ.
     ///
-    /// Once the winner is known, the ranks of vote requests are reduced to whether there was a request. The exception
-    /// is a configuration with membership changes (`has_changes`). There, only the ranks rule out a second winner, so
-    /// they are kept in the links between two servers that have not won.
+    /// Once the winner is known, a link keeps only whether there was a vote request, and not the request's `rank`. The
+    /// exception is a configuration with membership changes (`has_changes`). There, only the ranks rule out a second
+    /// winner, so they are kept in the links between two servers that have not won.
     pub(super) fn forget(&mut self, has_changes: bool) {
         let (server, knows_winner) = (&self.server, self.knows_winner());
         let has_won = self.ghost[place(server.id)].is_winner;

@@ -3,8 +3,8 @@
 //! A vertex is an *element*: either one server's state in the current term, or a [group](super::past::Group) of states
 //! of an earlier term. The sets of a cell consist of elements. The groups have the lowest ids, and the states follow.
 //!
-//! An edge is a step, with a label that holds its outputs. There are three kinds, by what a cell must have to allow
-//! them:
+//! An edge is a step, with a label that holds its outputs. There are three kinds of steps, which differ in the cells
+//! where they are possible:
 //!
 //! - A *free* step is possible in every cell: an action that no bound counts, or the delivery of one of Raft's messages
 //!   from an earlier term.
@@ -46,8 +46,8 @@ pub(super) struct Edge {
 /// The outgoing edges of an element, as far as they have been computed.
 #[derive(Default)]
 struct Element {
-    /// The free steps, or `None` until they are computed. For a group, they are its postponed steps that enter this
-    /// term.
+    /// The free steps, or `None` until they are computed. For a group, these are the steps that its members postponed
+    /// in their own term, and that enter the current term.
     free: Option<Vec<Edge>>,
     /// The counted steps, for each value of the budgets that has been explored.
     counted: Vec<(Used, Vec<Edge>)>,
@@ -97,7 +97,8 @@ pub(super) struct Graph<'a> {
     /// The steps that take a server into a later term, each with the element that it starts from. They become edges
     /// when the search reaches that term.
     pub(super) postponed: Interner<(Id, Taken)>,
-    /// The server before and after each step. They are recorded only if a query is about steps, by using `old`.
+    /// The server before and after each step. They are recorded only if a query is about steps, that is, if it uses
+    /// `old`.
     pub(super) steps: Interner<[Server; 2]>,
     /// The number of steps that were tried.
     pub(super) tried: u64,
@@ -152,7 +153,8 @@ impl<'a> Graph<'a> {
         (self.states.into_values(), self.postponed)
     }
 
-    /// Returns the element of a state, and adds it if it is new. The state must be a result of `Sorter::normal_form`.
+    /// Returns the element of a state, and adds the state to the graph if it is new. The state must be a result of
+    /// `Sorter::normal_form`.
     pub(super) fn add_state(&mut self, state: State) -> Id {
         let element = self.groups + self.states.add(state);
         if element as usize == self.elements.len() {
@@ -206,8 +208,8 @@ impl<'a> Graph<'a> {
                 wanted.push(Wanted { element, free: free && is_state, counted, letters });
             }
         }
-        // A group can have thousands of members. Each member becomes a separate request, so that the threads can share
-        // them.
+        // A group can have thousands of members. Each member becomes a separate `Request`, so that the work can be
+        // divided among the threads.
         let members = |it: &Wanted| match self.context.past.groups.get(it.element as usize) {
             Some(group) => group.members.iter().copied().map(Some).collect(),
             None => vec![None],
@@ -227,8 +229,8 @@ impl<'a> Graph<'a> {
         require(!self.context.system().is_endless(), Condition::Bounded)
     }
 
-    /// Returns the server that takes a request's steps, with its ghost variables and its memo. It is `member` if the
-    /// element is a group, and otherwise the element's own state. A member has no ghost variables.
+    /// Returns the server whose steps are to be computed, with its ghost variables and its `Memo`. The server is
+    /// `member` if the element is a group, and otherwise the element's own state. A member has no ghost variables.
     fn origin(&self, element: Id, member: Option<Id>) -> (&Server, Option<&Ghost>, &Memo) {
         let past = self.context.past;
         if let Some(member) = member {
@@ -292,7 +294,7 @@ impl<'a> Graph<'a> {
         self.context.control.progress.add(0, answer.tried);
     }
 
-    /// Makes edges of a group's postponed steps that enter the current term.
+    /// Turns a group's postponed steps into edges, if they enter the current term.
     fn enter_term(&mut self, group: Id) -> Result<(), Alarm> {
         let (Context { sorter, past, .. }, mut edges) = (self.context, Vec::new());
         let postponed = past.groups[group as usize].postponed.values();

@@ -12,8 +12,8 @@
 //! A read is stale if it misses an entry that was committed before the read began. Sorting by term hides this: it moves
 //! a deposed leader's read before the commit of the later term. So each served read also starts a *read branch* of
 //! cells. In that branch, the leader and the peers that confirmed the read are *barred*: they take no further step.
-//! They were still in the read's term after the read began, so a later term's commit that needs one of them cannot
-//! precede the read. A commit without them can, and raises an alarm.
+//! They were still in the read's term after the read began, so a later term's commit in which one of them takes part
+//! cannot precede the read. A commit without them can precede it, and so raises an alarm.
 
 use raft_core::Entry;
 use raft_view::history::History;
@@ -32,9 +32,9 @@ pub(super) struct Slot {
     pub(super) is_winner: bool,
     /// Whether the winner has counted this server's vote.
     pub(super) has_voted: bool,
-    /// How much of the latest commit the server has acknowledged, for each *epoch*. An epoch is a stretch of the log
-    /// with the same voters, and a joint configuration has an odd epoch. The index is the epoch modulo the array's
-    /// length.
+    /// For each *epoch*: how many entries of that epoch's latest commit the server has acknowledged. An epoch is a
+    /// stretch of the log with the same voters. Epochs are numbered from 0, and a joint configuration has an odd
+    /// number. The array is indexed by that number modulo its length.
     shares: [Share; 8],
     /// Whether the server takes no further step, because it has served or confirmed the read of this read branch.
     pub(super) is_barred: bool,
@@ -46,14 +46,14 @@ impl Slot {
         let epoch = usize::from(epoch) % self.shares.len();
         self.shares[epoch] = share;
         // A quorum of a joint configuration includes a quorum of the old voters, so this commit supersedes the latest
-        // commit of their epoch.
+        // commit of the preceding epoch.
         if epoch % 2 == 1 {
             self.shares[epoch - 1] = Share::Nothing;
         }
     }
 }
 
-/// The facts that all combinations of states in a cell share.
+/// The values that all combinations of states in a cell share.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     pub(super) history: Id,
@@ -72,7 +72,8 @@ pub(super) struct Key {
 pub(super) struct Values {
     pub(super) histories: Interner<History>,
     pub(super) logs: Interner<Vec<Entry>>,
-    /// Linked lists of the winners' logs. Each node has the list of the terms before a term, and that term's log.
+    /// Linked lists of the winners' logs. Each pair stands for one term: it holds the id of the list for the earlier
+    /// terms, and the id of the log of this term's winner.
     earlier_logs: Interner<(Option<Id>, Option<Id>)>,
 }
 
@@ -105,8 +106,8 @@ impl Key {
         }
     }
 
-    /// Returns the cell's position in the order of expansion. A step rarely lowers this rank, so a cell seldom grows
-    /// after its expansion, which would make the search expand it again.
+    /// Returns the cell's position in the order of expansion. A step rarely leads to a cell of a lower rank. So a cell
+    /// seldom grows after it has been expanded, and seldom has to be expanded again.
     pub(super) fn rank(&self, values: &Values) -> [usize; 4] {
         let Used { proposals, reads, crashes, snapshots, transfers, changes, .. } = self.used;
         [
@@ -121,8 +122,8 @@ impl Key {
     }
 }
 
-/// The content of a cell. It stands for every combination of one element from each server's set, with all of the cell's
-/// letters and Raft's messages of all earlier terms in flight.
+/// The content of a cell. It stands for every combination of one element from each server's set. In each combination,
+/// all of the cell's letters are in flight, and so are Raft's messages of all earlier terms.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Cell {
     /// The set of elements of each server, by place.

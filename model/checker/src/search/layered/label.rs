@@ -2,7 +2,8 @@
 //!
 //! `Taken` is the result as the model's runtime gives it, with the real ids of the servers. A *label* is the form that
 //! the search stores on an edge of its graph. It holds the messages that the step sends, the facts that it reports to
-//! the history, and its *exit*: how it changes the key of its cell, if it does.
+//! the history, and its *exit*: how the step changes the key of its cell, if it does. An exit has a *need* for each
+//! peer: the vote or acknowledgement, if any, that the peer must have sent for the step to be possible.
 //!
 //! A stored state stands for all its renamings, so a label names no server. Its messages are *letters*, which give only
 //! the blocks of their sender and receiver.
@@ -33,8 +34,8 @@ pub(super) struct Taken {
 }
 
 impl Taken {
-    /// Returns whether the step at most sends messages that the ghost variables do not record: no vote request, granted
-    /// vote or acknowledgement.
+    /// Returns whether the step has no effect other than sending messages, and sends none that the ghost variables
+    /// record: no vote request, granted vote or acknowledgement.
     pub(super) fn only_sends(&self) -> bool {
         let is_plain = |it: &Envelope| {
             let mut link = Link::default();
@@ -48,8 +49,8 @@ impl Taken {
     }
 }
 
-/// A message between two blocks. Any server of the block `to` can receive it from any peer of the block `from`, as far
-/// as the other fields allow.
+/// A message between two blocks. Any server of the block `to` can receive it from any peer of the block `from`,
+/// provided that the server's ghost variables agree with `from_winner`, `to_winner` and `heard`.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Letter {
     pub(super) from: Block,
@@ -58,8 +59,8 @@ pub(super) struct Letter {
     pub(super) from_winner: bool,
     /// Whether the receiver is known to be the term's winner.
     pub(super) to_winner: bool,
-    /// For a granted vote, the rank of the request that it answers, and otherwise 0. The vote is delivered only to a
-    /// server that has sent a request of at least this rank.
+    /// For a granted vote, the rank (see `ghost::rank`) of the request that it answers, and otherwise 0. The vote is
+    /// delivered only to a server that has sent a request of at least this rank.
     pub(super) heard: u16,
     /// The latest read that is known to have begun before the message was sent, because a chain of steps and messages
     /// leads from the read's start to this message.
@@ -68,8 +69,8 @@ pub(super) struct Letter {
 }
 
 impl Letter {
-    /// Returns the letter as later terms keep it: without the winner, the rank and the read, which refer to its own
-    /// term.
+    /// Returns the letter as later terms keep it. `from_winner`, `to_winner`, `heard` and `after_read` are reset,
+    /// because they have a meaning only in the letter's own term.
     pub(super) fn aged(&self) -> Letter {
         Letter { from_winner: false, to_winner: false, heard: 0, after_read: 0, ..self.clone() }
     }
@@ -99,12 +100,12 @@ pub(super) struct Exit {
     /// If the step commits: the epoch of the leader's log before the step, which is the number of times that the voters
     /// change in that log. It is odd in a joint configuration.
     pub(super) commit_epoch: Option<u8>,
-    /// How much of the step's commit is on the leader's own disk.
+    /// How many of the entries that the step commits are on the leader's own disk.
     pub(super) own_share: Share,
-    /// What the step relies on from each peer. The list is sorted, so it does not depend on the peers' ids.
+    /// One `Need` for each peer. The list is sorted, so it does not depend on the peers' ids.
     pub(super) needs: Vec<Need>,
-    /// The properties that the step violates, as bits. They raise an alarm only in a cell whose other servers can meet
-    /// the needs, because otherwise no run of that cell takes the step.
+    /// The properties that the step violates, as bits. They raise an alarm only in a cell whose other servers can have
+    /// sent the messages in `needs`, because otherwise no run of that cell takes the step.
     pub(super) broken: u64,
 }
 
@@ -121,8 +122,9 @@ pub(super) struct Need {
     pub(super) confirms: bool,
 }
 
-/// How many of the entries that one step commits a server has acknowledged. `Part` is used only if the step also
-/// changes the voters, because two different quorums may then have been counted.
+/// A server's share of a commit: whether it has acknowledged none, part or all of the entries that one step commits.
+/// `Part` is used only if the step also changes the voters, because two different quorums may then have been counted.
+/// In any other step, a server that has only some of the entries gets `Nothing`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Share {
     #[default]

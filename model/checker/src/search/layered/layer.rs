@@ -45,13 +45,14 @@ pub(super) struct Layer<'a> {
     /// A cache of inboxes, by a cell's letters, the receiver's block, and whether the receiver is the winner. Each
     /// inbox is split into Raft's own letters and the letters of a variant.
     inboxes: FxHashMap<(SetId, Block, bool), [SetId; 2]>,
-    /// The union of the winner's inboxes over all cells that agree on the winner's log, block and accepted reads.
+    /// The union of the winner's inboxes over all cells whose keys have the same winner's log, winner's block and
+    /// accepted reads.
     ///
     /// The winner gets this union instead of the inbox of its own cell. Delivering more letters is always sound, and
     /// cells with the same inbox can share the winner's closure, which is by far the largest closure. A variant's
     /// letters are not pooled, because they may tell the winner something that is true only in another cell.
     winners_inboxes: FxHashMap<(Option<Id>, Block, u8), SetId>,
-    /// A cache for `record`: the next history, by a history and a list of facts.
+    /// A cache for `record`: maps a history and a list of facts to the history that results from recording them.
     recorded: FxHashMap<(Id, Id), Id>,
 }
 
@@ -63,7 +64,8 @@ struct Leaving<'e> {
     facts: Id,
     /// The place of the term's winner before the step.
     winner: Option<usize>,
-    /// Whether the exit starts a read branch, which bars the leader and the peers that have confirmed the served read.
+    /// Whether the exit starts a read branch (see `key`), in which the leader and the peers that have confirmed the
+    /// served read take no further step.
     bars: bool,
 }
 
@@ -88,7 +90,7 @@ impl<'a> Layer<'a> {
     }
 
     /// Merges `cell` into the stored cell of `key`, and queues the stored cell if it has grown. The servers of each
-    /// block are first sorted by their slots, so keys that differ only by a renaming share a cell.
+    /// block are first sorted by their `Slot` in the key, so keys that differ only by a renaming share a cell.
     pub(super) fn arrive(&mut self, mut key: Key, cell: Cell) {
         let Blocks { size, of: block, places, .. } = *self.blocks;
         let servers =
@@ -109,8 +111,8 @@ impl<'a> Layer<'a> {
             }
         }
         stored.letters = self.closures.graph.letter_sets.union(stored.letters, cell.letters);
-        // A read branch looks for a commit that can precede the read. In the read's own term, all further commits
-        // follow the read, so the branch is not expanded until the next term.
+        // A read branch (see `key`) looks for a commit that can precede the read. In the read's own term, all further
+        // commits follow the read, so the branch is not expanded until the next term.
         let waits = key.slots.iter().any(|it| it.is_barred && it.is_winner);
         if *stored != before && !waits && !std::mem::replace(&mut self.is_queued[id as usize], true)
         {
@@ -143,8 +145,9 @@ impl<'a> Layer<'a> {
         Ok(())
     }
 
-    /// Closes the sets of a cell under the steps that keep its key. Servers with the same block and slot share a
-    /// closure, so the result has one place and its closure for each such class, unless the class is barred.
+    /// Closes the sets of a cell under the steps that keep its key. Servers with the same block and the same `Slot`
+    /// form a class, and share a closure. Returns a pair for each class: the place of one of its servers, and the
+    /// closure. Barred servers (see `key`) take no steps, and are left out.
     fn close(&mut self, key: &Key, cell: &mut Cell) -> Result<Vec<(usize, Rc<Closure>)>, Alarm> {
         let Blocks { size, of: block, .. } = *self.blocks;
         let kind = |at: usize| (block[at], key.slots[at]);
@@ -223,8 +226,8 @@ impl<'a> Layer<'a> {
         Ok(after)
     }
 
-    /// Raises an alarm if `broken` has a property that is being checked. A stale read also raises an alarm if its
-    /// property is skipped but a query asks about reads.
+    /// Raises an alarm if `broken` has a property that is being checked. If a query asks about reads, a stale read
+    /// raises an alarm even if the user has skipped the property that forbids it.
     fn unless_broken(&self, broken: PropertySet) -> Result<(), Alarm> {
         let system = self.context.system();
         unless_broken(system.reported(broken.bits()))?;
@@ -234,7 +237,8 @@ impl<'a> Layer<'a> {
         )
     }
 
-    /// Takes the steps of a departure, which the server at `place` can make, into the cells of their new keys.
+    /// Takes the steps of a departure of the server at `place`, and merges the results into the cells of their new
+    /// keys.
     fn depart(
         &mut self,
         key: Key,
@@ -255,9 +259,13 @@ impl<'a> Layer<'a> {
         Ok(())
     }
 
-    /// Assigns the exit's remaining `needs` to the servers from place `peer` on, and leaves the cell once for each
-    /// assignment that is possible. A need names only a block, so any server of that block may meet it. That server's
-    /// set is filtered down to the states that have sent the vote or acknowledgement that the need describes.
+    /// Tries each way in which the peers can have sent the votes and acknowledgements that an exit relies on, and calls
+    /// `leave` for each way that is possible.
+    ///
+    /// Each `Need` describes the messages of one peer, but gives only that peer's block. So this assigns each of
+    /// `needs` in turn to the server at place `peer`, and recurses with the other needs and the next place. The
+    /// server's set is filtered down to the states that have sent the assigned messages. If no state remains, the
+    /// assignment is impossible.
     fn meet_needs(
         &mut self,
         (key, cell): (Key, Cell),
@@ -292,8 +300,8 @@ impl<'a> Layer<'a> {
         Ok(())
     }
 
-    /// Completes an exit whose needs are met: checks the step, updates the key, and merges the cell into that key's
-    /// cell.
+    /// Completes an exit after `meet_needs` has filtered the peers' sets: checks the step, updates the key, and merges
+    /// the cell into the cell of the new key.
     fn leave(&mut self, mut key: Key, cell: Cell, leaving: Leaving<'_>) -> Result<(), Alarm> {
         let Leaving { place, exit, facts, winner, bars } = leaving;
         unless_broken(exit.broken)?;

@@ -15,9 +15,9 @@
 //! # Cells
 //!
 //! A *cell* has a *key*, a set of states for each server, and a set of messages. It stands for every combination of one
-//! state per server, with all of the messages in flight. The key holds the few facts that all these combinations share,
-//! such as the history variables, the *budgets* (how much of each bound is used), and the term's *winner*: the server
-//! that has won its election, whether or not it still leads.
+//! state per server, with all of the messages in flight. The key holds the few values that all these combinations
+//! share, such as the history variables, the *budgets* (how much of each bound is used), and the term's *winner*: the
+//! server that has won the term's election, whether or not it still leads.
 //!
 //! A step that keeps the key adds its new state and its messages to its own cell. A step that changes the key, an
 //! *exit*, adds them to the cell of the new key. Many combinations in a cell occur in no run, so an exit that wins an
@@ -33,15 +33,22 @@
 //!
 //! # Modules
 //!
-//! Each module's header defines the terms that are in italics here. A *place* is a server's zero-based position in the
-//! cluster. A *variant* is a change to raft-core's protocol, which may have messages of its own.
+//! Each module's header defines the terms that are in italics in the table below. These terms are used throughout:
+//!
+//! - A *place* is a server's zero-based position in the cluster.
+//! - A *node* is raft-core's state of a running server. The model's *runtime* is the rest of the server: its disk, its
+//!   outbox and its state machine.
+//! - The *real model* is the model that the exact search explores, without the approximations of this search.
+//! - A *fact* is an event that a step reports to the history variables, such as a won election or a commit.
+//! - A *variant* is a change to raft-core's protocol, which may have messages of its own. All other messages are called
+//!   *Raft's messages*.
 //!
 //! | module | content |
 //! | --- | --- |
 //! | `layer`, `key` | expands the cells of one term; defines cells and their keys |
 //! | `closure` | closes one server's set under the steps that keep the key, and filters a set |
 //! | `graph` | caches the steps of single servers as edges between *elements*, the members of the sets |
-//! | `label` | the outputs of a step: its *label*, with the messages that it sends as *letters* |
+//! | `label` | the outputs of a step: its *label*, with its messages as *letters*, and the *needs* of an exit |
 //! | `ghost` | a server's *links*: what it has sent to each peer, and which of the peer's messages it has relied on |
 //! | `blocks` | symmetry reduction within *blocks* of interchangeable servers |
 //! | `real_steps` | tries every action and delivery in one state |

@@ -1,9 +1,9 @@
 //! Computes the outcomes of one action in one state, for every value of the leader's
 //! [guesses](crate::cluster::guesses).
 //!
-//! A leader's *guesses* are its `next_index` and pace for each follower, and the set of followers that have answered
-//! lately. The search normally does not store them. It takes an action once, and then again for the other values of
-//! each guess that raft-core has read.
+//! A leader's *guesses* are its `next_index` and its `Pace` (how it sends entries) for each follower, and the set of
+//! followers that have answered lately. The search normally does not store them. It takes an action once, and then
+//! again for the other values of each guess that raft-core has read.
 //!
 //! Most steps change nothing, or have the same result as an earlier step: thousands of old messages are refused alike.
 //! So an action is taken in up to two stages:
@@ -82,8 +82,8 @@ fn request(effect: &Effect) -> Option<(NodeId, &Message)> {
 pub(super) enum Outcomes<T> {
     /// The caller has seen the same raw result before. This is the value that its `recognise` function returned.
     Known(T),
-    /// The results of the action. The raw result is included if it alone determines them, so that the caller can
-    /// recognise it next time.
+    /// The outcomes of the action, and its raw result. The raw result is `Some` only if it alone determines the
+    /// outcomes, so that the caller can reuse them when it sees the same raw result again.
     New(Vec<Taken>, Option<Raw>),
 }
 
@@ -91,16 +91,18 @@ pub(super) enum Outcomes<T> {
 pub(super) struct Actor<'a> {
     method: Method<'a>,
     server: &'a Server,
-    /// The state's `Memo::is_settled`. Once it is set, idle steps can skip the checked step.
+    /// The state's `Memo::is_settled`: whether the checks that depend only on the state have passed. Once it is set,
+    /// idle steps can skip the checked step.
     is_settled: &'a AtomicBool,
     guesses: Option<Guesses>,
     /// A copy of the node for raw steps to run on. It is reused until a step changes it.
     scratch: Option<Box<Volatile>>,
     effects: Vec<Effect>,
-    /// The values of the guesses that the current action has yet to be tried with.
+    /// The work list of the current action. Each item gives a value to every guess, and the action has yet to be tried
+    /// with those values.
     open: Vec<Values>,
-    /// The inputs of the raw steps so far, if the symmetry check needs them. They are passed to it when the actor is
-    /// dropped.
+    /// The inputs of the raw steps so far. When the actor is dropped, it passes them to `SymmetryCheck`, which verifies
+    /// that raft-core treats all servers alike. The list stays empty if that check is not needed.
     inputs: Vec<Input>,
     /// The number of steps that were tried.
     pub(super) tried: u64,
@@ -117,7 +119,8 @@ impl Drop for Actor<'_> {
 }
 
 impl Method<'_> {
-    /// Records steps of a node for the symmetry check, which later repeats them under every renaming.
+    /// Records a node and its inputs in `SymmetryCheck`. That check later repeats these steps under every renaming, to
+    /// verify that raft-core treats all servers alike.
     fn note_steps(&self, node: &Node, memory: &Memory, inputs: impl IntoIterator<Item = Input>) {
         let mut node = node.clone();
         if self.has_all_guesses {
@@ -141,15 +144,15 @@ impl<'a> Actor<'a> {
     /// Takes an action with every value of the guesses that it reads. `alike` tells which peers are interchangeable, so
     /// that values which differ only by a swap of such peers can be skipped.
     ///
-    /// If the raw step reads no guess and is not idle, `recognise` is called with its result. If it returns a value,
-    /// the checked step is skipped.
+    /// If the raw step reads no guess and is not idle, `recognise` is called with the raw result. If `recognise`
+    /// returns a value, the checked step is skipped.
     pub(super) fn take<T>(
         &mut self,
         action: &Action,
         alike: &Alike,
         recognise: impl Fn(&Raw) -> Option<T>,
     ) -> Result<Outcomes<T>, Alarm> {
-        // The results of each checked step so far, with its raw result if that alone determines them.
+        // A pair for each checked step so far: its raw result, if that alone determines the outcomes, and the outcomes.
         let mut found = Vec::<(Option<Raw>, Vec<Taken>)>::new();
         let (mut idle, mut all_reads) = (Taken::default(), 0);
         self.open.clear();
@@ -184,7 +187,7 @@ impl<'a> Actor<'a> {
     }
 
     /// Takes the raw step: gives the action's first input to raft-core alone. Returns the result and the guesses that
-    /// were read. The result is `None` if the step must not skip the checked step.
+    /// were read. The result is `None` if the checked step has to run in any case.
     fn raw_step(&mut self, action: &Action, values: &Values) -> (Option<Raw>, Reads) {
         self.tried += 1;
         let input = match action {
@@ -233,8 +236,8 @@ impl<'a> Actor<'a> {
         else {
             return false;
         };
-        // An action that Raft has no rule for in this role is not a step of the model, provided that the node only
-        // refuses it.
+        // If Raft has no rule for this action in the node's role, as for a proposal to a follower, the action is not a
+        // step of the model, provided that the node does nothing but refuse it.
         if !is_for_role(node, action) {
             return raw.effects.iter().all(is_refusal);
         }
@@ -275,9 +278,9 @@ impl<'a> Actor<'a> {
         }
     }
 
-    /// Looks in `found` for a result that differs from `raw` only in the leader's requests, as results for different
-    /// guesses often do. If there is one, adds the requests of `raw` to it and returns true, which saves a checked
-    /// step.
+    /// Looks in `found` for a raw result that differs from `raw` only in its `AppendEntries` and `InstallSnapshot`
+    /// requests, as results for different guesses often do. If there is one, adds the requests of `raw` to that
+    /// result's outcomes and returns true, which saves a checked step.
     fn add_requests(from: NodeId, raw: &Raw, found: &mut [(Option<Raw>, Vec<Taken>)]) -> bool {
         let is_like = |it: &&mut (Option<Raw>, _)| it.0.as_ref().is_some_and(|it| it.is_like(raw));
         let Some((_, all)) = found.iter_mut().find(is_like) else { return false };
@@ -307,8 +310,8 @@ impl<'a> Actor<'a> {
         if !prophecy.system.offers(&server, &trial, action) {
             return Ok((Vec::new(), StepReads { later: Reads::MAX, ..trial.seen.get() }));
         }
-        // `no-captive-leader` compares the followers that have answered before and after the step. So the server before
-        // the step needs the same value of that guess.
+        // `no-captive-leader` compares the set of followers that have answered before the step with that set after it.
+        // The set is a guess, so the server before the step must be given the value that is being tried too.
         let filled = (!values.has_no_answers()).then(|| server.clone());
         let mut all =
             prophecy.act(&protocol, (filled.as_deref().unwrap_or(self.server), server), action)?;
@@ -352,8 +355,8 @@ struct StepReads {
     flaw: Option<Flaw>,
 }
 
-/// A wrapper of the protocol for checked steps. It notes which guesses each call reads, and records each call for the
-/// symmetry check.
+/// A wrapper of the protocol for checked steps. It notes which guesses each call of raft-core's `step` reads, and
+/// records each call in `SymmetryCheck` (see `Method::note_steps`).
 struct Observed<'a> {
     method: Method<'a>,
     guesses: Option<&'a Guesses>,

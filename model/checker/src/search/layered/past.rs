@@ -20,8 +20,8 @@ use crate::cluster::unfolded_server::{UnfoldedLog, UnfoldedServer};
 pub(super) struct Group {
     /// The ids of the states in [`Past::servers`].
     pub(super) members: Vec<Id>,
-    /// The members' steps that enter a later term. They were computed in the members' own term, and wait for the later
-    /// one.
+    /// The members' steps that enter a later term. They were computed in the members' own term, and become edges when
+    /// the search reaches the term that they enter.
     pub(super) postponed: Interner<Taken>,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct OldMessage {
 #[derive(Default)]
 pub(super) struct Past {
     pub(super) servers: Interner<Server>,
-    /// The memo of each state, indexed by the state's id in `servers`.
+    /// The cached results about each state, indexed by the state's id in `servers`.
     pub(super) memos: Vec<Memo>,
     pub(super) groups: Vec<Group>,
     group_ids: Interner<Traits>,

@@ -10,11 +10,13 @@
 //!   wait for it never leave.
 //!
 //! So a state of this search has an empty outbox, and each message leaves in the term that it carries. A state of the
-//! real model corresponds to the state in which its pending writes are lost, and no notice is outstanding.
+//! real model corresponds to a state of this search in which all of the pending writes are lost, and no notice is
+//! outstanding.
 //!
 //! A server whose current term is only in a lost write is in a *lost term*. A crash would take it back to an earlier
-//! term, which sorting cannot express, so the search omits these crashes. That loses no state: the search checks that a
-//! server only asks for pre-votes in a lost term, so a crash just before that term has the same result.
+//! term, which sorting cannot express, so the search omits these crashes. That loses no state, because the search
+//! checks that the server does nothing visible in a lost term except ask for pre-votes. So a crash just before that
+//! term has the same result.
 
 use raft_core::{
     Index, Log, LogPosition, LogWrite, Mark, Message, PersistentState, PreVote, Role, Term, Write,
@@ -39,7 +41,7 @@ pub(super) fn loses_writes(process: &Process) -> bool {
     process.node.disk.issued > kept(process)
 }
 
-/// Returns the mark of the newest kept write.
+/// Returns the mark (the sequence number) of the newest kept write.
 pub(super) fn kept(process: &Process) -> Mark {
     Mark(process.writes.len() as u64)
 }
@@ -48,8 +50,8 @@ pub(super) fn is_in_lost_term(server: &Server) -> bool {
     server.current_term() > server.disk.current_term
 }
 
-/// Returns whether this search takes an action of the real model. It omits crashes in a lost term. It also omits
-/// crashes that let pending writes reach the disk, because the prophecy has put all kept writes there already.
+/// Returns whether this search takes the given action of the real model. The search omits crashes in a lost term. It
+/// also omits crashes that let pending writes reach the disk, because all kept writes are on the disk already.
 pub(super) fn has_action(server: &Server, action: &Action) -> bool {
     !matches!(action, Action::Crash { writes_kept, .. } if *writes_kept > 0 || is_in_lost_term(server))
 }
@@ -109,7 +111,7 @@ pub(super) fn breaks_earlier_promise(
         || (1..=acked).any(|index| promise_is_durable::lacks(Index(index), &after.disk, process))
 }
 
-/// Takes the steps of a system, and decides for each write to a queued disk whether it is kept or lost.
+/// Takes the steps of the model, and decides for each write to a queued disk whether it is kept or lost.
 #[derive(Clone, Copy)]
 pub(super) struct Prophecy<'a> {
     pub(super) system: &'a BoundedCluster,
@@ -148,8 +150,8 @@ impl Prophecy<'_> {
             return Ok(vec![Taken { after: Some(server), ..taken }]);
         };
         if queue.kept > 0 {
-            // This property compares the node with its disk. Here the disk is ahead of what the node was told, which
-            // never happens in the real model, so a violation would be spurious.
+            // `commit-not-stalled` compares the node with its disk. Here the disk has writes whose notice the node has
+            // not received, which never happens in the real model, so a violation would be spurious.
             taken.broken &= !Property::CommitNotStalled.bit();
         }
         let broken = taken.broken;
@@ -206,8 +208,8 @@ impl Prophecy<'_> {
     }
 }
 
-/// A summary of a process's write queue before a step. The model renumbers the marks when a step delivers a notice, so
-/// the counts here exclude the writes that this step reports as durable.
+/// A summary of a process's write queue before a step. When a step delivers a notice, the model renumbers the remaining
+/// writes from 1. So the counts here exclude the writes that this step reports as durable.
 struct Queue {
     /// The number of kept writes whose notice is still outstanding after the step.
     kept: u64,
@@ -224,8 +226,8 @@ impl Queue {
     /// Summarises the queue before a step that reports `notices` writes as durable.
     ///
     /// The property `disk-is-fact` compares the node with its disk and queued writes, but the search has dropped the
-    /// lost writes. So if there are any, this queues stand-ins that overwrite the disk with the node's vote and log.
-    /// The property then still checks the writes that the step issues.
+    /// lost writes. So if there are lost writes, this function queues *stand-ins* for them: writes that overwrite the
+    /// disk with the node's vote and log. The property then still checks the writes that the step issues.
     fn of(process: &mut Process, notices: usize) -> Queue {
         let (node, is_losing) = (&process.node, loses_writes(process));
         let [kept, issued] = [kept(process), node.disk.issued].map(|it| it.0 - notices as u64);
@@ -270,7 +272,8 @@ fn asks_after(taken: &Taken, process: &Process) -> Option<u8> {
     all.filter(|(_, it)| matches!(it.message, Message::RequestVote(_))).map(|it| it.0).min()
 }
 
-/// Returns the tasks of the state machine that wait for no lost write, without their marks.
+/// Returns the queued tasks of the state machine, up to the first task that waits for a lost write. Their marks are
+/// reset to 0, so that the tasks can be compared before and after a step.
 fn runnable(server: &Server) -> Vec<ApplyTask> {
     let Some(process) = &server.process else { return Vec::new() };
     let unless_lost = |task: &ApplyTask| match task {

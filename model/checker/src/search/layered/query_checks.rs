@@ -3,9 +3,9 @@
 //! A formula reads only some fields of a server. The values of these fields are the server's *projection*, and the
 //! formula is evaluated on combinations of distinct projections instead of whole states.
 //!
-//! Unlike a built-in property, a formula may compare any servers in any way. So it is shown every member of a group,
-//! and every renaming of a stored state. Sorting a run can change the order in which commands are proposed, so the
-//! formula is also evaluated for every renaming of the commands.
+//! Unlike a built-in property, a formula may compare any servers in any way. So it is evaluated for every member of a
+//! group, and for every renaming of a stored state. Sorting a run can change the order in which commands are proposed,
+//! so the formula is also evaluated for every renaming of the commands.
 //!
 //! A formula with `old` is about a step. The state after any real step lies in some cell. So it suffices to evaluate
 //! the formula, in each cell, for every step that has led to one of the cell's server states.
@@ -42,16 +42,17 @@ pub(super) struct QueryChecks {
     sets: Sets,
     /// For a projection and a place: the projections that result from renaming the server to that place.
     renamed: FxHashMap<(Id, usize), SetId>,
-    /// For each projection: the other projections from which a step has led to it.
+    /// Maps the projection after a step to the projections that the server can have had before the step, if they
+    /// differ.
     earlier: FxHashMap<Id, Vec<Id>>,
-    /// The combinations that have been evaluated: the projections of each place, the history, and the number of
-    /// proposals.
+    /// The inputs for which the formulas have been evaluated. Each tuple has the set of projections for each place, the
+    /// history, and the number of proposals.
     checked: FxHashSet<(Vec<SetId>, Id, u8)>,
     /// The projections of each element. Ids of elements are valid for one term, so each term clears this cache.
     of_elements: FxHashMap<Id, SetId>,
     /// The projections of a set of elements at a place. Each term clears this cache too.
     of_sets: FxHashMap<(SetId, usize), SetId>,
-    /// The witnesses of queries that some cell may contain, as bits.
+    /// The witnesses (the situations that queries look for) that some cell may contain, as bits.
     pub(super) possible: u64,
 }
 
@@ -115,8 +116,8 @@ impl QueryChecks {
         }
     }
 
-    /// Evaluates the formulas on the combinations of one projection from each of `sets`. If `step` gives one server's
-    /// projections before and after a step, that server is fixed to them.
+    /// Evaluates the formulas on the combinations of one projection from each of `sets`. If `step` is given, it holds
+    /// one server's projections before and after a step, and they replace that server's set.
     fn evaluate(
         &mut self,
         layer: &Layer<'_>,
@@ -151,7 +152,7 @@ impl QueryChecks {
     }
 
     /// Returns the set of projections for each place of a cell. Returns `None` if there are no formulas, if the cell is
-    /// in a read branch, or if some server has no state that corresponds to a state of the real model.
+    /// in a read branch (see `key`), or if some server has no state that corresponds to a state of the real model.
     fn of_cell(&mut self, layer: &Layer<'_>, key: &Key, cell: &Cell) -> Option<Vec<SetId>> {
         if layer.closures.graph.context.system().goals().is_empty() || key.follows_read() {
             return None;
@@ -204,8 +205,8 @@ impl QueryChecks {
         all
     }
 
-    /// Returns the renamings that move a server to `place`. If no formula reads the ids of a server's peers, they all
-    /// give the same projection, so only the first is returned.
+    /// Returns the renamings that move a server to `place`. If no formula reads the ids of a server's peers, all these
+    /// renamings give the same projection, so only the first is returned.
     fn renamings<'a>(
         &self,
         layer: &Layer<'a>,

@@ -83,9 +83,10 @@ pub(super) struct Stepper<'a> {
     pub(super) letters: &'a Interner<Letter>,
 }
 
-/// Everything that the runtime, the checks and the ghost variables read of a delivered message, unless `reads_whole`
-/// says otherwise. Two deliveries from one peer to one state that agree on this and on their raw result have the same
-/// moves, so only the first needs the runtime and the checks.
+/// The parts of a delivered message that the runtime, the checks and the ghost variables read. Two deliveries from one
+/// peer to one state have the same moves if they agree on these parts and on their raw result (see `outcomes`), so only
+/// the first needs the runtime and the checks. This does not apply to a delivery for which `reads_whole` is true,
+/// because the checks then read more of the message.
 #[derive(PartialEq)]
 struct Delivery {
     kind: Discriminant<Message>,
@@ -128,7 +129,8 @@ struct Work<'a> {
     /// The deliveries so far from the peer that is being handled, each with its raw result and its moves, for reuse by
     /// equivalent deliveries. Deliveries that read a guess are not listed.
     known: Vec<(Delivery, Raw, Moves)>,
-    /// One step that combines the replies to all messages of earlier terms that leave the server unchanged.
+    /// One combined step for the messages of earlier terms that leave the server unchanged. It sends the replies to all
+    /// of these messages.
     refusals: Taken,
     answer: Answer,
 }
@@ -171,7 +173,7 @@ impl<'a> Stepper<'a> {
 }
 
 impl Work<'_> {
-    /// Takes the server's actions that count towards a bound if `counted` is true, and otherwise its other actions.
+    /// If `counted` is true, takes the server's actions that count towards a bound. Otherwise takes its other actions.
     /// Returns the positions of their moves.
     fn actions(&mut self, ghost: &Ghost, used: Used, counted: bool) -> Result<Vec<usize>, Alarm> {
         let (system, mut found) = (self.stepper.method.prophecy.system, Vec::new());
@@ -193,7 +195,7 @@ impl Work<'_> {
     }
 
     /// Delivers a letter as a message from `peer`, unless the ghost variables show that this peer cannot have sent it
-    /// to this state. `of_state` is `None` for a member of a group.
+    /// to this state. `of_state` holds the state's ghost variables, and is `None` for a member of a group.
     fn deliver_letter(
         &mut self,
         of_state: Option<&Ghost>,
@@ -206,9 +208,10 @@ impl Work<'_> {
         let mut ghost = of_state.copied().unwrap_or_default();
         ghost[peer].is_winner |= of_state.is_none() && letter.from_winner;
         let (link, own) = (ghost[peer], ghost[place(self.server.id)]);
-        // A member of a group needs no letter that carries an earlier term. Such a letter is either the reply to a
-        // question of the current term, which the member cannot have asked, or a variant's old message, which the
-        // search already delivered to the groups in the message's own term.
+        // A letter that carries an earlier term is not delivered to a member of a group. There are two kinds of such
+        // letters. One is the reply to a request of the current term (see `Sorter::is_question`), which the member
+        // cannot have sent. The other is a variant's old message, which the search already delivered to the groups in
+        // the message's own term.
         let is_current = message.term() == self.stepper.sorter.term;
         let fits = letter.from_winner <= link.is_winner
             && letter.to_winner <= own.is_winner
@@ -247,8 +250,9 @@ impl Work<'_> {
                 Outcomes::Known(moves) => return Ok(moves),
                 Outcomes::New(taken, raw) => (taken, raw.filter(|it| !is_whole(it))),
             };
-        // Every cell has the messages of earlier terms, so a state that can send one of these replies can send all of
-        // them. One combined step saves many edges.
+        // This delivery only sends a reply, so it is merged into `refusals`, which saves many edges. That loses
+        // nothing: every cell has the messages of earlier terms, so a state that can send one such reply can send all
+        // of them.
         if let (Cause::Free, None, [only]) = (cause, &raw, &mut taken[..])
             && only.only_sends()
         {

@@ -26,8 +26,8 @@ pub(super) enum Cause<'a> {
     /// An action that no bound counts, or the delivery of a message that every cell has, such as one of Raft's messages
     /// from an earlier term.
     Free,
-    /// The delivery of a letter that carries an earlier term: a lagging server's reply to a question of the current
-    /// term (see `Sorter::is_question`), or a variant's old message.
+    /// The delivery of a letter that carries an earlier term. It is either a variant's old message, or the reply that a
+    /// server of an earlier term has given to a request of the current term (see `Sorter::is_question`).
     OldLetter,
     /// An action that counts towards a bound, with the budgets after it.
     Counted(Used),
@@ -54,8 +54,8 @@ pub(super) enum Sorted {
 pub(super) struct Sorter<'a> {
     pub(super) system: &'a BoundedCluster,
     pub(super) blocks: &'a Blocks,
-    /// The pre-vote requests that are delivered to every state (`all_pre_votes`), sorted. Unless this list is empty,
-    /// the pre-vote requests that servers send are in it already, and so do not become letters.
+    /// The pre-vote requests that are delivered to every state (`all_pre_votes`), sorted. If this list is not empty, it
+    /// contains every pre-vote request that a server sends, so those requests do not become letters.
     pub(super) pre_votes: &'a [Message],
     /// The current term.
     pub(super) term: Term,
@@ -204,9 +204,9 @@ impl Sorter<'_> {
 
         let log = unfolded(after.log());
         let commit_epoch = commit.map(|_| before.map_or(0, |it| epoch(&unfolded(it.log()))));
-        // Normally a peer counts for a commit only if it has acknowledged the last committed index. But a step that
-        // changes the epoch can commit a joint configuration with one quorum, and further entries with another. Then a
-        // peer that has only the first committed index may have been counted too.
+        // Normally a peer is part of a commit's quorum only if it has acknowledged the last committed index. But a step
+        // that changes the voters, and so the `epoch`, can commit a joint configuration with one quorum, and further
+        // entries with another. Then a peer that has only the first committed index may be part of a quorum too.
         let commit = commit.map(|(first, last)| {
             (if commit_epoch == Some(epoch(&log)) { last } else { first }, last)
         });
@@ -249,8 +249,11 @@ fn ghost_after(ghost: &Ghost, own: usize, cause: Cause<'_>, taken: &Taken) -> Gh
     next
 }
 
-/// Returns how much of a commit a server has, if it has the entries up to `index`. `commit` is the lowest index with
-/// which a server counts for the commit, and the last committed index.
+/// Returns how many of a step's committed entries a server has, if it has the entries up to `index`. `commit` is `None`
+/// if the step commits nothing, and otherwise holds two indexes:
+///
+/// 1. the lowest index that a server must have to be part of a quorum of this commit;
+/// 2. the last index that the step commits.
 fn share(commit: Option<(u8, u8)>, index: u8) -> Share {
     match commit {
         Some((_, last)) if index >= last => Share::All,
@@ -293,8 +296,9 @@ impl News {
         news
     }
 
-    /// Returns what the step requires of one peer, given the server's link to that peer: the peer's vote if the step
-    /// wins with it, and the peer's acknowledgement if the step commits with it.
+    /// Returns the messages that one peer must have sent for the step to be possible, given the server's link to that
+    /// peer: the peer's vote if the step wins the election with it, and the peer's acknowledgement if the step commits
+    /// with it.
     fn need(self, link: Link) -> Need {
         let mut need = Need::default();
         need.link.is_winner = link.is_winner;
