@@ -6,6 +6,6 @@
 pub use raft_core::{Bytes, Entry, Index, Payload};
 pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
 pub use raft_node_core::storage::directory::{Directory, File, RandomAccessFile};
-pub use raft_node_core::storage::redb_backend::redb_backend;
+pub use raft_node_core::storage::file::redb_backend;
 /// The version of redb that [`redb_backend`] fits.
 pub use redb;

@@ -13,8 +13,7 @@ use raft_core::{
 };
 use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 use raft_node_core::messages::wire::{self, Frame, Hello, Purpose};
-use raft_node_core::storage::directory::RandomAccessFile;
-use raft_node_core::storage::directory::{Directory, File, OsDirectory};
+use raft_node_core::storage::directory::{Directory, File, OsDirectory, RandomAccessFile};
 use raft_node_core::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 
 use crate::support::single_server;

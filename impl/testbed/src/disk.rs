@@ -15,8 +15,7 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
-use raft_node_core::storage::directory::RandomAccessFile;
-use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File, RandomAccessFile};
 
 /// The unit in which a disk writes, in bytes.
 const SECTOR: usize = 512;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use raft_core::Index;
 use raft_node_core::storage::directory::Directory;
-use raft_node_core::storage::redb_backend::redb_backend;
+use raft_node_core::storage::file::redb_backend;
 use redb::{Builder, Database};
 
 use super::error::StoreError;

@@ -11,8 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Poll, Waker};
 
-use raft_node_core::storage::directory::RandomAccessFile;
-use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File, RandomAccessFile};
 use raft_node_core::threads::lock::Locked as _;
 
 use super::error::{Mismatch, StoreError};

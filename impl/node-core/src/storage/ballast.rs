@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Once};
 
 use super::SNAPSHOT_DIRECTORY;
-use super::directory::{Directory, File, for_the_owner_alone};
-use crate::storage::directory::RandomAccessFile;
+use super::directory::{Directory, File, RandomAccessFile, for_the_owner_alone};
 use crate::threads::lock::Locked as _;
 
 /// The name of the file in the data directory.

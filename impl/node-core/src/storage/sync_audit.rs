@@ -11,8 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use tempfile::TempDir;
 
-use super::directory::{Directory, File, OsDirectory};
-use crate::storage::directory::RandomAccessFile;
+use super::directory::{Directory, File, OsDirectory, RandomAccessFile};
 use crate::threads::lock::Locked as _;
 
 /// The files with unsynced contents, and the directories with unsynced names. The latter end with a slash.

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::storage::directory::RandomAccessFile;
+use super::file::RandomAccessFile;
 
 /// The alignment of offsets, lengths and memory for direct I/O.
 const BLOCK: usize = 4096;

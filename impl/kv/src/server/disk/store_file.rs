@@ -8,8 +8,7 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use raft_node_core::storage::directory::File;
-use raft_node_core::storage::directory::RandomAccessFile;
+use raft_node_core::storage::directory::{File, RandomAccessFile};
 use raft_node_core::threads::lock::Locked as _;
 
 use super::writeback::Writeback;
@@ -100,7 +99,7 @@ impl RandomAccessFile for StoreFile {
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
-    use raft_node_core::storage::redb_backend::redb_backend;
+    use raft_node_core::storage::file::redb_backend;
     use redb::backends::FileBackend;
     use redb::{Builder, Durability, TableDefinition};
 

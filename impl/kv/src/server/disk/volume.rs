@@ -7,8 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
 use raft_node_core::storage::ballast::Ballast;
-use raft_node_core::storage::directory::RandomAccessFile;
-use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File, RandomAccessFile};
 use raft_node_core::storage::{SNAPSHOT_DIRECTORY, shortage};
 use raft_node_core::threads::lock::Locked as _;
 

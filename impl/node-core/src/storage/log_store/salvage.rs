@@ -9,8 +9,7 @@ use super::file::File;
 use super::record::{Body, SECTOR};
 use super::window::Window;
 use super::{Files, LogStore, LogStoreError, Sizes};
-use crate::storage::directory::RandomAccessFile;
-use crate::storage::directory::{Directory, is_damage};
+use crate::storage::directory::{Directory, RandomAccessFile, is_damage};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 use crate::types::Identity;
 

@@ -8,8 +8,7 @@ use super::file::File;
 use super::new_file::salt;
 use super::window::Window;
 use super::{Activity, LogStore, LogStoreError, acknowledged};
-use crate::storage::directory::RandomAccessFile;
-use crate::storage::directory::{Directory, is_damage};
+use crate::storage::directory::{Directory, RandomAccessFile, is_damage};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 
 /// The records that one file has. Later transactions leave them as they are, so they can be read without a lock.

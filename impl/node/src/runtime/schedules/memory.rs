@@ -5,8 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use raft_node_core::storage::directory::RandomAccessFile;
-use raft_node_core::storage::directory::{Directory, File};
+use raft_node_core::storage::directory::{Directory, File, RandomAccessFile};
 
 use crate::threads::explored;
 

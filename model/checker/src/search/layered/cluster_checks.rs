@@ -85,8 +85,9 @@ fn features(blocks: &Blocks, server: &Server, ghost: Option<&Ghost>) -> Vec<Feat
     } = UnfoldedServer::of(server);
     let feature = |kind, link: Link, view| Feature { kind, link: ghost.map(|_| link), view };
     let (mut all, blank) = (Vec::new(), || UnfoldedServer::blank(id(0)));
-    // A server in a lost term (see `prophecy`) still has the disk with which it entered that term, and that disk
-    // was checked before then. So its `Match` and `Votes` features are needed only if it has counted votes.
+    // The `Match` and `Votes` features compare a server's disk with a peer's state. A server in a lost term (see
+    // `prophecy`) still has the disk that was checked in an earlier term, so it needs neither feature. The exception
+    // is a server that has counted votes: those are in memory, and `Votes` holds them too.
     let has_disk = !is_in_lost_term(server) || !votes.is_empty();
     for peer in (0..blocks.size).filter(|it| id(*it) != own && has_disk) {
         let (block, link) = (blocks.of[peer], ghost.map_or_else(Link::default, |it| it[peer]));
