@@ -55,8 +55,8 @@ def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
 
 
 def peers(setup: Setup) -> Iterator[Row]:
-    others = {"openraft": (OPENRAFT_PROGRAM, [])} | {name: (PEER_PROGRAM, [name]) for name in GO_PEERS}
-    programs = {OURS: (setup.ours, ["commands", "leader"])} | others
+    programs = {OURS: (setup.ours, ["commands", "leader"]), "openraft": (OPENRAFT_PROGRAM, [])}
+    programs |= {name: (PEER_PROGRAM, [name]) for name in GO_PEERS}
     for trip, cases in CASES.items():
         words = [f"{size}x{clients}" for size, clients in cases]
         with subprocess.Popen([PEER_PROGRAM, "proxy", str(trip)], stdin=subprocess.PIPE):
